@@ -14,6 +14,7 @@
 enum {
     EXIT_DONE = 0,
     EXIT_ERROR = 1,
+    EXIT_JOB_FAILED = 3, /* the awaited job is a dead letter, or was removed */
     EXIT_USAGE = 64,
     EXIT_UNAVAILABLE = 69, /* no node reached, no quorum */
     EXIT_BUSY = 75,        /* held, or not granted within the wait */
@@ -59,7 +60,8 @@ struct cli {
     bool is_text;
     bool is_lines;
     bool is_quiet;
-    uint64_t grace_ms; /* between SIGTERM and SIGKILL for a command */
+    uint64_t grace_ms;              /* between SIGTERM and SIGKILL for a command */
+    uint64_t timeout_ms, snooze_ms; /* of `queue run` */
     bool is_dead;
     bool is_once;
     bool is_markdown;
@@ -97,6 +99,9 @@ int cli_lock_take(struct cli *cli, const char *name, const rukun_lock_opts *opts
 int cli_run_holding(const struct cli *cli, rukun_lock *lock);
 int cli_lock_once(struct cli *cli);
 int cli_queue_run(struct cli *cli);
+int cli_queue_snooze(struct cli *cli);
+int cli_queue_cancel(struct cli *cli);
+int cli_queue_job(struct cli *cli);
 
 /* The options of `queue configure`. */
 #define CLI_SETTING_BIT(FIELD, ...) | CLI_BIT(FIELD)

@@ -73,6 +73,7 @@ const char *cli_command_alias(const struct cli_command *command)
 {
     static const char *const aliases[][3] = {
         {"lock", "break", "force-release"},
+        {"queue", "job", "status"},
         {"cache", "add", "incr"},
         {"cluster", "info", "status"},
         {"cluster", "transfer", "transfer-leader"},

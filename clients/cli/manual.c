@@ -27,6 +27,7 @@ const struct manual_entry manual_exit_codes[] = {
      "The request was rejected, a cache key was not found, a `queue run` command failed, "
      "`doctor` found an error, or the output could not be written."},
     {"2", "`migrate` was given invalid arguments."},
+    {"3", "The job of `queue job --wait` is a dead letter or was removed."},
     {"64", "Invalid command line, setting or value."},
     {"69", "No node could be reached, or the cluster is unavailable."},
     {"75", "The lock is held, no message was available, `limit take` was denied, a node "
@@ -107,6 +108,8 @@ static const struct manual_entry details[] = {
     {"queue job",
      "ID is a message ID or a delivery ID. Finished jobs are available only if "
      "the topic has `keep_ms` set."},
+    {"queue cancel",
+     "ID is a message ID or a delivery ID. Exits with 1 if a job does not exist."},
     {"queue run",
      "The message is on the command's standard input. Exit code 0 acknowledges "
      "it. Any other code or a signal nacks it, and is recorded as the failure reason."},
@@ -210,6 +213,9 @@ static const struct manual_entry json_outputs[] = {
      "`{\"id\":...,\"ack\":true}` for each ID, or `false` and the error `code`"},
     {"queue nack",
      "`{\"id\":...,\"ok\":true}` for each ID, or `false` and the error `code`"},
+    {"queue snooze", "the same as `queue nack`"},
+    {"queue cancel",
+     "`{\"id\":...,\"deleted\":true}` for each ID, or `false` and the error `code`"},
     {"cache get",
      "the value itself, or `{\"value_base64\":...}` for raw bytes. `--raw` and "
      "`--text` take precedence"},
@@ -262,6 +268,9 @@ static const struct {
     {"queue consume", CLI_WAIT, "Maximum time to wait for a message. Default: 0."},
     {"queue consume", CLI_LIMIT, "Maximum number of messages. Default: 1."},
     {"queue nack", CLI_DELAY, "Time before redelivery. Default: the topic's retry delay."},
+    {"queue snooze", CLI_DELAY, "Time before redelivery. Required."},
+    {"queue job", CLI_WAIT,
+     "Wait this long for the job to end. Exit with 0 only if it is done."},
     {"queue run", CLI_WAIT,
      "Exit if no message arrives for this long. Default: keep waiting."},
     {"queue run", CLI_LIMIT, "Exit after this many messages. Default: no limit."},

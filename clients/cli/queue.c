@@ -217,15 +217,6 @@ static int queue_stats(struct cli *cli)
     return call_topic(cli, "queue.stats", (struct cli_field){NULL, NULL, 0, false});
 }
 
-static int queue_job(struct cli *cli)
-{
-    struct cli_field id = {"id", cli->arguments[0], 0, false};
-    char *request = cli_object(&id, 1);
-    int code = request != NULL ? cli_call(cli, "queue.job", request) : EXIT_ERROR;
-    free(request);
-    return code;
-}
-
 static int queue_subscriptions(struct cli *cli)
 {
     return call_page(cli, "queue.subscriptions", (struct cli_field){NULL, NULL, 0, false});
@@ -412,11 +403,16 @@ const struct cli_command cli_queue_commands[] = {
      1, 1000, false, queue_ack},
     {"queue", "nack", "ID ...", "requeue deliveries for another attempt", CLI_BIT(DELAY), 1,
      1000, false, queue_nack},
-    {"queue", "job", "ID", "show the state and history of a message", 0, 1, 1, false,
-     queue_job},
+    {"queue", "snooze", "ID ...", "postpone deliveries without using an attempt",
+     CLI_BIT(DELAY), 1, 1000, false, cli_queue_snooze},
+    {"queue", "cancel", "ID ...", "cancel jobs, even running ones", 0, 1, 1000, false,
+     cli_queue_cancel},
+    {"queue", "job", "ID", "show the state and history of a message", CLI_BIT(WAIT), 1, 1,
+     false, cli_queue_job},
     {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
-         CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER),
+         CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER) | CLI_BIT(TIMEOUT) |
+         CLI_BIT(SNOOZE),
      1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",
      CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,

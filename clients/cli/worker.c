@@ -8,10 +8,12 @@
 
 #include "cli/process/spawn.h"
 
+#define SNOOZE_MAX_MS (30 * UINT64_C(86400000))
+
 enum {
     VISIBILITY_MS = 30000, /* of a topic that says nothing */
     SETTINGS_MS = 10000,   /* how long the topic's own is believed */
-    CHECK_MS = 100,        /* between checks whether the delivery is lost */
+    CHECK_MS = 100,        /* between checks whether the command must stop */
     REASON_SIZE = 256,
 };
 
@@ -27,7 +29,16 @@ struct worker {
     rukun_keepalive *keepalive;
     struct topic topics[CLI_TOPICS_MAX]; /* in the order of the arguments */
     uint64_t requested_ms;               /* the visibility timeout of the last consume */
-    bool is_lost;
+    uint64_t started_ms;                 /* of the command */
+    rukun_status loss;                   /* RUKUN_OK, RUKUN_ESTALE or RUKUN_EGONE */
+    bool is_timed_out;
+};
+
+/* How a delivery is settled. */
+struct verdict {
+    enum { VERDICT_ACK, VERDICT_SNOOZE, VERDICT_FAIL } action;
+    uint64_t delay_ms;
+    char reason[REASON_SIZE];
 };
 
 /* The topic's own, unless --visibility says another: a job is kept by the same measure by
@@ -83,14 +94,18 @@ static void update_visibility(struct worker *worker, const char *topic)
     (void)status; /* the keepalive retries, and reports a lost delivery */
 }
 
-/* Stops the command once the delivery is known to be lost. An outage does not stop it,
- * because the cluster is usually back before it redelivers the message. */
+/* Stops the command at its timeout, or once the delivery is known to be lost. An outage
+ * does not stop it, because the cluster is usually back before it redelivers the message.
+ */
 static uint64_t check_delivery(void *context)
 {
     struct worker *worker = context;
     rukun_status status = rukun_keepalive_check(worker->keepalive, NULL);
-    worker->is_lost = status == RUKUN_ESTALE || status == RUKUN_EGONE;
-    return worker->is_lost ? 0 : UINT64_MAX;
+    if (status == RUKUN_ESTALE || status == RUKUN_EGONE) worker->loss = status;
+    uint64_t timeout_ms = worker->cli->timeout_ms;
+    worker->is_timed_out =
+        timeout_ms != 0 && spawn_now_ms() - worker->started_ms >= timeout_ms;
+    return worker->loss != RUKUN_OK || worker->is_timed_out ? 0 : UINT64_MAX;
 }
 
 static void describe_failure(char out[REASON_SIZE], const char *program, int result,
@@ -120,31 +135,76 @@ static void export_delivery(const rukun_deliveries *deliveries)
     setenv("RUKUN_TENANT", tenant != NULL ? tenant : "", 1);
 }
 
-static rukun_status settle_once(const struct worker *worker, int result, uint64_t delay_ms,
-                                const char *reason, rukun_error *err)
+/* A failure has the topic's delay, or none if it was the worker that had to end. */
+static struct verdict judge(const struct worker *worker, int result, bool is_started)
 {
-    return result == 0
-               ? rukun_queue_ack(worker->client, worker->delivery, err)
-               : rukun_queue_fail(worker->client, worker->delivery, delay_ms, reason, err);
+    const struct cli *cli = worker->cli;
+    struct verdict verdict = {VERDICT_FAIL, RUKUN_WAIT_FOREVER, ""};
+    if (worker->is_timed_out) {
+        (void)snprintf(verdict.reason, REASON_SIZE,
+                       "command %.128s exceeded its timeout of %g s", cli->command[0],
+                       (double)cli->timeout_ms / 1000);
+    } else if (result == 0) {
+        verdict.action = VERDICT_ACK;
+    } else if (result == EXIT_BUSY && CLI_HAS(cli, SNOOZE)) {
+        verdict.action = VERDICT_SNOOZE;
+        verdict.delay_ms = cli->snooze_ms;
+    } else {
+        describe_failure(verdict.reason, cli->command[0], result, is_started);
+        if (spawn_stops() > 0) verdict.delay_ms = 0;
+    }
+    return verdict;
+}
+
+static rukun_status settle_once(const struct worker *worker, const struct verdict *verdict,
+                                rukun_error *err)
+{
+    rukun_client *client = worker->client;
+    const char *id = worker->delivery;
+    if (verdict->action == VERDICT_ACK) return rukun_queue_ack(client, id, err);
+    if (verdict->action == VERDICT_SNOOZE)
+        return rukun_queue_snooze(client, id, verdict->delay_ms, err);
+    return rukun_queue_fail(client, id, verdict->delay_ms, verdict->reason, err);
 }
 
 /* Outlasts an outage, unless the worker is stopping. It then has one more deadline. */
-static rukun_status settle(const struct worker *worker, int result, uint64_t delay_ms,
-                           const char *reason, rukun_error *err)
+static rukun_status settle(const struct worker *worker, const struct verdict *verdict,
+                           rukun_error *err)
 {
     if (spawn_stops() == 0) {
         rukun_retry before = rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
         spawn_wait_begin();
-        rukun_status status = settle_once(worker, result, delay_ms, reason, err);
+        rukun_status status = settle_once(worker, verdict, err);
         spawn_wait_end();
         (void)rukun_retry_use(before);
         if (status != RUKUN_ECANCELLED) return status;
     }
-    return settle_once(worker, result, delay_ms, reason, err);
+    return settle_once(worker, verdict, err);
 }
 
-/* The command's exit code. Exit 0 acknowledges, anything else gives the message back: with
- * the topic's delay, or at once when it was the worker that had to end. */
+/* Settles the delivery unless it is lost. Returns `result`, or 0 after a snooze, or
+ * EXIT_ERROR after a timeout. */
+static int conclude(const struct worker *worker, int result, bool is_started)
+{
+    if (worker->loss != RUKUN_OK) {
+        fprintf(stderr,
+                "rukun: delivery %s is no longer valid (%s); its command was stopped\n",
+                worker->delivery,
+                worker->loss == RUKUN_EGONE ? "cancelled or deleted"
+                                            : "redelivered or requeued");
+        return result;
+    }
+    struct verdict verdict = judge(worker, result, is_started);
+    if (worker->is_timed_out)
+        fprintf(stderr, "rukun: delivery %s failed: %s\n", worker->delivery,
+                verdict.reason);
+    rukun_error err;
+    rukun_error_init(&err);
+    if (settle(worker, &verdict, &err) != RUKUN_OK) (void)cli_fail(&err);
+    return worker->is_timed_out ? EXIT_ERROR : verdict.action == VERDICT_FAIL ? result : 0;
+}
+
+/* Runs the command for one delivery, and returns what `conclude` makes of its exit code. */
 static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_started)
 {
     struct cli *cli = worker->cli;
@@ -161,32 +221,23 @@ static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_st
     spawn.input = data;
     worker->delivery = rukun_delivery_id(deliveries, 0);
     worker->keepalive = rukun_delivery_keepalive(deliveries, 0);
-    worker->is_lost = false;
+    worker->loss = RUKUN_OK;
+    worker->is_timed_out = false;
     update_visibility(worker, rukun_delivery_topic(deliveries, 0));
     export_delivery(deliveries);
+    worker->started_ms = spawn_now_ms();
     int result = spawn_run(&spawn, is_started);
     json_decref(text);
-    bool is_cut = result != 0 && spawn_stops() > 0;
-    rukun_error err;
-    rukun_error_init(&err);
-    char reason[REASON_SIZE];
-    describe_failure(reason, cli->command[0], result, *is_started);
-    rukun_status status = RUKUN_OK;
-    if (worker->is_lost)
-        fprintf(stderr,
-                "rukun: delivery %s is no longer valid (redelivered or deleted); its "
-                "command was stopped\n",
-                worker->delivery);
-    else
-        status = settle(worker, result, is_cut ? 0 : RUKUN_WAIT_FOREVER, reason, &err);
+    result = conclude(worker, result, *is_started);
     rukun_keepalive_free(worker->keepalive);
-    if (status != RUKUN_OK) (void)cli_fail(&err);
     return result;
 }
 
 /* Until --limit messages are done, none came within --wait, or a signal came. */
 int cli_queue_run(struct cli *cli)
 {
+    if (cli->snooze_ms > SNOOZE_MAX_MS)
+        return cli_misuse("--snooze is too long; the limit is 30d");
     struct worker worker = {.cli = cli};
     int code = EXIT_DONE;
     spawn_catch();

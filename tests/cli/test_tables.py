@@ -33,6 +33,8 @@ STEPS = [
     (f"queue info {TOPIC}", r"size +\d\.\d KiB\n.*visibility +1m30s\n.*ttl +none\n.*keep +1d\n"),
     ("queue stats", r"size +\d\.\d KiB\n"), ("top --once --every 0", f"MEM LIMIT.*{TOPIC}"),
     (f"queue run {TOPIC} --limit 1 -- true", ""),
+    (f"queue publish {TOPIC} 2 --priority 9", ""), (f"queue consume {TOPIC}", "\t2\n"),
+    ("queue snooze ID --delay 1h", "^$"), ("queue cancel ID", "^$"),
     (f"queue configure {TOPIC} --tenant-in-flight-max 2", "^Configured topic"),
     (f"queue tenants {TOPIC}", "^tenants +1\n.*TENANT +READY +DELAYED +IN FLIGHT +SIZE"),
     (f"queue consumers {TOPIC}", "^(CONSUMER +ADDRESS +WAITING +LAST SEEN|No recent consumers)"),

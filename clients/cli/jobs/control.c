@@ -1,0 +1,84 @@
+/* control.c - rukun queue snooze, queue cancel and queue job. */
+#include "cli/cli.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "cli/terminal/progress.h"
+
+/* Like an item of `results` in the API. An ID that is not UTF-8 is left out. */
+static void print_result(const struct cli *cli, const char *id, const char *field,
+                         rukun_status status)
+{
+    cli_print_object(cli, json_pack("{s:o*, s:b, s:s*}", "id", json_string(id), field,
+                                    status == RUKUN_OK, "code",
+                                    status == RUKUN_OK ? NULL : rukun_status_name(status)));
+}
+
+int cli_queue_snooze(struct cli *cli)
+{
+    if (!CLI_HAS(cli, DELAY))
+        return cli_misuse(
+            "--delay is missing; pass the time to snooze, such as --delay 5m");
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    for (int i = 0; i < cli->argument_count; i++) {
+        const char *id = cli->arguments[i];
+        rukun_status status = rukun_queue_snooze(cli->client, id, cli->delay_ms, &err);
+        if (status != RUKUN_OK) code = cli_fail(&err);
+        print_result(cli, id, "ok", status);
+    }
+    return code;
+}
+
+int cli_queue_cancel(struct cli *cli)
+{
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    for (int i = 0; i < cli->argument_count; i++) {
+        const char *id = cli->arguments[i];
+        int deleted = 0;
+        rukun_status status = rukun_queue_cancel(cli->client, id, &deleted, &err);
+        if (status != RUKUN_OK) {
+            code = cli_fail(&err);
+        } else if (!deleted) {
+            fprintf(stderr, "rukun: job %s has already ended or never existed\n", id);
+            status = RUKUN_EGONE;
+            code = EXIT_ERROR;
+        }
+        print_result(cli, id, "deleted", status);
+    }
+    return code;
+}
+
+static int print_job(struct cli *cli)
+{
+    struct cli_field id = {"id", cli->arguments[0], 0, false};
+    return cli_call_with(cli, "queue.job", &id, 1);
+}
+
+int cli_queue_job(struct cli *cli)
+{
+    if (!CLI_HAS(cli, WAIT)) return print_job(cli);
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    rukun_list *list = NULL;
+    progress_begin("waiting for the job");
+    rukun_status status =
+        rukun_queue_wait(&list, cli->client, cli->arguments[0], cli->wait_ms, &err);
+    progress_end();
+    if (status != RUKUN_OK) return cli_fail(&err);
+    const rukun_job *job = rukun_list_job(list);
+    int outcome = !job->has_ended                   ? EXIT_BUSY
+                  : strcmp(job->state, "done") == 0 ? EXIT_DONE
+                                                    : EXIT_JOB_FAILED;
+    rukun_list_free(list);
+    code = print_job(cli);
+    return code != EXIT_DONE ? code : outcome;
+}

@@ -1,0 +1,79 @@
+"""Snoozing, cancelling and awaiting jobs, and the timeout of `rukun queue run`."""
+
+import pytest
+from shell import finish
+
+
+@pytest.fixture
+def topic(shell):
+    name = shell.name()
+    shell.call("queue.configure", topic=name, keep_ms=600_000, deliveries_max=1)
+    return name
+
+
+def publish(shell, topic, value=1):
+    return shell.say("rukun", "queue", "publish", topic, value)
+
+
+def consume(shell, topic):
+    return shell.say("rukun", "queue", "consume", topic).split()[0]
+
+
+@pytest.mark.parametrize("verb, state, code", [("ack", "done", 0), ("nack", "dead", 3),
+                                               ("cancel", "removed", 3)])
+def test_the_exit_code_of_a_wait_tells_how_the_job_ended(shell, topic, verb, state, code):
+    message = publish(shell, topic)
+    waiting = shell.start("rukun", "queue", "job", message, "--wait", "1h")
+    early = shell.run("rukun", "queue", "status", message, "--wait", "50ms")
+    assert early.returncode == 75 and "ready" in early.stdout
+    shell.say("rukun", "queue", verb, consume(shell, topic))
+    returned, output, _ = finish(waiting)
+    assert returned == code and state in output
+
+
+def test_snooze_and_cancel(shell, topic):
+    message = publish(shell, topic)
+    delivery = consume(shell, topic)
+    assert shell.run("rukun", "queue", "snooze", delivery).returncode == 64
+    shell.say("rukun", "queue", "snooze", delivery, "--delay", "1h")
+    job = shell.call("queue.job", id=message)
+    assert (job["state"], job["failures"]) == ("delayed", 0)
+    shell.say("rukun", "queue", "cancel", message)
+    again = shell.run("rukun", "queue", "cancel", message)
+    assert again.returncode == 1 and "already ended" in again.stderr
+
+
+@pytest.mark.parametrize("options, state, code", [(["--snooze", "1h"], "delayed", 0),
+                                                  ([], "dead", 1)])
+def test_a_command_snoozes_only_with_the_option(shell, topic, options, state, code):
+    message = publish(shell, topic)
+    done = shell.run("rukun", "queue", "run", topic, "--limit", 1, *options, "--", "sh", "-c",
+                     "exit 75")
+    assert (done.returncode, shell.call("queue.job", id=message)["state"]) == (code, state)
+
+
+@pytest.mark.parametrize("trap", ["exit 0", ""])
+def test_a_timeout_stops_the_command_and_fails_the_attempt(shell, topic, trap):
+    messages, seconds = [publish(shell, topic) for _ in range(2)], shell.sleeper()
+    done = shell.run("rukun", "queue", "run", topic, "--limit", 2, "--timeout", "100ms", "--grace",
+                     "100ms", "--", "sh", "-c", f"trap '{trap}' TERM; sleep {seconds} & wait")
+    assert done.returncode == 1 and not shell.sleeping(seconds)
+    for message in messages:
+        job = shell.call("queue.job", id=message)
+        assert (job["state"], job["reason"]) == ("dead", "command sh exceeded its timeout of 0.1 s")
+
+
+def test_a_command_within_its_timeout_succeeds(shell, topic):
+    message = publish(shell, topic)
+    shell.say("rukun", "queue", "run", topic, "--limit", 1, "--timeout", "1h", "--", "sleep", 0.2)
+    assert shell.call("queue.job", id=message)["state"] == "done"
+
+
+def test_the_command_of_a_cancelled_job_is_stopped(shell, topic):
+    shell.call("queue.configure", topic=topic, deliveries_max=0)
+    message, seconds = publish(shell, topic), shell.sleeper()
+    worker = shell.start("rukun", "queue", "run", topic, "--limit", 1, "--visibility", "600ms",
+                         "--", "sh", "-c", f"echo started; sleep {seconds}")
+    assert worker.stdout.readline() == "started\n"
+    shell.say("rukun", "queue", "cancel", message)
+    assert "cancelled" in finish(worker)[2] and not shell.sleeping(seconds)
