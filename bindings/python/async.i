@@ -28,6 +28,7 @@ OUT(rukun_completions)
 %nothread rukun_queue_ack_publish_start;
 %nothread rukun_queue_nack_start;
 %nothread rukun_queue_fail_start;
+%nothread rukun_queue_snooze_start;
 %nothread rukun_queue_extend_start;
 %nothread rukun_cache_put_start;
 %nothread rukun_cache_get_start;

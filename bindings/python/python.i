@@ -259,6 +259,8 @@ OUT(rukun_near)
 %nothread rukun_delivery_header_value;
 %nothread rukun_delivery_encoding;
 %nothread rukun_delivery_keepalive;
+%nothread rukun_delivery_alone;
+%nothread rukun_delivery_last_attempt;
 %nothread rukun_keepalive_check;
 %nothread rukun_value_data;
 %nothread rukun_value_encoding;

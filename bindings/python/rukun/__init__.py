@@ -25,19 +25,21 @@ from .client import Client, deadline
 from .election import Election, Leader, Leadership
 from .errors import (
     Busy, Cancelled, CannotConnect, Closed, Corrupt, Deadlock, Dropped, Error, Exists,
-    Forbidden, Forked, Full, Gone, InputOutputError, Invalid, LimitReached, LockHeld,
+    Forbidden, Forked, Full, Gone, InputOutputError, Invalid, JobTimeout, LimitReached, LockHeld,
     LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound, NotLeader,
     NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
     RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
 )
 from .hooks import CallInfo, Connection
+from .job import Snooze
 from .limiter import Decision, Limiter
 from .lock import Lock
 from .messages import Message, carry
 from .near import Near, NearCache
 from .queue import Job, Queue
 from .queues import Queues
+from .records import JobStatus
 from .schedule import Schedule
 from .serializers import Serializer, TypedSerializer
 
@@ -53,5 +55,5 @@ __all__ = [
     "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
-    "Connection",
+    "Connection", "JobStatus", "JobTimeout", "Snooze",
 ]

@@ -96,6 +96,10 @@ class StaleDelivery(Error):
     code = "stale_delivery"
 
 
+class JobTimeout(StaleDelivery):
+    """The handler ran longer than its timeout, and the worker has failed the attempt."""
+
+
 class Gone(Error):
     """The message is no more: acknowledged, purged or expired."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import types
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from . import _rukun, errors, failures, process, values
@@ -27,6 +27,17 @@ SETTLING_FAILED = "the handler returned after its attempt to settle the job had 
 UNSETTLED = "the consumer's loop continued or ended without settling the job"
 
 
+class Snooze(Exception):
+    """Raise this in a handler or a `with job:` block to postpone the job by `delay` seconds
+    without using an attempt."""
+
+    code = "snooze"  # every exception of this package has one
+
+    def __init__(self, delay: Duration):
+        super().__init__(delay)
+        self.delay = values.seconds(delay, "delay")
+
+
 class BaseJob:
     """The state and decisions of a job. The blocking and the asyncio subclass add the I/O."""
 
@@ -35,6 +46,11 @@ class BaseJob:
     encoding = 0
     raw = b""
     is_settled = False
+    #: Its deliveries keep timing out, so it may be what kills its workers. `run` therefore runs
+    #: no other job at the same time.
+    alone = False
+    #: With `alone`: another timeout makes it a dead letter.
+    last_attempt = False
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
@@ -54,6 +70,10 @@ class BaseJob:
         self._is_kept = False
         self._settler: Settler | None = None  # of the worker that runs the job
         self._may_ack = True  # False once the application has tried anything but a plain ack
+        self._is_settling = False
+        self._settling_error = SETTLING_FAILED
+        self._timeout: str | None = None  # the reason, once the worker has given up on the handler
+        self._on_timeout: Callable[[], object] | None = None
         self._process = process.current()  # that settles it implicitly
 
     @property
@@ -64,9 +84,10 @@ class BaseJob:
         return self._data
 
     def check(self) -> None:
-        """Raises if the job's keepalive has failed permanently: StaleDelivery if the message
-        was redelivered, Gone if it was removed, Closed if the client was closed. It sends no
-        request, and never raises for a job without a keepalive."""
+        """Raises if the job is lost: StaleDelivery if the message was redelivered, Gone if it
+        was cancelled or removed, Closed if the client was closed, JobTimeout after the handler's
+        timeout. It sends no request, and never raises for a job without a keepalive."""
+        self._check_timeout()
         if self._keepalive is not None:
             _rukun.keepalive_check(self._keepalive)
 
@@ -78,6 +99,31 @@ class BaseJob:
         except errors.Error:
             return True
         return False
+
+    @property
+    def is_cancelled(self) -> bool:
+        """Whether the job is lost because its message was deleted, as by `Queue.cancel`."""
+        try:
+            self.check()
+        except errors.Error as error:
+            return isinstance(error, errors.Gone)
+        return False
+
+    def _check_timeout(self) -> None:
+        if self._timeout is not None:
+            raise errors.JobTimeout(self._timeout)
+
+    def _limit_keepalive(self, timeout: float) -> None:
+        """Takes effect even if the handler holds the GIL or blocks the event loop."""
+        _rukun.keepalive_stop_after(self._keepalive, values.milliseconds(timeout, "timeout"))
+
+    def _time_out(self, timeout: float) -> Request | None:
+        """Takes the job from its handler. Returns the nack, unless the job is settled."""
+        self._timeout = f"the handler exceeded its timeout of {timeout:g} s"
+        log.error("rukun: %s: %s failed: %s", self.topic, BaseJob.__repr__(self), self._timeout)
+        if (interrupt := self._on_timeout) is not None:
+            interrupt()
+        return None if self.is_settled else self._nack(None, self._timeout)
 
     def stop_keepalive(self) -> None:
         """Stops extending the job. Unless it is settled, it is redelivered after its
@@ -113,18 +159,44 @@ class BaseJob:
         return "queue_fail", (self.id, values.wait_milliseconds(delay, "delay"),
                               failures.reason_of(reason))
 
+    def _snooze(self, delay: Duration) -> Request:
+        self._may_ack = False
+        return "queue_snooze", (self.id, values.milliseconds(delay, "delay"))
+
+    @contextlib.contextmanager
+    def _settling(self) -> Iterator[None]:
+        """Surrounds a request of the application that settles the job."""
+        self._check_timeout()
+        self._is_settling = True
+        try:
+            yield
+            self.is_settled = True
+        except Exception as error:
+            self._settling_error = f"{SETTLING_FAILED}: {error}"
+            raise
+        finally:
+            self._is_settling = False
+
     def _enter(self: J) -> J:
         self._process = process.current()
         self._is_kept = True
         return self
 
     def _at_exit(self, error: BaseException | None) -> Literal["ack", "nack", "release", None]:
-        """How the end of a `with` block settles the job."""
-        if self.is_settled or self._process != process.current():
+        """How the end of a `with` block settles the job, after any snooze."""
+        if not self._is_open:
             return None
         if error is None:
             return "ack" if self._may_ack else "nack"
         return "nack" if isinstance(error, Exception) else "release"
+
+    @property
+    def _is_open(self) -> bool:
+        return not (self.is_settled or self._is_inherited or self._timeout)
+
+    def _reason(self, error: BaseException | None) -> str | BaseException:
+        """For the nack at the end of a `with` block."""
+        return self._settling_error if error is None or isinstance(error, Snooze) else error
 
     @contextlib.contextmanager
     def _requeueing(self) -> Iterator[None]:
@@ -145,9 +217,10 @@ class Job(BaseJob):
             handle(job.data)
 
     A normal exit acknowledges, an exception gives the message back with the topic's backoff
-    (is recorded as its reason, and goes on), KeyboardInterrupt and its kin release it. A job that
-    is neither entered nor settled when its loop asks for the next one is given back as failed,
-    never acknowledged; `keep()` prevents that, for a job that another thread is to finish."""
+    (is recorded as its reason, and goes on), KeyboardInterrupt and its kin release it, and
+    `Snooze` postpones it. A job that is neither entered nor settled when its loop asks for the
+    next one is given back as failed, never acknowledged; `keep()` prevents that, for a job that
+    another thread is to finish."""
 
     def ack(self, result: Any = None, *,
             publish: Message | Iterable[Message] | None = None) -> None:
@@ -159,12 +232,15 @@ class Job(BaseJob):
         self._settle(self._ack(result, publish))
 
     def _settle(self, request: Request) -> None:
+        with self._settling():
+            self._send(request)
+
+    def _send(self, request: Request) -> None:
         name, arguments = request
         if self._settler is None:
             getattr(_rukun, name)(self._client._handle(), *arguments)
         else:
             self._settler.call(getattr(_rukun, name), self._client._handle(), *arguments)
-        self.is_settled = True
 
     def progress(self, value: Any) -> None:
         """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
@@ -193,6 +269,10 @@ class Job(BaseJob):
         _rukun.queue_return(self._client._handle(), self.id)
         self.is_settled = True
 
+    def snooze(self, delay: Duration) -> None:
+        """Postpones the job by `delay` seconds, up to 30 days, without using an attempt."""
+        self._settle(self._snooze(delay))
+
     def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds. A
         keepalive renews this timeout afterwards."""
@@ -207,13 +287,17 @@ class Job(BaseJob):
     __enter__ = BaseJob._enter
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 trace: types.TracebackType | None) -> None:
+                 trace: types.TracebackType | None) -> bool:
+        if isinstance(error, Snooze) and self._is_open:
+            with self._requeueing():
+                self.snooze(error.delay)
         action = self._at_exit(error)
         if action == "ack":
             self.ack()
         elif action == "nack":
             with self._requeueing():
-                self.nack(reason=SETTLING_FAILED if error is None else error)
+                self.nack(reason=self._reason(error))
         elif action == "release":
             with self._requeueing():
                 self.release()
+        return isinstance(error, Snooze)

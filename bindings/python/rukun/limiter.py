@@ -40,6 +40,11 @@ class Limiter:
                                       burst=values.number(burst, "burst"))
 
     @property
+    def _interval(self) -> float:
+        """The seconds between two tokens."""
+        return float(self._fields["per_ms"] / self._fields["rate"] / 1000)
+
+    @property
     def name(self) -> str:
         return self._name
 

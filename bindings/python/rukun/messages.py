@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextvars
 import datetime
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -11,6 +12,9 @@ from .serializers import Codec
 from .values import Duration
 
 _carriers: list[Callable[[dict[str, str]], Any]] = []
+#: A worker's list, which gets an item once its handler creates a `Message`.
+created_by_handler: contextvars.ContextVar[list[bool] | None] = contextvars.ContextVar(
+    "rukun.created", default=None)
 
 
 def carry(inject: Callable[[dict[str, str]], Any]) -> None:
@@ -70,6 +74,8 @@ class Message:
         self.data = data
         self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
                                         unique_until, deliver_at, tenant=tenant)
+        if (created := created_by_handler.get()) is not None and not created:
+            created.append(True)
 
     def __repr__(self) -> str:
         return f"<rukun.Message to {self.topic!r}>"

@@ -6,15 +6,17 @@ the asyncio client share it."""
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Awaitable, Callable, Generator
 from typing import Any, TypeVar
 
-from . import errors, values
+from . import errors, records, values
 
 T = TypeVar("T")
 Steps = Generator[tuple[str, dict[str, Any]], dict[str, Any], T]
 
 _PAGE_MAX = 1000
+_WAIT_SECONDS_MAX = 300.0  # of one request
 
 
 def _count_dead(topic: str) -> Steps[float]:
@@ -51,7 +53,8 @@ def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
             return total
 
 
-def peek(topic: str, dead: bool, limit: int, state: str | None) -> Steps[list[dict[str, Any]]]:
+def peek(topic: str, dead: bool, limit: int, state: str | None,
+         search: str | None) -> Steps[list[dict[str, Any]]]:
     """A page holds at most 1,000 messages, and fewer if they are large."""
     found: dict[str, dict[str, Any]] = {}
     after = None
@@ -59,7 +62,7 @@ def peek(topic: str, dead: bool, limit: int, state: str | None) -> Steps[list[di
         size = min(limit, _PAGE_MAX) if isinstance(limit, int) else limit
         try:
             page = yield "queue.peek", values.options(topic=topic, dead=dead, limit=size,
-                                                      after=after, state=state)
+                                                      after=after, state=state, search=search)
         except errors.Gone:
             if after is None:
                 raise
@@ -69,6 +72,30 @@ def peek(topic: str, dead: bool, limit: int, state: str | None) -> Steps[list[di
         after = page.get("after")
         if not after or limit is None or len(found) >= limit:
             return list(found.values())[:limit]
+
+
+def cancel(id: str) -> Steps[bool]:
+    try:
+        return bool((yield "queue.delete", {"id": id})["deleted"])
+    except errors.Gone:
+        return False
+
+
+def wait(id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
+    """A node can respond before the time is up, and limits the wait of one request."""
+    until = time.monotonic() + (math.inf if timeout is None else values.seconds(timeout, "timeout"))
+    while True:
+        began = time.monotonic()
+        seconds = min(max(until - began, 0), _WAIT_SECONDS_MAX)
+        try:
+            job = yield "queue.job", values.options(
+                id=id, wait_ms=math.ceil(seconds * 1000) or None)
+        except errors.Error as error:
+            if errors.is_outage(error) and began + seconds <= time.monotonic() < until:
+                continue  # the outage has outlasted this request
+            raise
+        if job["state"] in records.ENDED_STATES or time.monotonic() >= until:
+            return job
 
 
 def listing(operation: str, key: str, **fields: Any) -> Steps[list[Any]]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import _rukun, errors, filters, paging, records, restarts, values
+from .handling.limits import Limits
 from .job import UNSETTLED, BaseJob
 from .job import Job as Job
 from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
@@ -19,6 +20,7 @@ from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
+    from .limiter import Limiter
 
 State = Literal["ready", "delayed", "in_flight"]
 
@@ -52,6 +54,10 @@ class Consumer:
     def _visibility(self) -> float:
         raise NotImplementedError
 
+    def _only(self, topic: str) -> Consumer:
+        """The same consumer for one of its topics."""
+        return self
+
     def take(self, *, visibility: Duration | None = None, max: int = 1,
              wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
         """Up to `max` jobs; none if there are none within the wait. Whoever takes them
@@ -76,7 +82,7 @@ class Consumer:
 
     def _jobs(self, deliveries: Any, kind: type[BaseJob] = Job) -> list[Any]:
         received = time.monotonic()
-        return [kind(self._client, _rukun.delivery_id(deliveries, i),
+        jobs = [kind(self._client, _rukun.delivery_id(deliveries, i),
                      _rukun.delivery_message_id(deliveries, i),
                      _rukun.delivery_attempt(deliveries, i),
                      _rukun.delivery_data(deliveries, i),
@@ -84,6 +90,11 @@ class Consumer:
                      _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i),
                      _rukun.delivery_topic(deliveries, i), _rukun.delivery_tenant(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
+        for i, job in enumerate(jobs):
+            if _rukun.delivery_alone(deliveries, i):
+                job.alone = True
+                job.last_attempt = bool(_rukun.delivery_last_attempt(deliveries, i))
+        return jobs
 
     def consume(self, *, visibility: Duration | None = None, max: int = 1,
                 wait: Duration | None = None,
@@ -134,7 +145,8 @@ class Consumer:
         return True
 
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
-            visibility: Duration | None = None, stop: threading.Event | None = None) -> None:
+            visibility: Duration | None = None, stop: threading.Event | None = None,
+            timeout: Duration | None = None, limit: Limiter | None = None) -> None:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
@@ -143,7 +155,11 @@ class Consumer:
 
         While a handler works, the visibility of its job is extended. A normal return
         acknowledges, an exception gives the message back with backoff, and is logged and
-        recorded as the reason."""
+        recorded as the reason. Returned `rukun.Message`s are published with the ack.
+
+        timeout: fails the attempt of a handler that runs this long. Its thread is abandoned.
+        limit: a rate limiter. Each job takes a token, or is snoozed if there is none."""
+        limits = Limits(timeout, limit)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         origin = restarts.origin_of(stop)
         if restarts.is_restart(self._label, origin):
@@ -151,7 +167,7 @@ class Consumer:
                 time.sleep(restarts.POLL_SECONDS)
             restarts.end(self._label)
         with restarts.watching(self._label, origin):
-            Runner(self, handle, concurrency, seconds, stop).run()
+            Runner(self, handle, concurrency, seconds, stop, lambda _: limits).run()
 
 
 class Queue(Consumer):
@@ -293,12 +309,13 @@ class Queue(Consumer):
         return self._client.call("queue.purge", topic=self._topic, dead=dead)["count"]
 
     def peek(self, *, dead: bool = False, limit: int = 100,
-             state: State | None = None) -> list[dict[str, Any]]:
+             state: State | None = None, search: str | None = None) -> list[dict[str, Any]]:
         """Messages, or dead letters, as they stand there, without handing them out.
 
-        state: returns only the messages in this state."""
+        state: returns only the messages in this state.
+        search: returns only those whose payload or failure reason contains this text."""
         return [self._decoded(line, "message") for line in paging.run(
-            paging.peek(self._topic, dead, limit, state), self._client.call)]
+            paging.peek(self._topic, dead, limit, state, search), self._client.call)]
 
     def _decoded(self, record: dict[str, Any], *fields: str) -> dict[str, Any]:
         """Applies the serializer to these fields. A value that it rejects stays JSON, so that
@@ -314,6 +331,23 @@ class Queue(Consumer):
         and the tries that failed, for that time after its end as well. NotFound: it is not
         known any more."""
         return self._decoded(self._client.call("queue.job", id=id), "progress", "result")
+
+    def status(self, id: str) -> records.JobStatus:
+        """`job` as a typed record."""
+        return self.wait(id, timeout=0)
+
+    def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
+        """Returns the job's status once it is done, dead or removed, or its current status after
+        `timeout` seconds. In a topic without keep_ms, the end of a job raises NotFound."""
+        return self._status(paging.run(paging.wait(id, timeout), self._client.call))
+
+    def _status(self, response: dict[str, Any]) -> records.JobStatus:
+        return records.JobStatus._of(self._decoded(response, "progress", "result"))
+
+    def cancel(self, id: str) -> bool:
+        """Deletes the job in any state, and returns whether it existed. A running handler sees
+        `Job.is_cancelled` after its next extension."""
+        return paging.run(paging.cancel(id), self._client.call)
 
     def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         """Requeues all dead letters that exist now, or the oldest `limit`, and returns their

@@ -42,5 +42,8 @@ class Queues(Consumer):
     def _visibility(self) -> float:
         return min(queue._visibility() for queue in self._queues)
 
+    def _only(self, topic: str) -> Queues:
+        return Queues(self._client, [topic], "strict", self._selection[1].get("consumer"))
+
     def __repr__(self) -> str:
         return f"<rukun.Queues {self.topics}>"

@@ -1,9 +1,13 @@
-"""The dictionaries that listings return. Their fields are those of the API reference: a field
-that ends in `_at` is a Unix time in milliseconds, and one that ends in `_ms` is a duration."""
+"""The records that listings and `Queue.status` return. Their fields are as in the API reference:
+a field that ends in `_at` is a Unix time in milliseconds, and one in `_ms` is a duration."""
 
 from __future__ import annotations
 
-from typing import Any, TypedDict
+import dataclasses
+from collections.abc import Mapping
+from typing import Any, Literal, TypedDict
+
+ENDED_STATES = ("done", "dead", "removed")
 
 
 class _Subscription(TypedDict):
@@ -89,3 +93,41 @@ class Holder(_Holder, total=False):
     granted_at: int
     lease_left_ms: int
     count: int
+
+
+class _Failure(TypedDict):
+    consumer: str
+    taken_at: int
+    ended_at: int
+    end: Literal["failed", "timed_out"]
+
+
+class Failure(_Failure, total=False):
+    reason: str
+
+
+@dataclasses.dataclass(frozen=True)
+class JobStatus:
+    """The fields from `consumer` on are recorded only if the topic has `keep_ms`."""
+
+    topic: str
+    state: Literal["ready", "delayed", "in_flight", "done", "dead", "removed"]
+    attempts: int
+    failures: int
+    published_at: int
+    reason: str | None = None
+    consumer: str | None = None
+    taken_at: int | None = None
+    ended_at: int | None = None
+    progress: Any = None
+    result: Any = None
+    tries: list[Failure] = dataclasses.field(default_factory=list)
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state in ENDED_STATES
+
+    @classmethod
+    def _of(cls, response: Mapping[str, Any]) -> JobStatus:
+        return cls(**{field.name: response[field.name] for field in dataclasses.fields(cls)
+                      if field.name in response})

@@ -12,7 +12,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, notices, termination, values
+from .handling import crashes, follow_ups
+from .handling.limits import Limits
 from .job import BaseJob, Job
+from .limiter import Decision, Limiter
 from .settling import Settler
 
 if TYPE_CHECKING:
@@ -23,6 +26,8 @@ log = logging.getLogger("rukun")
 POLL_SECONDS = 20.0
 RETRY_SECONDS_MAX = 5.0
 _BATCH_MAX = 1000
+#: How often a timeout checks whether the handler's own ack or nack has ended.
+SETTLING_CHECK_SECONDS = 0.05
 
 
 def check_handler(handle: object, concurrency: int) -> None:
@@ -42,6 +47,8 @@ def pause_after(error: errors.Error, pause: float) -> float:
 
 
 def log_failure(job: BaseJob, error: Exception) -> None:
+    if job._timeout is not None:
+        return  # the timeout was logged
     label = BaseJob.__repr__(job)  # the same text for both clients
     if isinstance(error, errors.Error):
         log.warning("rukun: %s: %s: %s", job.topic, label, error)
@@ -52,13 +59,15 @@ def log_failure(job: BaseJob, error: Exception) -> None:
 class Runner:
     """The threads of one `run`.
 
+    limits_of: the limits of a topic's handler.
     grace: the seconds for which running handlers can continue after a stop.
     fatal: errors that end the run if no poll has succeeded yet. Others are retried.
     on_tick: called several times per second, in the thread of `run`."""
 
     def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
-                 visibility: float | None, stop: threading.Event | None, *,
-                 grace: float = math.inf, fatal: tuple[type[errors.Error], ...] = (),
+                 visibility: float | None, stop: threading.Event | None,
+                 limits_of: Callable[[str], Limits], *, grace: float = math.inf,
+                 fatal: tuple[type[errors.Error], ...] = (),
                  on_tick: Callable[[], None] = lambda: None):
         check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
@@ -68,6 +77,7 @@ class Runner:
         self._concurrency = concurrency
         self._visibility = visibility
         self._stop = stop or threading.Event()
+        self._limits_of = limits_of
         self._grace = grace
         self._fatal = fatal
         self._on_tick = on_tick
@@ -77,9 +87,10 @@ class Runner:
         self._is_terminated = False
         self._cancel = _rukun.cancel()
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
-        self._threads: list[threading.Thread] = []
+        self._threads: set[threading.Thread] = set()  # without the abandoned ones
         self._running: set[Job] = set()
-        self._changed = threading.Condition()  # guards _running and _concurrency
+        self._timed: set[Job] = set()  # whose handlers run and can still time out
+        self._changed = threading.Condition()  # guards these three and _concurrency
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
@@ -115,33 +126,51 @@ class Runner:
             self._stop.set()
         self._is_ending.set()
         with self._changed:
-            self._changed.notify()
+            self._changed.notify_all()
         self._cancel.set()
         self._settler.stop()
         log.info("rukun: %s: stopping, with %d jobs running", self._source._label,
                  len(self._running))
         if poller.is_alive():
             poller.join()
-        for thread in self._threads:
-            left = max(until - time.monotonic(), 0)
-            thread.join(None if left > threading.TIMEOUT_MAX else left)
+
+        def left() -> float:
+            return min(max(until - time.monotonic(), 0), threading.TIMEOUT_MAX)
+
+        with self._changed:
+            self._changed.wait_for(lambda: not self._running, left())
+            threads = list(self._threads)
+        for thread in threads:
+            thread.join(left())
         self._settler.close()
 
     def _poll(self) -> None:
         try:
             while free := self._wait_for_slots():
-                for job in self._take(free):
-                    if self._is_stopping:
-                        job._give_back()
-                    else:
-                        self._start(job)
+                jobs = self._take(self._source, free, POLL_SECONDS)
+                while (topic := crashes.suspect_topic(jobs)) is not None:
+                    self._run_alone(jobs)
+                    jobs = self._take(self._source._only(topic), 1, 0)
+                self._start_all(jobs)
         except (errors.Cancelled, errors.Closed):
             pass
         except Exception as error:
             self._failure = error
         finally:
-            for _ in self._threads:
+            for _ in range(len(self._threads)):
                 self._jobs.put(None)
+
+    def _run_alone(self, jobs: list[Job]) -> None:
+        held, others = crashes.split(jobs, bool(self._running))
+        for job in others:
+            job._give_back()
+        self._wait_until_idle()
+        self._start_all([job for job in held if not job.is_lost])
+        self._wait_until_idle()
+
+    def _wait_until_idle(self) -> None:
+        with self._changed:
+            self._changed.wait_for(lambda: self._is_stopping or not self._running)
 
     def _wait_for_slots(self) -> int:
         """Returns the number of free slots, or 0 at the end."""
@@ -150,31 +179,38 @@ class Runner:
                 lambda: self._is_stopping or len(self._running) < self._concurrency)
             return 0 if self._is_stopping else self._concurrency - len(self._running)
 
-    def _take(self, count: int) -> list[Job]:
+    def _take(self, source: Consumer, count: int, wait: float) -> list[Job]:
         pause = 0.0
         while not self._is_stopping:
             _rukun.cancel_use(self._cancel)
             try:
-                jobs = self._source.take(visibility=self._visibility, max=min(count, _BATCH_MAX),
-                                         wait=0 if self._fatal else POLL_SECONDS, keepalive=True)
+                jobs = source.take(visibility=self._visibility, max=min(count, _BATCH_MAX),
+                                   wait=0 if self._fatal else wait, keepalive=True)
                 self._fatal = ()
                 return jobs
             except errors.Error as error:
                 if isinstance(error, (errors.Cancelled, errors.Closed, *self._fatal)):
                     raise
-                log.warning("rukun: %s: cannot consume: %s", self._source._label, error)
+                log.warning("rukun: %s: cannot consume: %s", source._label, error)
                 self._is_ending.wait(pause := pause_after(error, pause))
             finally:
                 _rukun.cancel_use(None)  # requeueing must not be cancelled
         return []
 
+    def _start_all(self, jobs: list[Job]) -> None:
+        for job in jobs:
+            if self._is_stopping:
+                job._give_back()
+            else:
+                self._start(job)
+
     def _start(self, job: Job) -> None:
-        if len(self._running) >= len(self._threads):
-            thread = threading.Thread(target=self._work, daemon=True,
-                                      name=f"rukun-{self._source._label}-{len(self._threads)}")
-            thread.start()
-            self._threads.append(thread)
         with self._changed:
+            if len(self._running) >= len(self._threads):
+                thread = threading.Thread(target=self._work, daemon=True,
+                                          name=f"rukun-{self._source._label}-{len(self._threads)}")
+                thread.start()
+                self._threads.add(thread)
             self._running.add(job)
         self._jobs.put(job)
 
@@ -189,23 +225,63 @@ class Runner:
                     raise
                 log.exception("rukun: %s: %r was interrupted and requeued", job.topic, job)
                 is_interrupted = True
-            if job._is_inherited:
-                return  # the handler has forked, and this is the child
+            if job._is_inherited or job._timeout is not None:
+                return  # this is a forked child of the handler, or an abandoned thread
             with self._changed:
                 self._running.remove(job)
                 if is_interrupted:  # as in 0.1.0, the other handlers continue
                     self._concurrency -= 1
-                self._changed.notify()
+                self._changed.notify_all()
 
     def _process(self, job: Job) -> None:
         job._settler = self._settler
+        limits = self._limits_of(job.topic)
         try:
             with job:
-                self._call_handler(job)
+                if limits.limiter is not None:
+                    limits.admit(_take_token(limits.limiter))
+                if limits.timeout is None:
+                    messages = self._call_handler(job)
+                else:
+                    messages = self._call_with_timeout(job, limits.timeout)
+                if messages:
+                    job.ack(publish=messages)
         except Exception as error:
             log_failure(job, error)
 
-    def _call_handler(self, job: Job) -> None:
+    def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
+        timer = threading.Timer(timeout, self._abandon, [job, timeout, threading.current_thread()])
+        timer.daemon = True
+        job._limit_keepalive(timeout)
+        self._timed.add(job)
+        try:
+            timer.start()
+            return self._call_handler(job)
+        finally:
+            if not job._is_inherited:  # in a child, the locks may be held forever
+                timer.cancel()
+                with self._changed:
+                    self._timed.discard(job)
+
+    def _abandon(self, job: Job, timeout: float, thread: threading.Thread) -> None:
+        """A thread cannot be cancelled, so another one takes its place."""
+        while job._is_settling:  # backpressure is no failure
+            time.sleep(SETTLING_CHECK_SECONDS)
+        with self._changed:
+            if job not in self._timed:
+                return
+            nack = job._time_out(timeout)
+            self._threads.remove(thread)
+        if nack is not None:
+            with job._requeueing():
+                job._send(nack)
+        with self._changed:
+            self._running.remove(job)
+            self._changed.notify_all()
+
+    def _call_handler(self, job: Job) -> list[Any]:
+        """Returns the follow-up messages."""
+        created = follow_ups.watch()
         try:
             result = self._handle(job)
         except BaseException as error:
@@ -219,3 +295,11 @@ class Runner:
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; use a rukun.aio queue")
+        return follow_ups.find(job, result, created)
+
+
+def _take_token(limiter: Limiter) -> Decision | errors.Error:
+    try:
+        return limiter.take()
+    except errors.Error as error:
+        return error

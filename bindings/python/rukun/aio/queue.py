@@ -9,19 +9,18 @@ import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
-from .. import _rukun, errors, failures, filters, paging, records, restarts, runner, termination
+from .. import _rukun, errors, failures, filters, paging, records, restarts, runner
 from .. import queue as _queue
 from .. import queues as _queues
 from .. import values
-from ..job import SETTLING_FAILED, UNSETTLED, BaseJob, Request, log
+from ..handling.limits import Limits
+from ..job import UNSETTLED, BaseJob, Request, Snooze
 from ..messages import Message, publish_options
 from ..values import Duration
-from .calls import Calls, awaited, until_over
+from .calls import Calls, until_over
+from .limiter import Limiter
+from .runner import Runner, together
 
-#: Tasks that are cancelled together hear of it within this time. What is given back before
-#: would go to one that is cancelled as well, and cost the message a delivery each time.
-_TOGETHER_SECONDS = 0.01
-_SIGNAL_SECONDS = 0.5
 #: As in rukun_queue_return: the deadline of queue.return, and the errors that make it a nack.
 _RETURN_MS = 2000
 _RETURN_UNSUPPORTED = (errors.NotFound, errors.Invalid, errors.MethodNotAllowed,
@@ -56,13 +55,16 @@ class Job(BaseJob):
 
     async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
                       request: Request) -> None:
+        with self._settling():
+            await self._send(outside_worker, request)
+
+    async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request) -> None:
         name, arguments = request
         start = getattr(_rukun, name + "_start")
         if self._settler is None:
             await outside_worker(start, await self._calls.handle(), *arguments)
         else:
             await self._calls.settle(self._settler, start, await self._calls.handle(), *arguments)
-        self.is_settled = True
 
     async def progress(self, value: Any) -> None:
         await self._calls.call("queue.progress", id=self.id,
@@ -100,6 +102,9 @@ class Job(BaseJob):
             task.exception()  # nobody hears of it
             raise
 
+    async def snooze(self, delay: Duration) -> None:
+        await self._settle(self._calls.run, self._snooze(delay))
+
     async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,
                               values.milliseconds(visibility, "visibility"))
@@ -123,20 +128,20 @@ class Job(BaseJob):
 
     async def __aexit__(self, kind: type[BaseException] | None,
                         error: BaseException | None,
-                        trace: types.TracebackType | None) -> None:
+                        trace: types.TracebackType | None) -> bool:
+        if isinstance(error, Snooze) and self._is_open:
+            with self._requeueing():
+                await self._settle(self._calls.finish, self._snooze(error.delay))
         action = self._at_exit(error)
         if action == "ack":
             await self._settle(self._calls.finish, self._ack(None, None))
         elif action == "nack":
-            await self._leave(None, SETTLING_FAILED if error is None else error)
+            await self._leave(None, self._reason(error))
         elif action == "release":
             if isinstance(error, asyncio.CancelledError):
-                await _together()
+                await together()
             await self._give_back()
-
-
-async def _together() -> None:
-    await until_over(asyncio.ensure_future(asyncio.sleep(_TOGETHER_SECONDS)))
+        return isinstance(error, Snooze)
 
 
 class Consumer:
@@ -148,6 +153,9 @@ class Consumer:
 
     async def _visibility(self) -> float:
         raise NotImplementedError
+
+    def _only(self, topic: str) -> Consumer:
+        return type(self)(self._inner._only(topic), self._calls)
 
     async def take(self, *, visibility: Duration | None = None, max: int = 1,
                    wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
@@ -166,7 +174,7 @@ class Consumer:
         return jobs
 
     async def _refuse(self, deliveries: Any) -> None:
-        await _together()
+        await together()
         for job in self._jobs(deliveries):
             await job._give_back()
 
@@ -194,7 +202,7 @@ class Consumer:
                         yield job
                     finally:
                         if not job._is_done_with:
-                            await _together()
+                            await together()
                             await job._leave(0, UNSETTLED)
             finally:
                 await self._give_back(taken)
@@ -202,7 +210,7 @@ class Consumer:
     async def _give_back(self, jobs: list[Job]) -> None:
         left = [job for job in jobs if not job._is_done_with]
         if left:
-            await _together()
+            await together()
         for job in left:
             await job._give_back()
 
@@ -218,11 +226,14 @@ class Consumer:
         return True
 
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
-                  visibility: Duration | None = None, stop: asyncio.Event | None = None) -> None:
+                  visibility: Duration | None = None, stop: asyncio.Event | None = None,
+                  timeout: Duration | None = None, limit: Limiter | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time.
 
         When `stop` is set, or on SIGTERM as in `rukun.Queue.run`, running handlers finish and it
-        returns. If its task is cancelled, they are cancelled too and their jobs are requeued."""
+        returns. If its task is cancelled, they are cancelled too and their jobs are requeued.
+        `timeout` cancels a handler's task."""
+        limits = Limits(timeout, limit)
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         topic = self._inner._label
@@ -233,7 +244,7 @@ class Consumer:
             await asyncio.sleep(restarts.EXIT_SECONDS)  # another task may be cleaning up
             restarts.end(topic)
         with restarts.watching(topic, origin):
-            await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
+            await Runner(self, handle, concurrency, seconds, stop or asyncio.Event(), limits).run()
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
@@ -318,14 +329,24 @@ class Queue(Consumer):
         return int((await self._call("queue.purge", dead=dead))["count"])
 
     async def peek(self, *, dead: bool = False, limit: int = 100,
-                   state: _queue.State | None = None) -> list[dict[str, Any]]:
-        return [self._inner._decoded(line, "message")
-                for line in await paging.run_async(paging.peek(self.topic, dead, limit, state),
-                                                   self._calls.call)]
+                   state: _queue.State | None = None,
+                   search: str | None = None) -> list[dict[str, Any]]:
+        return [self._inner._decoded(line, "message") for line in await paging.run_async(
+            paging.peek(self.topic, dead, limit, state, search), self._calls.call)]
 
     async def job(self, id: str) -> dict[str, Any]:
         return self._inner._decoded(await self._calls.call("queue.job", id=id),
                                     "progress", "result")
+
+    async def status(self, id: str) -> records.JobStatus:
+        return await self.wait(id, timeout=0)
+
+    async def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
+        return self._inner._status(
+            await paging.run_async(paging.wait(id, timeout), self._calls.call))
+
+    async def cancel(self, id: str) -> bool:
+        return await paging.run_async(paging.cancel(id), self._calls.call)
 
     async def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         return await paging.run_async(paging.redrive(self.topic, to, limit), self._calls.call)
@@ -348,113 +369,3 @@ class Queue(Consumer):
 
     async def consumers(self) -> list[records.Consumer]:
         return list((await self._call("queue.consumers"))["consumers"])
-
-
-class _Runner:
-    """The tasks of one `Queue.run`."""
-
-    def __init__(self, queue: Consumer, handle: Callable[[Job], Awaitable[Any]],
-                 visibility: float | None, stop: asyncio.Event):
-        self._queue = queue
-        self._handle = handle
-        self._visibility = visibility
-        self._loop = asyncio.get_running_loop()
-        self._stop = stop
-        self._settler = runner.settler_of(queue._inner)
-        self._is_stopping = False
-        self._is_cancelling = False  # this runner cancels its handlers
-        self._idle: set[asyncio.Task[Any] | None] = set()  # workers that wait for a job
-
-    async def run(self, concurrency: int) -> None:
-        with termination.on_sigterm(self._terminate):
-            # SIGTERM is watched first, or only the other runs would see one that arrives now.
-            if self._visibility is None:
-                # An error, such as a missing permission, reaches the caller.
-                with errors.ignoring_outage():
-                    await self._queue._visibility()
-            workers = [asyncio.ensure_future(self._work()) for _ in range(concurrency)]
-            tasks = [asyncio.ensure_future(self._watch_stop()), *workers]
-            try:
-                done, _ = await asyncio.wait(workers, return_when=asyncio.FIRST_EXCEPTION)
-                await asyncio.gather(*done)
-            finally:
-                self._is_stopping = self._is_cancelling = True
-                for task in tasks:
-                    task.cancel()
-                for task in tasks:
-                    await until_over(task)
-                self._settler.close()
-
-    def _terminate(self) -> None:
-        self._is_stopping = True
-        if not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._stop.set)
-
-    async def _watch_stop(self) -> None:
-        # A signal that arrives just before the loop sleeps is handled only when it wakes up.
-        stopped = asyncio.ensure_future(self._stop.wait())
-        try:
-            while not stopped.done():
-                await asyncio.wait([stopped], timeout=_SIGNAL_SECONDS)
-        finally:
-            stopped.cancel()
-        self._is_stopping = True
-        self._settler.stop()
-        for worker in filter(None, self._idle):
-            worker.cancel()
-
-    async def _work(self) -> None:
-        worker = asyncio.current_task()
-        while not self._is_stopping:
-            self._idle.add(worker)
-            try:
-                jobs = await self._take()
-            except errors.Closed:
-                return
-            except asyncio.CancelledError:
-                if self._is_stopping:
-                    return
-                raise
-            finally:
-                self._idle.remove(worker)
-            if self._is_stopping:
-                await self._queue._give_back(jobs)
-                return
-            for job in jobs:
-                await self._process(job)
-
-    async def _take(self) -> list[Job]:
-        pause = 0.0
-        while not self._is_stopping:
-            try:
-                return await self._queue.take(visibility=self._visibility,
-                                              wait=runner.POLL_SECONDS, keepalive=True)
-            except errors.Closed:
-                raise
-            except errors.Error as error:
-                log.warning("rukun: %s: cannot consume: %s", self._queue._inner._label, error)
-                await asyncio.sleep(pause := runner.pause_after(error, pause))
-        return []
-
-    async def _process(self, job: Job) -> None:
-        job._settler = self._settler
-        try:
-            async with job:
-                await self._call_handler(job)
-        except Exception as error:
-            runner.log_failure(job, error)
-
-    async def _call_handler(self, job: Job) -> None:
-        """A cancellation that is not meant for `run`, such as that of a task which the handler
-        awaits, fails only the job."""
-        try:
-            await awaited(self._handle(job))
-        except asyncio.CancelledError as error:
-            if not self._is_cancelling:
-                await _together()  # asyncio.run() may cancel this task before the one of `run`
-            if self._is_cancelling or job._is_inherited:
-                raise
-            uncancel = getattr(asyncio.current_task(), "uncancel", lambda: 0)  # Python 3.11
-            while uncancel() > 0:
-                pass
-            raise RuntimeError(f"the handler raised {error!r}") from error

@@ -28,7 +28,8 @@ from typing import Any, TypeVar
 
 from .. import aio, errors, runner, schedule, termination, values
 from ..client import Client, deadline
-from ..messages import Message
+from ..handling.limits import Limits
+from ..limiter import Limiter
 from ..queue import Job
 from ..queues import Order
 from ..retries import call_with_fallback
@@ -54,6 +55,7 @@ class _Handler:
     is_async: bool
     settings: dict[str, Any]  # of queue.configure
     schedule: dict[str, Any] | None  # the fields of schedule.set
+    limits: Limits
 
 
 class Worker:
@@ -90,11 +92,16 @@ class Worker:
                 cron: str | None = None, every: Duration | None = None,
                 timezone: str | datetime.tzinfo | None = None,
                 missed: schedule.Missed | None = None,
-                overlap: schedule.Overlap | None = None) -> Callable[[F], F]:
+                overlap: schedule.Overlap | None = None, timeout: Duration | None = None,
+                limit: Limiter | aio.Limiter | None = None) -> Callable[[F], F]:
         """Registers a function or an async function, which receives each job of the topic.
 
         A return acks the job, and an exception nacks it. A returned `rukun.Message`, or a list of
-        them, is published atomically with the ack.
+        them, is published atomically with the ack. Raise `rukun.Snooze` to postpone the job.
+
+        timeout: fails the attempt after this time. An async handler is cancelled, and the thread
+            of a blocking one is abandoned.
+        limit: a rate limiter. Each job takes a token, or is snoozed if there is none.
 
         These become settings of the topic when the worker starts:
         retries: deliveries after the first one, before the job is dead-lettered.
@@ -109,6 +116,7 @@ class Worker:
         timing = values.options(cron=cron, every=every, timezone=timezone, missed=missed,
                                 overlap=overlap)
         fields = schedule.set_fields(self.client._codec, topic, **timing) if timing else None
+        limits = Limits(timeout, limit)
 
         def register(function: F) -> F:
             runner.check_handler(function, 1)
@@ -118,7 +126,7 @@ class Worker:
                 raise ValueError(f"topic {topic!r} already has a handler")
             is_async = any(map(inspect.iscoroutinefunction,
                                (inspect.unwrap(function), function, type(function).__call__)))
-            self._handlers[topic] = _Handler(function, is_async, settings, fields)
+            self._handlers[topic] = _Handler(function, is_async, settings, fields, limits)
             return function
         return register
 
@@ -140,7 +148,8 @@ class Worker:
             values.seconds(self.shutdown_timeout, "shutdown_timeout")
         defaults = _retry_settings(retries, backoff, None)
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
-                                values.seconds(self.visibility, "visibility"), event, grace=grace,
+                                values.seconds(self.visibility, "visibility"), event,
+                                lambda topic: self._handlers[topic].limits, grace=grace,
                                 fatal=_FATAL,
                                 on_tick=functools.partial(self._declare_again, names, defaults))
         terminated: list[bool] = []
@@ -202,7 +211,7 @@ class Worker:
             error.args = (f"cannot set up the handler of {topic!r}: {error}",)
             raise
 
-    def _handle(self, stop: threading.Event, job: Job) -> None:
+    def _handle(self, stop: threading.Event, job: Job) -> Any:
         try:
             result = self._call(self._handlers[job.topic], job)
         except KeyboardInterrupt:
@@ -211,15 +220,7 @@ class Worker:
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; define it with 'async def'")
-        if inspect.isgenerator(result) or inspect.isasyncgen(result):
-            raise TypeError("the handler returned a generator; return a list instead")
-        items = result if isinstance(result, (list, tuple)) else [result]
-        if any(isinstance(item, Message) for item in items):
-            if job.is_settled:
-                log.warning("rukun: %s: %r is already settled, so the messages that its handler "
-                            "returned are not published", job.topic, job)
-            else:
-                job.ack(publish=items)
+        return result
 
     def _call(self, handler: _Handler, job: Job) -> Any:
         """A blocking decorator around an async function also runs in the job's thread, because
@@ -228,15 +229,24 @@ class Worker:
             if not handler.is_async:
                 return handler.function(job)
             result = handler.function(aio.Job._view(job, self.aio._calls))
-        return self._loop.run(self._await(result)) if inspect.isawaitable(result) else result
+        if not inspect.isawaitable(result):
+            return result
+        return self._loop.run(self._await(job, result))
 
-    async def _await(self, result: Awaitable[Any]) -> Any:
+    async def _await(self, job: Job, result: Awaitable[Any]) -> Any:
+        task, loop = asyncio.current_task(), asyncio.get_running_loop()
+        assert task is not None
+        job._on_timeout = functools.partial(loop.call_soon_threadsafe, task.cancel)
+        if job._timeout is not None:  # the loop was blocked
+            task.cancel()
         try:
             return await result
         except asyncio.CancelledError:
             if not self._has_unfinished_jobs:
                 raise
             return None  # the shutdown has requeued the job
+        finally:
+            job._on_timeout = None
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"

@@ -60,10 +60,15 @@ class TaskCommands(Commands):
         return {"jobs": jobs}
 
     async def queue_run(self, command: Fields) -> None:
-        async def handle(job: rukun.aio.Job) -> None:
-            await self._callback(command, self.job_fields(job))
+        async def handle(job: rukun.aio.Job) -> Any:
+            try:
+                return await self._callback(command, self.job_fields(job))
+            except asyncio.CancelledError:
+                if job.is_lost:  # a timeout, which the protocol wants ignored
+                    await asyncio.Event().wait()
+                raise
         await self.queue(command).run(handle, stop=self._stops[command["id"]],
-                                      **options(command, "concurrency", "visibility_ms"))
+                                      **self.run_options(command))
 
     async def cache_fill(self, command: Fields) -> Fields:
         async def compute() -> Any:

@@ -44,10 +44,26 @@ def options(command: Fields, *names: str) -> Fields:
             else command[name] for name in names if name in command}
 
 
+def follow_up(item: Fields) -> rukun.Message:
+    return rukun.Message(item["topic"], decode(item["data"]))
+
+
+def status_fields(status: rukun.JobStatus) -> Fields:
+    fields = {"state": status.state, "attempts": status.attempts, "failures": status.failures,
+              "reason": status.reason,
+              "result": None if status.result is None else encode(status.result)}
+    return {name: value for name, value in fields.items() if value is not None}
+
+
 def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     if "fail" in message:
         raise CallbackError(message["fail"])
+    if "snooze_ms" in message:
+        raise rukun.Snooze(message["snooze_ms"] / 1000)
+    if "publish" in message:
+        messages = map(follow_up, message["publish"])
+        return messages if message.get("lazy") else list(messages)
     return decode(message["value"]) if "value" in message else None
 
 
@@ -193,8 +209,7 @@ class Commands:
         return {"jobs": [self.job_fields(job) for job in jobs]}
 
     async def job_ack(self, command: Fields) -> None:
-        messages = [rukun.Message(item["topic"], decode(item["data"]))
-                    for item in command.get("publish", ())]
+        messages = list(map(follow_up, command.get("publish", ())))
         await done(self.jobs[command["job"]].ack(publish=messages or None))
 
     async def job_nack(self, command: Fields) -> None:
@@ -206,11 +221,30 @@ class Commands:
     async def job_release(self, command: Fields) -> None:
         await done(self.jobs[command["job"]].release())
 
+    async def job_snooze(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].snooze(**options(command, "delay_ms")))
+
     async def job_extend(self, command: Fields) -> None:
         await done(self.jobs[command["job"]].extend(**options(command, "visibility_ms")))
 
     async def job_state(self, command: Fields) -> Fields:
-        return {"lost": self.jobs[command["job"]].is_lost}
+        job = self.jobs[command["job"]]
+        return {"lost": job.is_lost, "cancelled": job.is_cancelled}
+
+    def run_options(self, command: Fields) -> Fields:
+        limit = command.get("limit")
+        return {"limit": limit and self._limiter(command | limit),
+                **options(command, "concurrency", "visibility_ms", "timeout_ms")}
+
+    async def queue_cancel(self, command: Fields) -> Fields:
+        return {"existed": await done(self.queue(command).cancel(command["message_id"]))}
+
+    async def queue_status(self, command: Fields) -> Fields:
+        return status_fields(await done(self.queue(command).status(command["message_id"])))
+
+    async def queue_wait(self, command: Fields) -> Fields:
+        return status_fields(await done(self.queue(command).wait(
+            command["message_id"], options(command, "wait_ms").get("wait"))))
 
     async def queue_redrive(self, command: Fields) -> Fields:
         return {"moved": await done(self.queue(command).redrive())}

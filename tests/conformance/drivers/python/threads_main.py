@@ -73,8 +73,7 @@ class ThreadCommands(Commands):
 
     async def queue_run(self, command: Fields) -> None:
         self.queue(command).run(lambda job: self._callback(command, self.job_fields(job)),
-                                stop=self._stops[command["id"]],
-                                **options(command, "concurrency", "visibility_ms"))
+                                stop=self._stops[command["id"]], **self.run_options(command))
 
     async def cache_fill(self, command: Fields) -> Fields:
         return {"value": encode(self.memoized(command, lambda: self._callback(command, {}))())}
