@@ -69,7 +69,7 @@ set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua held.lua hooks.lua jobs.lua
+    init.lua async.lua cache.lua calls.lua failures.lua handlers.lua held.lua hooks.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
     resty_calls.lua resty_cluster.lua resty_leases.lua values.lua versions.lua)
 endif()

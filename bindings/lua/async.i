@@ -14,6 +14,7 @@ OUT(rukun_completions)
 
 %{
 #include <poll.h>
+#include <time.h>
 
 static int ids_push(lua_State *L, const rukun_pending *ended)
 {
@@ -94,6 +95,14 @@ static void completions_wait(rukun_completions *completions, int ms)
 {
     struct pollfd fd = {rukun_completions_fd(completions), POLLIN, 0};
     (void)poll(&fd, 1, ms);
+}
+
+/* A monotonic clock in seconds, which Lua lacks. */
+static double clock_now(void)
+{
+    struct timespec now = {0, 0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 %}
 

@@ -31,6 +31,7 @@ build = {
             ["rukun.cache"] = "bindings/lua/rukun/cache.lua",
             ["rukun.calls"] = "bindings/lua/rukun/calls.lua",
             ["rukun.failures"] = "bindings/lua/rukun/failures.lua",
+            ["rukun.handlers"] = "bindings/lua/rukun/handlers.lua",
             ["rukun.held"] = "bindings/lua/rukun/held.lua",
             ["rukun.hooks"] = "bindings/lua/rukun/hooks.lua",
             ["rukun.jobs"] = "bindings/lua/rukun/jobs.lua",

@@ -114,6 +114,21 @@ function tests.limiter(client, name)
     assert(not pcall(client.limiter, client, "no rate", {}))
 end
 
+function tests.search_and_suspects(client, name)
+    local queue = client:queue(name "suspects")
+    assert(queue:configure({ deliveries_max = 2 }))
+    assert(queue:publish("order 41") and queue:publish("Order 42", { delay = 3600 }))
+    local found = assert(queue:peek({ search = "order 42" }))
+    same({ #found, found[1].message }, { 1, "Order 42" })
+    local first = assert(queue:take({ wait = 30, visibility = 0.1 }))[1]
+    local second = next_job(queue)
+    same({ first.alone, first.last_attempt, second.alone, second.last_attempt },
+         { false, false, true, true })
+    assert(not pcall(second.snooze, second))
+    assert(not pcall(second.ack, second, nil,
+                     { publish = { { topic = "a", data = 1 }, b = { topic = "b", data = 2 } } }))
+end
+
 function tests.quotas(client, name)
     assert(client:set_quota(name "q/", { objects_max = 5, bytes_max = math.huge }))
     same(assert(client:quotas(name ""))[1].objects_max, 5)

@@ -65,6 +65,28 @@ def test_a_job_is_kept_alive_with_the_timeout_of_its_own_topic(cluster):
     """)
 
 
+@pytest.mark.full
+def test_a_timeout_ends_a_lua_handler(cluster):
+    """The first handler loops. The second one blocks until its keepalive has ended."""
+    lua(endpoints_of(cluster), """
+        local queue, problems = client:queue("lua/timeout"), {}
+        assert(queue:configure({ deliveries_max = 1, keep_ms = 600000 }))
+        local ids = assert(queue:publish_many({ "loop", "block" }))
+        pcall(queue.run, queue, function(job)
+            while job.data == "loop" do end
+            job:extend(0.2)
+            queue:wait(job.id, 60)
+        end, { timeout = 0.5, on_error = function(problem, job)
+            problems[#problems + 1] = problem
+            if #problems == 2 then error("stop") end
+        end })
+        local reason = "the handler exceeded its timeout of 0.5 s"
+        assert(problems[1] == reason and problems[2] == reason, problems[1])
+        assert(queue:status(ids[1]).reason:sub(1, #reason) == reason and debug.gethook() == nil)
+        assert(queue:status(ids[2]).tries[1]["end"] == "timed_out")
+    """)
+
+
 def test_a_retried_take_keeps_its_request_id_and_a_denied_one_does_not(node):
     seen = []
 

@@ -58,6 +58,7 @@ for name, shape in pairs {
     lock_extend = done, lock_upgrade = done, election_campaign = same,
     queue_publish = first, queue_publish_many = same, queue_consume = same,
     queue_ack = done, queue_ack_publish = done, queue_fail = done, queue_extend = done,
+    queue_snooze = done,
     cache_put = same, cache_get = found, near_get = found, cache_delete = flag, cache_add = same,
     limit_take = same, call = same,
 } do

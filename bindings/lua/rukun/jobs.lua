@@ -7,6 +7,7 @@ local options_of = require "rukun.options"
 local milliseconds, check, set = options_of.milliseconds, options_of.check, options_of.set
 
 local PAGE = 1000
+local WAIT_SECONDS_MAX = 60 -- of one HTTP request
 
 local Client, Queue = {}, {}
 
@@ -134,15 +135,46 @@ function Queue:consumers()
     return field("consumers", self.client:call("queue.consumers", { topic = self.topic }))
 end
 
-local peek_known = set("state", "dead", "limit", "after")
+local peek_known = set("state", "dead", "limit", "after", "search")
 
 --- One page of messages as queue.peek returns them, and the next page's `after` if there is one;
---- or nil, message, code. options: state ("ready", "delayed" or "in_flight"), dead, limit, after.
+--- or nil, message, code. options: state ("ready", "delayed" or "in_flight"), dead, limit, after,
+--- search (a text in the payload or failure reason; a page can then be empty and have an `after`).
 function Queue:peek(options)
     local response, message, code, details =
         self.client:call("queue.peek", with({ topic = self.topic }, check(options, peek_known)))
     if not response then return nil, message, code, details end
     return response.messages, response.after
+end
+
+--- The job with that message ID, as queue.job returns it; or nil, message, code.
+function Queue:status(id)
+    return self.client:call("queue.job", { id = id })
+end
+
+--- Deletes the job in any state. Returns whether it existed; or nil, message, code.
+function Queue:cancel(id)
+    local response, message, code, details = self.client:call("queue.delete", { id = id })
+    if code == "gone" then return false end
+    return field("deleted", response, message, code, details)
+end
+
+local ended_states = set("done", "dead", "removed")
+local outages = set("unavailable", "connect", "unknown_outcome", "not_leader", "dropped")
+
+-- A node can respond before the time is up, and an outage can outlast one request.
+local function wait_for_job(client, id, timeout_ms, now)
+    local ends = timeout_ms and now() + timeout_ms / 1000 or math.huge
+    while true do
+        local began = now()
+        local seconds = math.min(math.max(ends - began, 0), WAIT_SECONDS_MAX)
+        local job, message, code, details = client:call("queue.job", {
+            id = id, wait_ms = seconds > 0 and math.ceil(seconds * 1000) or nil })
+        if job and (ended_states[job.state] or now() >= ends) then return job end
+        if not job and not (outages[code] and began + seconds <= now() and now() < ends) then
+            return nil, message, code, details
+        end
+    end
 end
 
 --- The holders and waiters of a lock. A holder has owner, fence, session_name and granted_at.
@@ -255,11 +287,17 @@ function Client:quotas(prefix)
     return list(self, "quota.list", "quotas", prefixed(prefix))
 end
 
-local jobs = {}
+local jobs = { outages = outages }
 
---- Adds the methods to a queue class, whose objects have `client` and `topic`.
-function jobs.extend_queue(class)
+--- Adds the methods to a queue class, whose objects have `client` and `topic`. now() returns the
+--- seconds of a monotonic clock.
+function jobs.extend_queue(class, now)
     with(class, Queue)
+
+    --- Like status, once the job is done, dead or removed, or after `timeout` seconds (nil: never).
+    function class:wait(id, timeout)
+        return wait_for_job(self.client, id, options_of.wait(timeout, "timeout"), now)
+    end
 end
 
 --- Adds the methods to a client class. take(client, name, fields, wait_ms) returns the response of
@@ -284,7 +322,9 @@ local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "
 function jobs.follow_ups(options, convert)
     local items, given = {}, check(options, set("publish")).publish or {}
     local count = options_of.length(given, "publish")
-    if count == 0 and next(given) ~= nil then
+    local keys = 0
+    for _ in pairs(given) do keys = keys + 1 end
+    if keys ~= count then
         error("publish: expected a list of messages, such as { { topic = ..., data = ... } }", 3)
     end
     for i = 1, count do items[i] = convert(check(given[i], follow_up_known)) end

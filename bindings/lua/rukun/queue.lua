@@ -2,13 +2,14 @@
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local handlers = require "rukun.handlers"
 local shared = require "rukun.jobs"
 local values = require "rukun.values"
 
 local VISIBILITY_DEFAULT_MS = 30000
 local VISIBILITY_CACHE_SECONDS = 10
 
-local outages = values.set("unavailable", "connect", "unknown_outcome", "not_leader", "dropped")
+local outages = shared.outages
 
 local function publish_options(given)
     return {
@@ -29,7 +30,8 @@ end
 
 -- jobs -----------------------------------------------------------------------------------
 
---- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant.
+--- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant, alone (its
+--- deliveries keep timing out, so run nothing else in the process meanwhile), last_attempt.
 ---
 ---     local job <close> = ...
 ---
@@ -38,6 +40,12 @@ end
 local Job = {}
 Job.__index = Job
 Job.__name = "rukun.Job"
+
+-- Takes the results of a call that settles the job.
+local function settled(job, ok, message, code, details)
+    if ok then job.is_settled = true else job.settling_error = message end
+    return ok and true, message, code, details
+end
 
 local function follow_up(item)
     return { item.topic, values.encode(item.data, item.raw), publish_options(item) }
@@ -48,19 +56,16 @@ end
 --- options.publish: a list of messages that are published if and only if the ack is accepted.
 --- Each has topic, data and the options of queue:publish, except a fence.
 function Job:ack(result, options)
-    local ok, message, code, details
+    local may_ack = self.may_ack
+    self.may_ack = false -- invalid follow-ups raise an error, which the handler may catch
     local follow_ups = shared.follow_ups(options, follow_up)
     if follow_ups then
-        self.may_ack = false
-        ok, message, code, details = core.queue_ack_publish(
-            self.client.handle, self.id, result ~= nil and values.encode(result) or nil, follow_ups)
-    elseif result == nil then
-        ok, message, code, details = core.queue_ack(self.client.handle, self.id)
-    else
-        ok, message, code, details = self.client:call("queue.ack", { id = self.id, value = result })
+        return settled(self, core.queue_ack_publish(
+            self.client.handle, self.id, result ~= nil and values.encode(result) or nil, follow_ups))
     end
-    if ok then self.is_settled = true end
-    return ok and true, message, code, details
+    self.may_ack = may_ack
+    if result == nil then return settled(self, core.queue_ack(self.client.handle, self.id)) end
+    return settled(self, self.client:call("queue.ack", { id = self.id, value = result }))
 end
 
 --- How far it is, for queue:job. Kept where the topic is configured with keep_ms.
@@ -74,28 +79,29 @@ end
 --- reason: any text or error value; queue:job, the CLI and the web UI show its first 1024 bytes.
 function Job:nack(delay, reason)
     self.may_ack = false
-    local ok, message, code, details = core.queue_fail(
-        self.client.handle, self.id, values.wait(delay, "delay"), failures.reason(reason))
-    if ok then self.is_settled = true end
-    return ok, message, code, details
+    return settled(self, core.queue_fail(
+        self.client.handle, self.id, values.wait(delay, "delay"), failures.reason(reason)))
 end
 
 --- It can never be done: a dead letter at once. The reason stays with the message as its header
 --- "rukun-reason".
 function Job:reject(reason)
     self.may_ack = false
-    local ok, message, code, details = core.queue_reject(self.client.handle, self.id, reason)
-    if ok then self.is_settled = true end
-    return ok, message, code, details
+    return settled(self, core.queue_reject(self.client.handle, self.id, reason))
 end
 
 --- Gives the message back as if it had not been handed out: it counts neither as a delivery nor
 --- as a failure.
 function Job:release()
     self.may_ack = false
-    local ok, message, code, details = core.queue_return(self.client.handle, self.id)
-    if ok then self.is_settled = true end
-    return ok, message, code, details
+    return settled(self, core.queue_return(self.client.handle, self.id))
+end
+
+--- Postpones the job by `delay` seconds without using an attempt.
+function Job:snooze(delay)
+    self.may_ack = false
+    return settled(self, core.queue_snooze(self.client.handle, self.id,
+                                           values.milliseconds(delay or false, "delay")))
 end
 
 --- From now on the message stays out of others' sight for that many seconds.
@@ -105,8 +111,10 @@ function Job:extend(visibility)
 end
 
 --- True unless the job's keepalive has found it lost; then nil, message, code (stale_delivery,
---- gone, closed). Sends no request.
+--- also after the handler's timeout; gone, as after queue:cancel; closed). Sends no request.
 function Job:check()
+    local reason = handlers.timeout_of(self)
+    if reason then return nil, reason, "stale_delivery" end
     if not self.keepalive then return true end
     return core.keepalive_check(self.keepalive)
 end
@@ -119,7 +127,8 @@ end
 -- A plain ack after a failed nack, or a failed ack with follow-ups, would lose messages.
 local function finish(job)
     if job.may_ack then return job:ack() end
-    return job:nack(nil, "the handler returned after its attempt to settle the job had failed")
+    return job:nack(nil, "the handler returned after its attempt to settle the job had failed" ..
+                         (job.settling_error and ": " .. job.settling_error or ""))
 end
 
 function Job:__close(problem)
@@ -158,6 +167,8 @@ local function new_job(client, deliveries, index)
         headers = headers_of(deliveries, index),
         topic = core.delivery_topic(deliveries, index),
         tenant = core.delivery_tenant(deliveries, index),
+        alone = core.delivery_alone(deliveries, index) ~= 0,
+        last_attempt = core.delivery_last_attempt(deliveries, index) ~= 0,
         keepalive = core.delivery_keepalive(deliveries, index),
         raw = raw,
         data = data,
@@ -172,7 +183,7 @@ end
 local Queue = {}
 Queue.__index = Queue
 Queue.__name = "rukun.Queue"
-shared.extend_queue(Queue)
+shared.extend_queue(Queue, core.clock_now)
 
 local publish_known = values.set("id", "group", "delay", "priority", "ttl", "raw", "headers",
                                  "unique", "unique_until", "deliver_at", "fence", "fence_name",
@@ -298,10 +309,12 @@ end
 --- `false`, or with nil, message, code at a failure that trying again will not mend. An
 --- error in handle gives the message back with backoff; options.on_error(message, job) hears.
 --- The error and its traceback become the job's failure reason. The job's visibility is extended
---- while handle runs.
+--- while handle runs. options.timeout (seconds) fails a longer attempt. options.limit is a rate
+--- limiter: each job takes a token, or is snoozed if there is none.
 function Queue:run(handle, options)
     values.callable(handle, "handle")
     options = options or {}
+    local call = handlers.new(handle, options)
     local take = { visibility = options.visibility, wait = 20,
                    keepalive = options.visibility ~= nil or can_keep_alive(self) }
     while true do
@@ -312,7 +325,7 @@ function Queue:run(handle, options)
         end
         for _, job in ipairs(jobs or {}) do
             local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
-            local ok, result, reason = failures.call(handle, job)
+            local ok, result, reason = call(job)
             if ok and not job.is_settled then
                 finish(job)
             elseif not job.is_settled then
@@ -328,9 +341,7 @@ end
 --- What became of a message, by the id that publish gave: state, attempts, failures, reason; and
 --- where the topic is configured with keep_ms consumer, progress, result and tries, for that time
 --- after its end as well. Or nil, message, code.
-function Queue:job(id)
-    return self.client:call("queue.job", { id = id })
-end
+Queue.job = Queue.status
 
 function Queue:__tostring()
     return "rukun.Queue " .. self.topic

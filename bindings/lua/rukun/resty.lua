@@ -138,7 +138,8 @@ local function follow_up(item)
     return message_fields(item.topic, item.data, item)
 end
 
---- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant.
+--- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant, alone,
+--- last_attempt.
 local Job = {}
 Job.__index = Job
 
@@ -170,6 +171,11 @@ end
 --- Gives the message back as if it had not been handed out.
 function Job:release() return settle(self, "queue.return", {}) end
 
+--- Postpones the job by `delay` seconds without using an attempt.
+function Job:snooze(delay)
+    return settle(self, "queue.return", { delay_ms = milliseconds(delay or false, "delay") })
+end
+
 --- From now on the message stays out of others' sight for that many seconds.
 function Job:extend(visibility)
     return settle(self, "queue.extend", { visibility_ms = milliseconds(visibility, "visibility") })
@@ -177,7 +183,7 @@ end
 
 local Queue = {}
 Queue.__index = Queue
-shared.extend_queue(Queue)
+shared.extend_queue(Queue, leases.now)
 
 local publish_known = set("id", "group", "delay", "priority", "ttl", "raw", "headers", "unique",
                           "unique_until", "deliver_at", "fence", "fence_name", "tenant")
@@ -207,6 +213,7 @@ function Queue:take(options)
             calls = self.calls, topic = line.topic or self.topic, tenant = line.tenant,
             id = line.id, message_id = line.message_id, attempt = line.attempt,
             headers = line.headers or {}, data = take_value(line, "message"),
+            alone = line.alone == true, last_attempt = line.last_attempt == true,
         }, Job)
     end
     return jobs
@@ -330,7 +337,8 @@ end
 
 -- The name whose leader serves the request. "" is group 0, and false is any node.
 local function route_of(operation, fields)
-    if fields.topics then return false end
+    local is_by_id = operation == "queue.job" or operation == "queue.delete"
+    if fields.topics or is_by_id and not fields.topic then return false end
     if operation == "limit.take" then return "l/" .. tostring(fields.name) end
     if operation:find("^schedule%.") or operation:find("subscri", 1, true) then return "" end
     return fields.topic and "q/" .. fields.topic or fields.key and "c/" .. fields.key or ""

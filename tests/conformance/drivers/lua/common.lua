@@ -75,9 +75,13 @@ operations["queue.take"] = function(command)
     return { jobs = taken }
 end
 
+function common.follow_ups(items)
+    for _, item in ipairs(items or {}) do item.data, item.raw = decode(item.data) end
+    return { publish = items }
+end
+
 operations["job.ack"] = function(command)
-    for _, item in ipairs(command.publish or {}) do item.data, item.raw = decode(item.data) end
-    check(jobs[command.job]:ack(nil, { publish = command.publish }))
+    check(jobs[command.job]:ack(nil, common.follow_ups(command.publish)))
 end
 
 operations["job.nack"] = function(command)
@@ -90,6 +94,28 @@ operations["job.release"] = function(command) check(jobs[command.job]:release())
 
 operations["job.extend"] = function(command)
     check(jobs[command.job]:extend(seconds(command.visibility_ms)))
+end
+
+operations["job.snooze"] = function(command)
+    check(jobs[command.job]:snooze(seconds(command.delay_ms)))
+end
+
+operations["queue.cancel"] = function(command)
+    return { existed = check(queue_of(command):cancel(command.message_id)) }
+end
+
+local function described(...)
+    local job = check(...)
+    return { state = job.state, attempts = job.attempts, failures = job.failures,
+             reason = job.reason, result = job.result ~= nil and encode(job.result) or nil }
+end
+
+operations["queue.status"] = function(command)
+    return described(queue_of(command):status(command.message_id))
+end
+
+operations["queue.wait"] = function(command)
+    return described(queue_of(command):wait(command.message_id, seconds(command.wait_ms)))
 end
 
 operations["queue.redrive"] = function(command)

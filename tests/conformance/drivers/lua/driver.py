@@ -9,6 +9,7 @@ PROTOCOL = "rpc"
 LACKS = {
     "uint64": "Lua integers are signed",
     "worker_concurrency": "queue:run handles one job at a time",
+    "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",
     "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
 

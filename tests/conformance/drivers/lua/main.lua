@@ -135,6 +135,8 @@ end
 -- driver wraps queue:take so that `stop` cancels only that wait, and never an ack.
 operations["queue.run"] = function(command)
     local queue = common.queue_of(command)
+    local limit = command.limit and clients[command.client]:limiter(
+        command.limit.name, { rate = command.limit.rate, per = seconds(command.limit.per_ms) })
     local take = queue.take
     function queue.take(...)
         if command.is_stopped then return nil, "the worker was stopped", "cancelled" end
@@ -146,13 +148,16 @@ operations["queue.run"] = function(command)
     local ok, message, code, details = queue:run(function(job)
         local resume = call_harness(command, common.received(job))
         if resume.fail then error(resume.fail, 0) end
+        if resume.snooze_ms then job:snooze(seconds(resume.snooze_ms)) end
+        if resume.publish then job:ack(nil, common.follow_ups(resume.publish)) end
         return not command.is_stopped
-    end, { visibility = seconds(command.visibility_ms) })
+    end, { visibility = seconds(command.visibility_ms), limit = limit })
     if not (command.is_stopped and code == "cancelled") then check(ok, message, code, details) end
 end
 
 operations["job.state"] = function(command)
-    return { lost = not common.jobs[command.job]:check() }
+    local ok, _, code = common.jobs[command.job]:check()
+    return { lost = not ok, cancelled = code == "gone" }
 end
 
 operations["cache.fill"] = function(command)

@@ -16,7 +16,8 @@ LACKS = {
     "loss_notification": "rukun.resty has no background thread",
     "keepalive": "rukun.resty has no background thread",
     **dict.fromkeys(("upgrade", "multi_locks", "reentrant", "elections", "observe", "publish_many",
-                     "consume", "worker", "worker_concurrency", "fill", "near"),
+                     "consume", "worker", "worker_concurrency", "handler_timeout", "handler_limit",
+                     "fill", "near"),
                     "rukun.resty does not have this function"),
     **dict.fromkeys(("int64", "uint64", "whole_floats"), "LuaJIT has only floating-point numbers"),
 }
