@@ -9,8 +9,8 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("tests", ["transport_kombu.py", "transport_celery.py",
-                                   "transport_recovery.py", "released_formats.py",
-                                   "released_roles.py"])
+                                   "transport_recovery.py", "transport_crashes.py",
+                                   "released_formats.py", "released_roles.py"])
 def test_transport(folder, environment, tests):
     subprocess.run([folder / "environment/bin/python", "-B", "-m", "pytest", "-q", "--timeout=300",
                     "-p", "no:cacheprovider", tests], cwd=HERE, env=environment, check=True)

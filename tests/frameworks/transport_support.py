@@ -19,7 +19,7 @@ from celery import Celery
 from harness.rukun_cluster import Cluster, wait_until
 
 APPLICATION = """
-import ctypes, json, os, time
+import ctypes, json, os, signal, time
 import kombu_rukun
 from celery import Celery
 app = Celery("shop", broker=os.environ["SHOP_URL"])
@@ -32,6 +32,11 @@ def note(text, until_file=None, block=0):
     ctypes.PyDLL(None).sleep(block)  # Keeps the GIL.
     while until_file and not os.path.exists(until_file):
         time.sleep(0.05)
+
+@app.task(name="crash")
+def crash(is_whole_worker=True):
+    time.sleep(0.2)  # The worker prefetches meanwhile.
+    os.kill(0 if is_whole_worker else os.getpid(), signal.SIGKILL)
 """
 
 
@@ -110,7 +115,7 @@ class Shop:
         self.app = place.stack.enter_context(Celery("shop", broker=place.url, set_as_current=False))
         self.app.conf.update(settings)
 
-    def start(self, name, *flags):
+    def start(self, name, *flags, may_crash=False):
         path = self.directory / f"{name}-{uuid.uuid4().hex}.log"
         with open(path, "w") as log:
             worker = subprocess.Popen(
@@ -120,7 +125,7 @@ class Shop:
         worker.log = path.read_text
         self.place.stack.callback(self.kill, worker)
         until(lambda: " ready." in worker.log() or worker.poll() is not None, "start")
-        assert worker.poll() is None, worker.log()
+        assert may_crash or worker.poll() is None, worker.log()
         return worker
 
     @staticmethod

@@ -24,6 +24,8 @@ _DELIVERY_SECONDS = 0.005
 #: Lets a caller with a timeout of zero start a fetch for its next call.
 _WAIT_SECONDS_MIN = 0.05
 _OVERLOAD_SECONDS = 0.25
+#: Between checks whether a task that must run alone can start.
+_ISOLATION_SECONDS = 0.25
 
 #: For each cluster, the settlements that wait for the end of an outage.
 _unsent: process.Local[collections.defaultdict[object, dict[str, str]]] = process.Local(
@@ -69,6 +71,7 @@ class Broker:
         #: The deliveries of closed channels whose tasks are still running.
         self.continuing: dict[str, rukun.Job] = {}
         self._loop: Any = None
+        self._has_timer = False
         self._maintained_at = 0.0
         self._is_closed = False
         _open.get().add(self)
@@ -166,8 +169,8 @@ class Broker:
         self.receiver.wanted_until = max(deadline, now + _WAIT_SECONDS_MIN)
         try:
             self.receiver.fetch()
-            calls.wait_readable(self.receiver.descriptors,
-                                min(max(deadline - now, 0), POLL_SECONDS))
+            limit = _ISOLATION_SECONDS if self.receiver.is_isolating else POLL_SECONDS
+            calls.wait_readable(self.receiver.descriptors, min(max(deadline - now, 0), limit))
         finally:
             self.receiver.wanted_until = 0.0
 
@@ -216,3 +219,11 @@ class Broker:
         self._deliver(is_single=False)
         if not self._is_closed:
             self._maintain()
+        if self.receiver.is_isolating and self._loop is not None and not self._has_timer:
+            self._has_timer = True
+            self._loop.call_later(_ISOLATION_SECONDS, self._on_timer)
+
+    def _on_timer(self) -> None:
+        """Only wakes the loop, because it does not reconnect after the error of a timer."""
+        self._has_timer = False
+        self.receiver.wake()

@@ -36,6 +36,12 @@ def take(client: rukun.Client, topic: str, visibility: float, count: int, wait: 
     return lambda to: int(_rukun.queue_consume_start(client._handle(), topic, options, to))
 
 
+def extend(client: rukun.Client, id: str, visibility: float) -> Request:
+    """Like `Job.extend`."""
+    milliseconds = values.milliseconds(visibility, "visibility")
+    return lambda to: int(_rukun.queue_extend_start(client._handle(), id, milliseconds, to))
+
+
 def jobs(client: rukun.Client, topic: str, outcome: Any) -> list[rukun.Job]:
     return client.queue(topic)._jobs(outcome)
 

@@ -208,7 +208,8 @@ class Queues:
 
     def _limit_deliveries(self, queue: _Queue) -> None:
         """The death of a worker counts as a failed delivery of every task that it had
-        prefetched, so the default limit would dead-letter tasks that never started."""
+        prefetched. With older nodes or workers, which do not isolate crashes, the default limit
+        would dead-letter tasks that never started."""
         if queue.has_delivery_limit:
             return
         with if_permitted("changing the deliveries_max of topics"):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import collections
 import dataclasses
 import functools
+import math
 import os
 import threading
 import time
@@ -18,7 +19,7 @@ from typing import Any
 
 import rukun
 
-from . import calls
+from . import calls, isolation
 from .link import CONNECTION_ERRORS, Link, log
 
 ACK = "queue.ack"
@@ -78,6 +79,8 @@ class Receiver:
         # Control commands need no ack, and must not wait behind prefetched tasks.
         self._buffers: dict[bool, collections.deque[tuple[Consumer, rukun.Job]]] = {
             True: collections.deque(), False: collections.deque()}
+        self._isolation: isolation.Isolation | None = None
+        self._isolated: Consumer | None = None  # whose queue has the flagged messages
         self._error: rukun.Error | None = None
         self._wake_read, self._wake_write = os.pipe()
         for descriptor in self._wake_read, self._wake_write:
@@ -106,6 +109,9 @@ class Receiver:
                 consumer.window.consumers.remove(consumer)
             self._cancel(consumer)
             ids = [job.id for job in iter(lambda: self._unbuffer(consumer), None)]
+            if self._isolation is not None and consumer is self._isolated:
+                ids += [self._isolation.held.id] if self._isolation.held else []
+                self._isolation = self._isolated = None
             self._send(REQUEUE, ids)
             self.fetch()
         self._wait(lambda: consumer.request is None and self._settling.keys().isdisjoint(ids))
@@ -153,6 +159,11 @@ class Receiver:
             self._error = error
             self._signal()
 
+    def wake(self) -> None:
+        """Makes a descriptor readable until the next call of `next`."""
+        with self._mutex:
+            self._signal(has_work=True)
+
     def _pop(self) -> tuple[Consumer, rukun.Job] | None:
         for buffer in self._buffers.values():
             while buffer:
@@ -164,8 +175,8 @@ class Receiver:
                 self._send(REQUEUE, [job.id])
         return None
 
-    def _signal(self) -> None:
-        has_work = self._error is not None or any(self._buffers.values())
+    def _signal(self, has_work: bool = False) -> None:
+        has_work = has_work or self._error is not None or any(self._buffers.values())
         if has_work and not self._is_signalled:
             os.write(self._wake_write, b"1")
         elif self._is_signalled and not has_work:
@@ -188,9 +199,12 @@ class Receiver:
         with self._mutex:
             wait = POLL_SECONDS if self.is_evented else min(
                 self.wanted_until - time.monotonic(), POLL_SECONDS)
+            self._continue_isolation(may_fetch=wait > 0)
             for consumer in self._consumers:
-                if wait > 0 and (consumer.no_ack or not consumer.window.limit):
+                if wait > 0 and (consumer.no_ack or not (consumer.window.limit or self._isolation)):
                     self._start(consumer, _BATCH_MAX, wait)
+            if self._isolation is not None:
+                return
             for window in {consumer.window for consumer in self._consumers}:
                 if 0 < window.limit <= len(window.jobs):
                     for consumer in window.consumers:
@@ -198,6 +212,51 @@ class Receiver:
                             self._cancel(consumer)
                 elif window.limit and wait > 0:
                     self._share(window, wait)
+
+    @property
+    def is_isolating(self) -> bool:
+        """While this is true, `next` can have work although no descriptor is readable."""
+        return self._isolation is not None
+
+    def _unsettled(self) -> set[str]:
+        return {id for consumer in self._consumers for id in consumer.window.jobs}
+
+    def _isolate(self, consumer: Consumer, suspect: rukun.Job, others: list[rukun.Job]) -> None:
+        for other in self._consumers:
+            if not other.no_ack:
+                self._cancel(other)
+                others += iter(functools.partial(self._unbuffer, other), None)
+        if self._isolation is None:
+            self._isolation = isolation.Isolation(self._link, self._visibility, self._unsettled())
+        state, self._isolated = self._isolation, consumer
+        if suspect.last_attempt and state.is_busy(self._unsettled()):
+            others.append(suspect)  # a running task that crashes would make it a dead letter
+        else:
+            state.held, state.is_extending = suspect, True
+            visibility = isolation.visibility_of(suspect, self._visibility)
+            self._calls.start(calls.extend(self._link.client, suspect.id, visibility),
+                              lambda _: setattr(state, "is_extending", False))
+        self._send(REQUEUE, [job.id for job in others])
+
+    def _continue_isolation(self, may_fetch: bool) -> None:
+        """Takes the next step once nothing runs, and every ack and requeue has arrived."""
+        state, consumer = self._isolation, self._isolated
+        if state is None or consumer is None or state.is_busy(self._unsettled()):
+            return
+        if state.is_extending or self._settling or any(
+                other.request is not None or other.buffered
+                for other in self._consumers if not other.no_ack):
+            return
+        if state.held is not None:
+            self._buffer(consumer, state.held)
+            state.note_running([state.held.id])
+            state.held = None
+            self._signal()
+        elif 0 < consumer.window.limit <= len(consumer.window.jobs):
+            self._isolation = self._isolated = None
+        elif may_fetch:
+            state.is_probing = True
+            self._start(consumer, 1, 0)
 
     def _share(self, window: Window, wait: float) -> None:
         consumers = window.consumers
@@ -233,6 +292,7 @@ class Receiver:
 
     def _on_fetched(self, consumer: Consumer, count: int, due: float, outcome: Any) -> None:
         consumer.request, consumer.reserved, consumer.is_cancelling = None, 0, False
+        is_surplus = self._is_surplus(consumer)
         if isinstance(outcome, rukun.Error):
             if consumer.is_active and not isinstance(outcome, rukun.Cancelled):
                 self._fail(outcome, due)
@@ -240,18 +300,43 @@ class Receiver:
         self._link.observe(outcome)
         jobs = calls.jobs(self._link.client, self._link.prefix + consumer.queue, outcome)
         window, accepted = consumer.window, len(jobs)
-        if not consumer.is_active:
+        if is_surplus:
             accepted = 0
         elif window.limit and not consumer.no_ack:
             accepted = max(window.limit - len(window.jobs), 0)
         is_empty = len(jobs) < count and len(jobs) <= accepted
         consumer.empty_until = time.monotonic() + _EMPTY_SECONDS if is_empty else 0.0
+        if not (is_surplus or consumer.no_ack):
+            jobs = [job for job in jobs if not self._snooze_until_eta(job)]
+            suspect = next((job for job in jobs if job.alone), None)
+            if accepted and suspect is not None:
+                self._isolate(consumer, suspect, [job for job in jobs if job is not suspect])
+                return
+            self._isolation = self._isolated = None
         for job in jobs[:accepted]:
-            consumer.buffered += 1
-            self._buffers[consumer.no_ack].append((consumer, job))
-            if not consumer.no_ack:
-                window.jobs[job.id] = job
+            self._buffer(consumer, job)
         self._send(REQUEUE, [job.id for job in jobs[accepted:]])
+
+    def _is_surplus(self, consumer: Consumer) -> bool:
+        """Whether all messages of the fetch that has just ended are to be requeued."""
+        state = self._isolation
+        if state is None or consumer.no_ack:
+            return not consumer.is_active
+        is_probe = state.is_probing and consumer is self._isolated
+        state.is_probing = False
+        return not is_probe
+
+    def _snooze_until_eta(self, job: rukun.Job) -> bool:
+        seconds = isolation.seconds_until_eta(self._link, job) if job.alone else 0
+        if seconds > 0:
+            self._send(REQUEUE, [job.id], delay_ms=math.ceil(seconds * 1000))
+        return seconds > 0
+
+    def _buffer(self, consumer: Consumer, job: rukun.Job) -> None:
+        consumer.buffered += 1
+        self._buffers[consumer.no_ack].append((consumer, job))
+        if not consumer.no_ack:
+            consumer.window.jobs[job.id] = job
 
     def _fail(self, error: rukun.Error, due: float) -> None:
         # A process that was paused or busy finds old timeouts, which say nothing about now.
@@ -278,9 +363,18 @@ class Receiver:
             ids = [job.id for job in jobs]
             if self.is_evented:
                 self._send(operation, ids)
+                self.fetch()
+                return
+            self._settling.update(dict.fromkeys(ids, operation))
             self.fetch()
-        if not self.is_evented:
+        try:
             self.settle_now(operation, ids)
+        finally:
+            with self._mutex:
+                for id in ids:
+                    self._settling.pop(id, None)
+                if self._isolation is not None:
+                    self.wake()
 
     def settle_now(self, operation: str, ids: list[str]) -> None:
         for first in range(0, len(ids), _IDS_MAX):
@@ -295,12 +389,12 @@ class Receiver:
         with self._mutex:
             self._send(operation, ids)
 
-    def _send(self, operation: str, ids: list[str]) -> None:
+    def _send(self, operation: str, ids: list[str], **fields: Any) -> None:
         for first in range(0, len(ids), _IDS_MAX):
             batch = ids[first:first + _IDS_MAX]
             self._settling.update(dict.fromkeys(batch, operation))
             self._calls.start(
-                calls.operation(self._link.client, operation, ids=batch),
+                calls.operation(self._link.client, operation, ids=batch, **fields),
                 functools.partial(self._on_settled, operation, batch, time.monotonic()))
 
     def _on_settled(self, operation: str, ids: list[str], due: float, outcome: Any) -> None:

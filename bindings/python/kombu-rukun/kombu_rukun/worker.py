@@ -7,7 +7,7 @@ import sys
 import weakref
 from typing import Any
 
-from .link import if_permitted
+from .link import Link, if_permitted
 
 #: The consumer of each worker that is ready.
 _consumers: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -49,6 +49,15 @@ def _on_ready(sender: Any, **_: Any) -> None:
 
 def is_ready() -> bool:
     return bool(_consumers)
+
+
+def state_of(link: Link) -> Any:
+    """Celery's `worker.state` if a worker gets its tasks through this link, otherwise None."""
+    for consumer in list(_consumers):
+        transport = getattr(consumer.connection, "transport", None)
+        if getattr(getattr(transport, "existing_broker", None), "link", None) is link:
+            return consumer.controller.state
+    return None
 
 
 def continuing_deliveries() -> set[str]:

@@ -1,0 +1,70 @@
+"""Keeps a task that kills its worker from using up the deliveries of prefetched tasks.
+
+The cluster flags a delivery as `alone` if its message keeps timing out. The receiver then requeues
+what it has not delivered, waits for the running tasks, and delivers that one by itself. Afterwards
+it fetches single messages from the same queue until one has no flag."""
+
+from __future__ import annotations
+
+import datetime
+import time
+from collections.abc import Collection, Iterable
+
+import rukun
+from kombu.utils.json import loads  # type: ignore[import]
+
+from . import worker
+from .link import Link
+
+#: How long the ack of a task may follow its end.
+_ACK_SECONDS = 1.0
+_DELAY_SECONDS_MAX = 30 * 86_400
+_VISIBILITY_SECONDS_MAX = 86_400
+_DOUBLINGS_MAX = 5
+
+
+class Isolation:
+    """The state from the first flagged delivery until a delivery without the flag."""
+
+    def __init__(self, link: Link, visibility: float, delivered: Iterable[str]) -> None:
+        #: The flagged delivery that waits for its turn.
+        self.held: rukun.Job | None = None
+        self.is_extending = False
+        #: Whether the fetch of a single message is in flight.
+        self.is_probing = False
+        self._celery = worker.state_of(link)
+        self._patience = visibility if self._celery is None else _ACK_SECONDS
+        self._running_until: dict[str, float] = {}
+        self.note_running(delivered)
+
+    def note_running(self, ids: Iterable[str]) -> None:
+        self._running_until.update(dict.fromkeys(ids, time.monotonic() + self._patience))
+
+    def is_busy(self, unsettled: Collection[str]) -> bool:
+        """Whether Celery has a task to run, or a delivered message may still be worked on. That
+        is assumed only for a while, because it can wait for its ETA or for further messages."""
+        reserved = () if self._celery is None else self._celery.reserved_requests.copy()
+        self.note_running(request.message.delivery_tag for request in reserved)
+        now = time.monotonic()
+        self._running_until = {id: until for id, until in self._running_until.items()
+                               if until > now and id in unsettled}
+        return bool(reserved or self._running_until)
+
+
+def visibility_of(suspect: rukun.Job, visibility: float) -> float:
+    """A task that crashes again stays away longer each time. Otherwise it would be first in the
+    queue after every slow restart, and no other task would ever run."""
+    doublings = min(max(suspect.attempt - 2, 0), _DOUBLINGS_MAX)
+    return min(visibility * (1 << doublings), _VISIBILITY_SECONDS_MAX)
+
+
+def seconds_until_eta(link: Link, job: rukun.Job) -> float:
+    """Above 0 for a task that Celery would keep for later, when it could not run alone."""
+    if worker.state_of(link) is None:
+        return 0
+    try:
+        eta = datetime.datetime.fromisoformat(loads(job.raw)["headers"]["eta"])
+        left = eta - datetime.datetime.now(datetime.timezone.utc)
+    except (KeyError, TypeError, ValueError):  # no ETA, or one without a time zone
+        return 0
+    return min(left.total_seconds(), _DELAY_SECONDS_MAX)
