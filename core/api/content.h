@@ -42,6 +42,7 @@ struct rk_content_message {
     uint64_t first_delivered_at;
     uint64_t delay; /* 0: it is ready, else when it is: is_absolute tells what it says */
     uint32_t attempt, deliveries, failures;
+    uint8_t timeouts; /* consecutive deliveries that timed out, up to 2 */
     uint8_t priority;
     uint8_t unique_scope; /* enum rk_unique_scope; 0: no such key */
     bool is_delayed, is_absolute;

@@ -114,6 +114,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_NACK, "{\"id\":\"$d\",\"delay_ms\":$N}"},
     {RK_OP_QUEUE_NACK, "{\"ids\":[\"$d\",\"$d\"],\"topic\":\"$t\",\"dead\":true}"},
     {RK_OP_QUEUE_RETURN, "{\"id\":\"$d\"}"},
+    {RK_OP_QUEUE_RETURN, "{\"id\":\"$d\",\"delay_ms\":$N}"},
     {RK_OP_QUEUE_EXTEND, "{\"id\":\"$d\",\"visibility_ms\":$N}"},
     /* A visibility timeout that is long enough for the leader to log the elapsed part. */
     {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"slow\",\"data\":$n}"},

@@ -40,6 +40,10 @@ def fill(node):
     ok(node, "/queue/publish", topic="batch", messages=[{"data": 1, "group": "g"}] * 2)
     wait_until(lambda: node.post("/queue/consume", BATCH).status == 200)
     FILLED_MS.append(time.time() * 1000)
+    ok(node, "/queue/publish", topic="suspect", data=1)
+    for _ in range(2):
+        assert ok(node, "/queue/consume", topic="suspect", visibility_ms=100, wait_ms=15000)["id"]
+    wait_until(lambda: info(node, "suspect")["ready"] == 1)
     for to in (FULL, "other"):
         ok(node, "/queue/configure", topic=to, messages_max=1)
         ok(node, "/queue/subscribe", topic=SOURCE, to=to, filter={"kind": {"prefix": "a"}})
@@ -72,6 +76,7 @@ def shown(node):
 
 
 def check_it_works(node):
+    assert ok(node, "/queue/consume", topic="suspect")["alone"]
     under_quota = {"topic": "team/t", "data": 1}
     assert "3 of 3 objects" in node.post("/queue/publish", under_quota)["detail"]
     ok(node, "/cache/delete", key="team/k")

@@ -201,7 +201,8 @@ static void do_settle(struct dice *dice)
         request.id = ids[0];
         RK_SET(&request, ID);
     }
-    if (request.op == RK_OP_QUEUE_NACK && once_in(dice, 2)) {
+    if ((request.op == RK_OP_QUEUE_NACK || request.op == RK_OP_QUEUE_RETURN) &&
+        once_in(dice, 2)) {
         request.delay_ms = pick(dice, 2) * pick(dice, 600);
         RK_SET(&request, DELAY_MS);
     }

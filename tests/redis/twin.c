@@ -200,6 +200,12 @@ static bool on_can_refill(void *context)
     return rk_machine_version(bench->machine) >= RK_RESOURCES_VERSION;
 }
 
+static bool on_has_worker_forms(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_WORKERS_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -232,7 +238,8 @@ static void twin_open(struct bench *bench)
                .leads = on_leads,
                .group_of = on_group_of,
                .has_relay = on_has_relay,
-               .can_refill = on_can_refill},
+               .can_refill = on_can_refill,
+               .has_worker_forms = on_has_worker_forms},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

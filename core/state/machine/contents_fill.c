@@ -65,6 +65,7 @@ static enum rk_status message_fill(struct rk_machine *machine,
     if (topic == NULL || !rk_message_parts_are_valid(&parts) ||
         from->unique_key.size > RK_NAME_MAX || from->priority >= RK_PRIORITY_COUNT ||
         content->encoding > RK_ENCODING_RAW || content->value.size > UINT32_MAX ||
+        from->timeouts > RK_TIMEOUTS_ALONE ||
         (is_held && from->unique_scope != RK_UNIQUE_QUEUED &&
          from->unique_scope != RK_UNIQUE_ACKED))
         return RK_ERANGE;
@@ -78,6 +79,7 @@ static enum rk_status message_fill(struct rk_machine *machine,
         .attempt = from->attempt,
         .deliveries = from->deliveries,
         .failures = from->failures,
+        .timeouts = from->timeouts,
         .state = from->is_delayed ? RK_MESSAGE_DELAYED : RK_MESSAGE_READY,
         .is_settled = from->is_settled,
         .priority = from->priority,

@@ -202,9 +202,9 @@ local function message_load(topic, id)
     m.unique = value:sub(at + group_size, at + group_size + unique_size - 1)
     m.home = value:sub(at + group_size + unique_size)
     if not m.home:find('\0', 1, true) then return m end
-    local home, tenant, source, requeue_order, first_at =
-        m.home:match('^(%Z*)%z(%Z*)%z(%Z*)%z?(%d*) ?(%d*)$')
-    m.home = home
+    local home, tenant, source, requeue_order, first_at, timeouts =
+        m.home:match('^(%Z*)%z(%Z*)%z(%Z*)%z?(%d*) ?(%d*) ?(%d*)$')
+    m.home, m.timeouts = home, tonumber(timeouts)
     if tenant ~= '' or source ~= '' then m.tenant, m.source = tenant, source end
     m.requeue_order = requeue_order ~= '0' and tonumber(requeue_order) or nil
     m.first_at = first_at ~= '0' and tonumber(first_at) or nil
@@ -212,12 +212,14 @@ local function message_load(topic, id)
 end
 
 -- What follows the home, each part after a NUL: the tenant, the source of a dead letter, and
--- "<requeue_order> <first_at>", which are requeue_order and first_delivered_ms of core/state.
+-- "<requeue_order> <first_at>[ <timeouts>]", which core/state has too. Only nodes that know
+-- RK_WORKERS_VERSION can read the timeouts.
 local function message_tail(m)
-    local has_delivery = m.requeue_order or m.first_at
+    local has_delivery = m.requeue_order or m.first_at or m.timeouts
     if not m.tenant and not has_delivery then return '' end
     return '\0' .. (m.tenant or '') .. '\0' .. (m.source or '') .. (has_delivery and
-        '\0' .. text(m.requeue_order or 0) .. ' ' .. text(m.first_at or 0) or '')
+        '\0' .. text(m.requeue_order or 0) .. ' ' .. text(m.first_at or 0) or '') ..
+        (m.timeouts and ' ' .. m.timeouts or '')
 end
 
 local function message_state(m)

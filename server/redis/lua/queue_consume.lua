@@ -35,13 +35,18 @@ local function job_taken(topic, m, consumer)
     call('HSET', key, unpack(fields))
 end
 
+-- core/state has the same rule for `alone` in rk_message_show.
 local function delivery_show(topic, m)
     local body = call('HGET', topic.base .. ':msg', m.id)
-    if not has_details or not m.first_at then
+    local has_times = has_details and m.first_at
+    local is_last = m.timeouts and is_worn_out(topic, m)
+    local is_alone = is_last or m.timeouts == 2
+    if not has_times and not is_alone then
         return {m.id, m.attempt, m.priority, m.group, body, m.tenant}
     end
     return {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
-        published_before(topic, m), 0, m.first_at, m.deliveries}
+        has_times and published_before(topic, m) or 0, 0, has_times and m.first_at or 0,
+        has_times and m.deliveries or 0, is_alone and 1 or nil, is_last and 1 or nil}
 end
 
 local function hand_out(topic, m, visibility_ms)

@@ -25,6 +25,7 @@ function import.message(topic)
     local tenant, source = ARGV[RK_SAVED_TENANT] or '', ARGV[RK_SAVED_SOURCE] or ''
     if tenant .. source ~= '' then m.tenant, m.source = tenant, source end
     m.first_at = ARGV[RK_SAVED_FIRST_AT] ~= '0' and tonumber(ARGV[RK_SAVED_FIRST_AT]) or nil
+    m.timeouts = ARGV[RK_SAVED_TIMEOUTS] ~= '0' and tonumber(ARGV[RK_SAVED_TIMEOUTS]) or nil
     if m.state == 'D' then
         timer_set(topic, m, ARGV[RK_SAVED_DUE_AT] + 0)
     elseif m.expires_at ~= 0 then

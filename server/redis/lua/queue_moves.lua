@@ -140,6 +140,7 @@ end
 
 local function time_out(topic, m, at)
     count_failure(topic, m)
+    if ARGV[RK_ARG_PREFIX]:sub(-1) == 'w' then m.timeouts = m.timeouts and 2 or 1 end
     job_failed(topic, m, at, 'timed_out', '')
     if is_worn_out(topic, m) then bury(topic, m, at) else make_ready(topic, m, at) end
 end

@@ -26,7 +26,7 @@ local function revive(m, from, to, keeps_source)
         m.source = ''
         m.cost = cost_of(m, body)
     end
-    m.deliveries, m.failures, m.settled, m.first_at = 0, 0, 's', nil
+    m.deliveries, m.failures, m.settled, m.first_at, m.timeouts = 0, 0, 's', nil, nil
     add(to, 'order', 1)
     m.order, m.requeue_order, m.state = to.order, nil, 'R'
     m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0

@@ -48,20 +48,23 @@ local function note(topic, m, reason)
     m.cost = cost
 end
 
+local function requeue(topic, m, delay_ms)
+    if delay_ms == 0 then return make_ready(topic, m) end
+    timer_set(topic, m, now + delay_ms)
+    move(topic, m, 'D')
+end
+
 function settle.nack(topic, m)
     -- An expiry has counted the failure already when the message is no more in flight.
     if m.state == 'F' then count_failure(topic, m) end
-    m.settled = 's'
+    m.settled, m.timeouts = 's', nil
     local reason = is_full and '' or ARGV[RK_SETTLE_REASON]
     job_failed(topic, m, now, 'failed', reason)
     if reason ~= '' then note(topic, m, reason) end
     if (ARGV[RK_SETTLE_BURY] == '1' and not topic.is_dead) or is_worn_out(topic, m) then
         return bury(topic, m, now)
     end
-    local delay_ms = tonumber(ARGV[RK_SETTLE_DELAY_MS]) or backoff_ms(topic, m)
-    if delay_ms == 0 then return make_ready(topic, m) end
-    timer_set(topic, m, now + delay_ms)
-    move(topic, m, 'D')
+    requeue(topic, m, tonumber(ARGV[RK_SETTLE_DELAY_MS]) or backoff_ms(topic, m))
 end
 
 function settle.extend(topic, m)
@@ -77,13 +80,18 @@ function settle.progress(topic, m)
     if key then call('HSET', key, 'progress', ARGV[RK_SETTLE_VALUE]) end
 end
 
--- It never left the node: it counts neither as a delivery nor as a failure.
+-- The delivery does not count. One that has timed out was counted already, and can only be
+-- postponed.
 settle['return'] = function(topic, m)
-    if m.state ~= 'F' then return end
+    local delay_ms = tonumber(ARGV[RK_SETTLE_DELAY_MS]) or 0
+    if m.state == 'F' then
+        m.deliveries = m.deliveries - 1
+        add(topic, 'delivered', -1)
+    elseif delay_ms == 0 then
+        return
+    end
     m.settled = 's'
-    m.deliveries = m.deliveries - 1
-    add(topic, 'delivered', -1)
-    make_ready(topic, m)
+    requeue(topic, m, delay_ms)
 end
 
 -- RK_OK if the delivery may still be acted on: the last one, and not given back since. One that

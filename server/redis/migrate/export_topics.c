@@ -148,6 +148,7 @@ static void tail_parse(const char *at, const char *end, struct rk_content_messag
         delivery != NULL ? memchr(delivery, ' ', (size_t)(end - delivery)) : NULL;
     while (first != NULL && ++first < end && *first >= '0' && *first <= '9')
         out->first_delivered_at = out->first_delivered_at * 10 + (uint64_t)(*first - '0');
+    if (first != NULL && end - first == 2) out->timeouts = (uint8_t)(first[1] - '0');
 }
 
 /* What message_save of queue.lua writes: four letters, twelve numbers, then group, unique

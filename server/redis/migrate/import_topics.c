@@ -180,6 +180,7 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
     rk_args_set(&args, RK_SAVED_TENANT, message->tenant);
     rk_args_set(&args, RK_SAVED_SOURCE, message->dead_source);
     rk_args_number(&args, RK_SAVED_FIRST_AT, message->first_delivered_at);
+    rk_args_number(&args, RK_SAVED_TIMEOUTS, message->timeouts);
     return rk_import_topic_run(import, &args, content->name);
 }
 

@@ -126,6 +126,8 @@ enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *
         out->due_at = rk_answer_number(line, RK_LINE_DUE_AT);
         out->first_delivered_at = rk_answer_number(line, RK_LINE_FIRST_AT);
         out->deliveries = (uint32_t)rk_answer_number(line, RK_LINE_DELIVERIES);
+        out->alone = rk_answer_number(line, RK_LINE_ALONE) != 0;
+        out->last_attempt = rk_answer_number(line, RK_LINE_LAST_ATTEMPT) != 0;
     }
     out->id = out->message_id;
     enum rk_status status =

@@ -55,6 +55,9 @@ struct rk_store_io {
     bool (*has_quorum)(void *context);
     /* Whether all nodes know IDs that rank by their time. May be NULL if they do not. */
     bool (*ranks_by_clock)(void *context);
+    /* Whether all nodes know the stored forms of RK_WORKERS_VERSION. May be NULL if they do
+     * not. */
+    bool (*has_worker_forms)(void *context);
 };
 
 struct rk_store_options {

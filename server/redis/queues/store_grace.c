@@ -154,15 +154,20 @@ void rk_grace_close(struct rk_store *store)
 struct rk_slice rk_grace_argument(struct rk_store *store, struct rk_slice key)
 {
     const struct rk_grace *grace = &store->grace;
-    if (store->io.has_quorum == NULL ||
-        (grace->is_at_limit && rk_redis_server_of(store->redis, key) != NULL))
-        return rk_store_text(store, store->prefix_size);
     char text[96];
-    uint64_t now = rk_store_now();
-    int size = snprintf(text, sizeof(text), "%zu %" PRIu64, store->prefix_size,
+    int size;
+    if (store->io.has_quorum == NULL ||
+        (grace->is_at_limit && rk_redis_server_of(store->redis, key) != NULL)) {
+        size = snprintf(text, sizeof(text), "%zu", store->prefix_size);
+    } else {
+        uint64_t now = rk_store_now();
+        size = snprintf(text, sizeof(text), "%zu %" PRIu64, store->prefix_size,
                         grace->is_at_limit ? 0 : grace->valid_until);
-    if (now < grace->ends_ms)
-        size += snprintf(text + size, sizeof(text) - (size_t)size, "+%" PRIu64 " %" PRIu64,
-                         grace->ends_ms - now, grace->id);
+        if (now < grace->ends_ms)
+            size += snprintf(text + size, sizeof(text) - (size_t)size,
+                             "+%" PRIu64 " %" PRIu64, grace->ends_ms - now, grace->id);
+    }
+    if (store->io.has_worker_forms != NULL && store->io.has_worker_forms(store->io.context))
+        text[size++] = 'w';
     return rk_arena_copy(&store->args, rk_slice_of(text, (size_t)size));
 }

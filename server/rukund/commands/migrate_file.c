@@ -63,15 +63,15 @@ void rk_migrate_file_free(struct rk_migrate_file *file)
 
 /* --- contents ------------------------------------------------------------------------- */
 
-/* A group that never spills keeps the first machine version, which every release restores.
- */
-static enum rk_status version_raise(struct rk_machine *machine)
+/* A group keeps the lowest machine version that its contents need, so that older releases
+ * can restore it. */
+static enum rk_status version_raise(struct rk_machine *machine, uint32_t version)
 {
     struct rk_request request;
     struct rk_buf encoded;
-    if (rk_machine_version(machine) >= RK_BACKLOG_VERSION) return RK_OK;
+    if (rk_machine_version(machine) >= version) return RK_OK;
     rk_request_init(&request, RK_OP_MACHINE_VERSION);
-    request.number = RK_BACKLOG_VERSION;
+    request.number = version;
     RK_SET(&request, NUMBER);
     rk_buf_init(&encoded);
     rk_request_encode(&encoded, &request);
@@ -119,7 +119,7 @@ static enum rk_status message_taken(struct rk_migrate_file *file,
     file->unchecked_bytes = 0;
     for (struct rk_machine *machine;
          status == RK_OK && (machine = fullest(file)) != NULL;) {
-        status = version_raise(machine);
+        status = version_raise(machine, RK_BACKLOG_VERSION);
         if (status == RK_OK) status = rk_machine_spill(machine, RK_SPILL_BYTES_MAX);
     }
     return status == RK_ENOENT ? RK_OK : status;
@@ -169,6 +169,8 @@ enum rk_status rk_migrate_file_take(void *context, const struct rk_content *cont
     if (content->kind == RK_CONTENT_CACHE) return cache_take(file, content);
     struct rk_machine *machine = machine_of(file, content, id);
     if (content->kind == RK_CONTENT_ENTRY) status = entry_begin(machine, content);
+    if (content->kind == RK_CONTENT_MESSAGE && content->message.timeouts != 0)
+        status = version_raise(machine, RK_WORKERS_VERSION);
     if (content->kind == RK_CONTENT_TOPIC)
         rk_machine_fill_above(machine, rk_clock_of_redis_number(content->topic.last));
     if (content->kind == RK_CONTENT_WINDOW)

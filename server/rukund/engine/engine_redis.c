@@ -296,26 +296,30 @@ static bool is_led_here(void *context, uint32_t slot)
     return rk_host_leads(host, rk_host_group_of(host, slot));
 }
 
+static bool has_version(const struct rk_redis_engine *engine, uint32_t version)
+{
+    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
+    return machine != NULL && rk_machine_version(machine) >= version;
+}
+
 static bool has_relay(void *context)
 {
-    struct rk_redis_engine *engine = context;
-    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
-    return machine != NULL &&
-           rk_machine_version(machine) >= rk_op_info(RK_OP_DELIVER)->version;
+    return has_version(context, rk_op_info(RK_OP_DELIVER)->version);
 }
 
 static bool can_refill(void *context)
 {
-    struct rk_redis_engine *engine = context;
-    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
-    return machine != NULL && rk_machine_version(machine) >= RK_RESOURCES_VERSION;
+    return has_version(context, RK_RESOURCES_VERSION);
 }
 
 static bool ranks_by_clock(void *context)
 {
-    struct rk_redis_engine *engine = context;
-    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
-    return machine != NULL && rk_machine_version(machine) >= RK_RECOVERY_VERSION;
+    return has_version(context, RK_RECOVERY_VERSION);
+}
+
+static bool has_worker_forms(void *context)
+{
+    return has_version(context, RK_WORKERS_VERSION);
 }
 
 static uint32_t group_of_slot(void *context, uint32_t slot)
@@ -426,7 +430,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
-               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock},
+               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock, has_worker_forms},
     };
     return rk_store_new(&engine->store, &options);
 }
