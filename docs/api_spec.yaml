@@ -2984,6 +2984,8 @@ paths:
                     paused: false
                     next_at: 1798335000000
                     fired: 0
+                    skipped: 0
+                    blocked: false
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/schedule.list.reply"
@@ -11258,7 +11260,14 @@ components:
               fired:
                 type: "integer"
                 format: "int64"
-                description: "Number of firings, including those dropped by `overlap`. Missed firings and `schedule.run` do not count."
+                description: "Number of firings that published a message. `schedule.run` does not count."
+              skipped:
+                type: "integer"
+                format: "int64"
+                description: "Number of firings that `overlap` dropped."
+              blocked:
+                type: "boolean"
+                description: "Whether `overlap` dropped the latest firing."
             required:
               - "name"
               - "timezone"
@@ -11267,6 +11276,8 @@ components:
               - "overlap"
               - "paused"
               - "fired"
+              - "skipped"
+              - "blocked"
             allOf:
               -
                 oneOf:

@@ -25,7 +25,9 @@
  *   those at or below the watermark of their source and stream, and stops at the first
  *   that exceeds a limit of a topic that is not empty. `count` is how many were stored,
  *   dropped or expired. With `objects_max`, it also stops before it would store more than
- *   that many. Expired messages and duplicates pass even if that is 0.
+ *   that many. Expired messages and duplicates pass even if that is 0. From machine version
+ *   13 on, if a message with a unique key was a duplicate, `value` has one byte for each
+ *   message of the request, which is 1 for such a duplicate.
  * watermark {topic, name, number}: raises the topic's watermarks for the source `name` to
  *   `number`, in the current stream and in all others that have one. It does not create the
  *   topic. Together with outbox_trim, it discards what waits for a topic.

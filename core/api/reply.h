@@ -182,7 +182,8 @@ struct rk_schedule_line {
     uint64_t ttl_ms;
     bool paused;
     uint64_t next_at, last_at; /* ms since 1970; 0: none */
-    uint64_t fired;
+    uint64_t fired, skipped;
+    bool blocked;
 };
 
 struct rk_quota_line {

@@ -173,15 +173,16 @@ SHAPE(consumer_line, rk_consumer_line, CONSUMER(TEXT, consumer, ALWAYS),
       CONSUMER(U64, last_seen_at, ALWAYS));
 
 #define SCHEDULE(kind, member, when) PART_OF(rk_schedule_line, kind, member, #member, when)
-SHAPE(schedule_line, rk_schedule_line, SCHEDULE(TEXT, name, ALWAYS),
-      SCHEDULE(TEXT, cron, SET), SCHEDULE(U64, every_ms, SET),
-      SCHEDULE(TEXT, timezone, ALWAYS), SCHEDULE(TEXT, topic, ALWAYS),
-      SCHEDULE(VALUE, data, ALWAYS), SCHEDULE(HEADERS, headers, SET),
-      SCHEDULE(U8, priority, SET), SCHEDULE(TEXT, group, SET), SCHEDULE(TEXT, tenant, SET),
-      SCHEDULE(U64, ttl_ms, SET), SCHEDULE(TEXT, missed, ALWAYS),
-      SCHEDULE(TEXT, overlap, ALWAYS), SCHEDULE(BOOL, paused, ALWAYS),
-      SCHEDULE(U64, next_at, SET), SCHEDULE(U64, last_at, SET),
-      SCHEDULE(U64, fired, ALWAYS));
+GROWN_SHAPE(schedule_line, rk_schedule_line, 2, SCHEDULE(TEXT, name, ALWAYS),
+            SCHEDULE(TEXT, cron, SET), SCHEDULE(U64, every_ms, SET),
+            SCHEDULE(TEXT, timezone, ALWAYS), SCHEDULE(TEXT, topic, ALWAYS),
+            SCHEDULE(VALUE, data, ALWAYS), SCHEDULE(HEADERS, headers, SET),
+            SCHEDULE(U8, priority, SET), SCHEDULE(TEXT, group, SET),
+            SCHEDULE(TEXT, tenant, SET), SCHEDULE(U64, ttl_ms, SET),
+            SCHEDULE(TEXT, missed, ALWAYS), SCHEDULE(TEXT, overlap, ALWAYS),
+            SCHEDULE(BOOL, paused, ALWAYS), SCHEDULE(U64, next_at, SET),
+            SCHEDULE(U64, last_at, SET), SCHEDULE(U64, fired, ALWAYS),
+            SCHEDULE(U64, skipped, ALWAYS), SCHEDULE(BOOL, blocked, ALWAYS));
 
 #define QUOTA(kind, member, when) PART_OF(rk_quota_line, kind, member, #member, when)
 #define QUOTA_PARTS                                                                        \

@@ -201,8 +201,7 @@ static bool parse_fields(struct parser *parser, const struct rk_slice *words, si
         cron->weekdays[week] |= (uint8_t)weekdays;
     /* Debian's cron looks only at the first character of these fields. */
     cron->needs_both_days = texts[DAY].data[0] == '*' || texts[WEEKDAY].data[0] == '*';
-    cron->is_fixed_time =
-        count < FIELD_COUNT && texts[MINUTE].data[0] != '*' && texts[HOUR].data[0] != '*';
+    cron->is_fixed_time = texts[MINUTE].data[0] != '*' && texts[HOUR].data[0] != '*';
     return true;
 }
 

@@ -52,7 +52,8 @@ struct rk_schedule {
     uint8_t missed;          /* enum rk_missed */
     uint8_t overlap;         /* enum rk_overlap */
     bool is_paused;
-    uint64_t last_at, fired;
+    bool is_blocked; /* `overlap` has dropped the last firing */
+    uint64_t last_at, fired, skipped;
     struct rk_fired_spans spans; /* empty before RK_RECOVERY_VERSION */
     uint64_t former_since; /* the latest `since` that a step back has replaced, or 0 */
 };
@@ -73,6 +74,9 @@ struct rk_schedule_advance {
     uint64_t id, revision, next_at;
     const uint64_t *fired; /* the scheduled times that were delivered, ascending */
     uint32_t fired_count;
+    /* For each of those, whether `overlap` dropped it. NULL before RK_WORKERS_VERSION, and
+     * may be NULL if it dropped none. */
+    const uint8_t *skipped;
 };
 void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_advance *item);
 

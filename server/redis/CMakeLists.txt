@@ -47,7 +47,7 @@ rk_redis_embed(lua_grace grace lua/grace.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
-    lua/queue_tenants.lua lua/queue_moves.lua lua/queue_answers.lua)
+    lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_answers.lua)
 set(queue_parts lua/queue.lua ${rule_parts})
 set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_enter.lua)
 rk_redis_function(publish lua/queue.lua ${enter_parts} lua/queue_publish.lua)

@@ -121,13 +121,19 @@ def test_overlap_skip_waits_for_the_ack(cluster):
     name, node = unique("overlap"), cluster["n1"]
     first = ok(node, "/schedule/set", name=name, topic=name, every_ms=100, missed="all",
                overlap="skip")["next_at"]
-    wait_fired(node, name, 2)
+    wait_until(lambda: line(node, name)["skipped"] >= 1)
     taken = ok(node, "/queue/consume", topic=name, max=10)["messages"]
     assert times_of(taken) == [first]
-    wait_fired(node, name, line(node, name)["fired"] + 2)
+    skipped = line(node, name)["skipped"]
+    wait_until(lambda: line(node, name)["skipped"] >= skipped + 2)
     assert ok(node, "/queue/info", topic=name)["ready"] == 0
+    for other in cluster:
+        assert line(other, name).items() >= {"fired": 1, "blocked": True}.items()
     ok(node, "/queue/ack", id=taken[0]["id"])
     assert times_of(ok(node, "/queue/consume", topic=name, max=10, wait_ms=15000)["messages"])
+    wait_fired(node, name, 2)
+    ok(node, "/schedule/set", name=name, topic=name, every_ms=100)
+    wait_until(lambda: not line(node, name)["blocked"])
     ok(node, "/schedule/delete", name=name)
 
 

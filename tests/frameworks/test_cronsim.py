@@ -124,7 +124,10 @@ def generate(rng, zone, change):
               field(rng, 0, 7, 0.7, None, WEEKDAYS,
                     [f"{weekday}L", f"{weekday}#{rng.randint(1, 5)}"])]
     if rng.random() < 0.15:
-        fields.insert(0, field(rng, 0, 59, 0.1))
+        seconds = field(rng, 0, 59, 0.1)
+        # With seconds, cronsim never treats a time as fixed, so only wildcards are comparable.
+        if "*" in (fields[0][0], fields[1][0]):
+            fields.insert(0, seconds)
     if rng.random() < 0.02:
         fields[rng.randrange(len(fields))] = rng.choice(["60", "5-2", "*/0", "1,", "x", "1#6"])
     start = change + rng.choice((rng.randint(-7200, 9000), rng.randint(-200000, 0)))
@@ -147,7 +150,7 @@ def prove_error(cronsim, zone, start, expression, ours):
     """Returns the error of cronsim at the first difference, or fails if it cannot show one."""
     case = (start, expression, ours)
     fields = expression.split()
-    assert len(fields) == 6 or "*" in (fields[0][0], fields[1][0]), case
+    assert "*" in (fields[-5][0], fields[-4][0]), case
     # cron(8): jobs with wildcards follow the new time immediately after a clock change.
     assert ours == scanned_times(cronsim, zone, start, expression, ours[-1]), case
     pairs = zip(ours, their_dates(cronsim, zone, start, expression))

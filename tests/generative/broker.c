@@ -94,7 +94,8 @@ static void draw_advance(struct generator *generator, struct rk_request *request
         .revision = timing->revision - chance(random, 20),
         .next_at = chance(random, 5) ? RK_SCHEDULE_NEVER : now + below(random, 5000),
         .fired = fired,
-        .fired_count = (uint32_t)below(random, 3)};
+        .fired_count = (uint32_t)below(random, 3),
+        .skipped = chance(random, 30) ? (const uint8_t[]){0, 1} : NULL};
     rk_schedule_advance_encode(&generator->encoded, &item);
     request->value = take_value(generator);
 }

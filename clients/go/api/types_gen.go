@@ -2932,9 +2932,12 @@ type Schedule struct {
 	NextAt int64 `msgpack:"next_at,omitempty"`
 	// Scheduled time of the latest firing in Unix milliseconds, if any.
 	LastAt int64 `msgpack:"last_at,omitempty"`
-	// Number of firings, including those dropped by `overlap`. Missed firings and `schedule.run` do
-	// not count.
+	// Number of firings that published a message. `schedule.run` does not count.
 	Fired int64 `msgpack:"fired"`
+	// Number of firings that `overlap` dropped.
+	Skipped int64 `msgpack:"skipped"`
+	// Whether `overlap` dropped the latest firing.
+	Blocked bool `msgpack:"blocked"`
 }
 
 // SchedulePauseRequest is the request of `schedule.pause`.

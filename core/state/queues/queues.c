@@ -302,7 +302,7 @@ static enum rk_status message_restore(struct rk_machine *machine, struct rk_read
 void rk_message_free(struct rk_object *object)
 {
     struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
-    rk_free(message->reason);
+    rk_free(message->overrides);
     if (message->is_shared) rk_blob_drop(rk_message_data(message).data);
     rk_blob_drop(message);
 }

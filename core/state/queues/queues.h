@@ -10,6 +10,7 @@
 #ifndef RK_STATE_QUEUES_H
 #define RK_STATE_QUEUES_H
 
+#include "api/dead_letter.h"
 #include "state/kernel/tree.h"
 #include "state/backlog.h"
 #include "state/calendar.h"
@@ -159,9 +160,9 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint16_t group_size;
     uint16_t tenant_size;
     uint16_t source_size; /* not 0: it arrived as a dead letter of that topic */
-    uint16_t reason_size;
-    uint8_t *reason; /* owned, or NULL; replaces the header RK_HEADER_REASON */
-    uint8_t bytes[]; /* data, headers (encoded), group key, tenant, source */
+    uint32_t overrides_size;
+    uint8_t *overrides; /* owned, or NULL: the headers that changed; see queues_headers.c */
+    uint8_t bytes[];    /* data, headers (encoded), group key, tenant, source */
 };
 
 /* Follows the bytes of a message that has a source, so other messages do not pay for it. */
@@ -421,7 +422,7 @@ bool rk_message_parts_are_valid(const struct rk_message_parts *parts);
 /* As a message stores them; nothing if there are none. */
 void rk_headers_encode(struct rk_buf *out, struct rk_headers headers);
 size_t rk_headers_size(struct rk_headers headers);
-/* Its headers with the last failure's reason; texts are lent. RK_ENOMEM. */
+/* Its current headers, including hidden ones; texts are lent. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_headers(struct rk_headers *out,
                                                 const struct rk_message *message,
                                                 struct rk_arena *arena);
@@ -429,10 +430,13 @@ RK_MUST_CHECK enum rk_status rk_message_headers(struct rk_headers *out,
 void rk_message_headers_encode(const struct rk_machine *machine,
                                const struct rk_message *message, struct rk_buf *out);
 size_t rk_message_headers_size(const struct rk_message *message);
-/* Sets the reason of a touched message. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_message_set_reason(struct rk_machine *machine,
+/* The value of one of them, or an empty slice. */
+struct rk_slice rk_message_header(const struct rk_message *message, struct rk_slice name);
+/* Replaces a header of a touched message, or removes it if the value is empty. RK_ENOMEM.
+ */
+RK_MUST_CHECK enum rk_status rk_message_set_header(struct rk_machine *machine,
                                                    struct rk_message *message,
-                                                   struct rk_slice reason);
+                                                   struct rk_header header);
 
 /* --- queues_dedup.c */
 
@@ -500,12 +504,12 @@ RK_MUST_CHECK enum rk_status rk_fanout(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_topic_send_all(struct rk_machine *machine,
                                                struct rk_topic *topic,
                                                const struct rk_request *request);
-/* Removes the message from its touched topic, and appends it to an outbox of `from`. */
-RK_MUST_CHECK enum rk_status rk_message_send(struct rk_machine *machine,
-                                             struct rk_apply *apply,
-                                             struct rk_message *message,
-                                             struct rk_topic *from, struct rk_slice to,
-                                             bool is_dead_letter);
+/* Appends a message to the topic's outbox for `to`. data_blob holds its data, or is NULL.
+ */
+RK_MUST_CHECK enum rk_status rk_topic_send(struct rk_machine *machine,
+                                           struct rk_topic *topic, struct rk_slice to,
+                                           const struct rk_message_in *message,
+                                           const void *data_blob);
 
 /* --- queues_deliver.c: hand-out and what becomes of it */
 

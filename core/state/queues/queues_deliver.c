@@ -1,12 +1,11 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "base/slot.h"
 #include "api/delivery_id.h"
-#include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/queues/letters.h"
 
 /* What a delivery id names now, or why it names nothing. */
 struct named {
@@ -268,36 +267,6 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
 
 /* --- what becomes of a delivery */
 
-/* Into the topic's dead letters, in the same entry: body and history stay, the message
- * number too, so a late ack still finds it. Their time to live ends with their life.
- * With a dead_topic, the relay delivers it as a new message instead. */
-static enum rk_status bury(struct rk_machine *machine, struct rk_apply *apply,
-                           struct rk_message *message)
-{
-    struct rk_topic *topic = message->topic;
-    const struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
-    if (source != NULL && source->routes.dead_topic.size != 0)
-        return rk_message_send(machine, apply, message, topic, source->routes.dead_topic,
-                               true);
-    struct rk_topic *dead = rk_topic_dead(machine, topic);
-    enum rk_status status = RK_OK;
-    if (dead == NULL) {
-        struct rk_slice suffix = RK_TOPIC_DEAD_SUFFIX;
-        uint8_t name[2 * RK_NAME_MAX];
-        RK_ASSERT(topic->name_size + suffix.size <= sizeof(name));
-        memcpy(name, topic->name, topic->name_size);
-        memcpy(name + topic->name_size, suffix.data, suffix.size);
-        status = rk_topic_enter(machine, rk_slice_of(name, topic->name_size + suffix.size),
-                                0, &dead);
-    }
-    if (status == RK_OK) status = rk_object_touch(machine, &dead->object);
-    if (status == RK_OK) status = rk_dedup_release(machine, message);
-    if (status == RK_OK) status = rk_message_detach(machine, apply, message);
-    if (status != RK_OK) return status;
-    dead->published++;
-    return rk_message_arrive(machine, apply, message, dead);
-}
-
 static uint64_t backoff_ms(const struct rk_message *message)
 {
     const struct rk_topic_settings *settings = &message->topic->settings;
@@ -342,10 +311,12 @@ static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *appl
     message->timeouts = 0;
     enum rk_status status = rk_job_failed(machine, apply, message, RK_TRY_FAILED);
     if (status == RK_OK && machine->version >= 3 && apply->request->reason.size != 0)
-        status = rk_message_set_reason(machine, message, apply->request->reason);
+        status = rk_message_set_header(
+            machine, message, (struct rk_header){RK_HEADER_REASON, apply->request->reason});
     if (status != RK_OK) return status;
     bool is_bury = apply->request->dead && !message->topic->is_dead;
-    if (is_bury || rk_message_is_exhausted(message)) return bury(machine, apply, message);
+    if (is_bury || rk_message_is_exhausted(message))
+        return rk_letter_bury(machine, apply, message);
     uint64_t delay_ms =
         RK_HAS(apply->request, DELAY_MS) ? apply->request->delay_ms : backoff_ms(message);
     return requeue(machine, apply, message, delay_ms);
@@ -464,7 +435,7 @@ static enum rk_status visibility_over(struct rk_machine *machine, struct rk_appl
     enum rk_status status = rk_job_failed(machine, apply, message, RK_TRY_TIMED_OUT);
     if (status != RK_OK) return status;
     if (RK_MUTANT(timed_out_dropped)) return rk_message_remove(machine, apply, message);
-    if (rk_message_is_exhausted(message)) return bury(machine, apply, message);
+    if (rk_message_is_exhausted(message)) return rk_letter_bury(machine, apply, message);
     return rk_message_make_ready(machine, apply, message);
 }
 

@@ -9,6 +9,7 @@ struct target {
     struct rk_source *source; /* or NULL */
     bool is_fanout;
     uint64_t allowed_count; /* of new messages that a delivery may still store */
+    uint8_t *duplicates;    /* the `value` of its response, or NULL */
 };
 
 struct load {
@@ -19,7 +20,7 @@ static struct target target_of(const struct rk_machine *machine, struct rk_slice
 {
     struct rk_source *source = rk_source_find(machine, name);
     return (struct target){rk_topic_find(machine, name), source,
-                           source != NULL && source->routes.count != 0, UINT64_MAX};
+                           source != NULL && source->routes.count != 0, UINT64_MAX, NULL};
 }
 
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
@@ -238,6 +239,19 @@ static bool must_wait(const struct rk_machine *machine, const struct target *tar
     return load_of(target).count != 0 && !has_room(machine, target, in, 1, NULL);
 }
 
+/* Tells the scheduler that the unique key of the current message was taken. */
+static enum rk_status report_duplicate(struct rk_apply *apply, struct target *target)
+{
+    uint32_t count = apply->request->message_count;
+    if (target->duplicates == NULL)
+        target->duplicates = rk_arena_calloc(apply->arena, count, 1);
+    if (target->duplicates == NULL) return RK_ENOMEM;
+    target->duplicates[apply->reply->count] = 1;
+    apply->reply->value =
+        (struct rk_value){rk_slice_of(target->duplicates, count), RK_ENCODING_RAW};
+    return RK_OK;
+}
+
 /* RK_EBUSY: the topic is full. A repeated delivery does not create the topic again. */
 static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct target *target, const struct rk_message_in *in,
@@ -262,8 +276,11 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
         target->topic->expired++;
         return RK_OK;
     }
+    if (machine->version >= RK_WORKERS_VERSION && in->unique_scope != RK_UNIQUE_NONE &&
+        repeated(machine, target, in, apply->now) != 0)
+        status = report_duplicate(apply, target);
     uint64_t number;
-    return publish_one(machine, apply, target, in, &number);
+    return status == RK_OK ? publish_one(machine, apply, target, in, &number) : status;
 }
 
 enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply)

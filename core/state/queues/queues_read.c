@@ -57,7 +57,10 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
                                                message->attempt, arena)
                           : out->message_id;
     if (out->id.size == 0 || out->message_id.size == 0) return RK_ENOMEM;
-    return rk_message_headers(&out->headers, message, arena);
+    enum rk_status status = rk_message_headers(&out->headers, message, arena);
+    struct rk_slice letter = rk_headers_take(&out->headers, RK_HEADER_LETTER);
+    if (!is_delivery) out->failed_at = rk_letter_parse(letter).failed_at;
+    return status;
 }
 
 enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply)

@@ -3,6 +3,7 @@
 
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/letters.h"
 
 struct redrive {
     struct rk_machine *machine;
@@ -39,6 +40,8 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
     if (status != RK_OK) return status;
     /* A dead letter that also failed in its dead_topic returns there as a dead letter. */
     if (to != redrive->base) rk_message_forget_source(machine, message);
+    if (message->source_size == 0) status = rk_letter_revive(machine, message);
+    if (status != RK_OK) return status;
     message->deliveries = 0;
     message->failures = 0;
     message->timeouts = 0;
@@ -78,7 +81,7 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
         if (status == RK_OK) status = revive(redrive, message, to);
     } else {
         struct rk_topic *from = redrive->named != NULL ? redrive->named : message->topic;
-        status = rk_message_send(machine, redrive->apply, message, from, name, false);
+        status = rk_letter_send(machine, redrive->apply, message, from, name);
     }
     redrive->apply->reply->count++;
     return status;

@@ -2,11 +2,6 @@
  * and redrive. */
 #include "state/queues/outbox_queue.h"
 
-#include <inttypes.h>
-
-#define HEADER_SOURCE    RK_SLICE_LITERAL("rukun-source")
-#define HEADER_SOURCE_ID RK_SLICE_LITERAL("rukun-source-id")
-
 enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -77,7 +72,7 @@ static enum rk_status copy_append(struct rk_machine *machine, struct rk_source *
                              machine->time_ms);
 }
 
-static enum rk_status append(struct rk_machine *machine, struct rk_topic *topic,
+enum rk_status rk_topic_send(struct rk_machine *machine, struct rk_topic *topic,
                              struct rk_slice to, const struct rk_message_in *message,
                              const void *data_blob)
 {
@@ -137,6 +132,8 @@ enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topi
     const struct rk_header *destinations = take_destinations(machine, &message.headers);
     message.publish_id = RK_SLICE_EMPTY;
     message.origin = (struct rk_origin){0};
+    if (rk_headers_last(message.headers, RK_HEADER_LETTER).size != 0)
+        message.headers.count--;
     if (message.ttl_ms == 0) message.ttl_ms = topic->settings.ttl_ms;
 
     struct copy copy = {0};
@@ -162,98 +159,7 @@ enum rk_status rk_topic_send_all(struct rk_machine *machine, struct rk_topic *to
         struct rk_message_in message = request->messages[i];
         message.origin = (struct rk_origin){0};
         if (message.topic.size != 0)
-            status = append(machine, topic, message.topic, &message, NULL);
+            status = rk_topic_send(machine, topic, message.topic, &message, NULL);
     }
     return status;
-}
-
-/* Removes a header, and returns its value or an empty slice. */
-static struct rk_slice take_header(struct rk_headers *headers, struct rk_slice name)
-{
-    struct rk_slice value = RK_SLICE_EMPTY;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < headers->count; i++) {
-        if (rk_slice_is_equal(headers->items[i].name, name))
-            value = headers->items[i].value;
-        else
-            headers->items[count++] = headers->items[i];
-    }
-    headers->count = count;
-    return value;
-}
-
-/* The value of RK_HEADER_ORIGIN, given the one that the message has. Empty without memory.
- */
-static struct rk_slice origin_of(const struct rk_machine *machine,
-                                 const struct rk_message *message, struct rk_slice id,
-                                 struct rk_slice old, struct rk_arena *arena)
-{
-    enum { DIGITS_MAX = 9 };
-    uint64_t deliveries = 0;
-    size_t at = 0;
-    for (; at < old.size && at < DIGITS_MAX && old.data[at] >= '0' && old.data[at] <= '9';
-         at++)
-        deliveries = deliveries * 10 + (uint64_t)(old.data[at] - '0');
-    struct rk_buf text;
-    rk_buf_init(&text);
-    if (at != 0 && at < old.size && old.data[at] == ' ') {
-        rk_buf_printf(&text, "%" PRIu64, deliveries + message->deliveries);
-        rk_buf_append(&text, old.data + at, old.size - at);
-    } else {
-        rk_buf_printf(&text, "%" PRIu32 " %.*s %" PRIu64 " %" PRIu64, message->deliveries,
-                      (int)id.size, (const char *)id.data,
-                      rk_calendar_timestamp(machine, message->published_ms),
-                      rk_calendar_timestamp(machine, message->first_delivered_ms));
-    }
-    struct rk_slice value = rk_buf_check(&text) == RK_OK
-                                ? rk_arena_copy(arena, rk_buf_slice(&text))
-                                : RK_SLICE_EMPTY;
-    rk_buf_fini(&text);
-    return value;
-}
-
-/* Replaces the headers that say where a dead letter failed. */
-static enum rk_status name_source(struct rk_headers *headers,
-                                  const struct rk_machine *machine,
-                                  const struct rk_message *message, struct rk_arena *arena)
-{
-    struct rk_header *items = rk_arena_calloc(arena, headers->count + 3, sizeof(*items));
-    struct rk_slice id =
-        rk_message_id_text(machine, message->topic, message->object.id, 0, arena);
-    if (items == NULL || id.size == 0) return RK_ENOMEM;
-    struct rk_slice origin = RK_SLICE_EMPTY;
-    if (message->first_delivered_ms != 0) {
-        origin =
-            origin_of(machine, message, id, take_header(headers, RK_HEADER_ORIGIN), arena);
-        if (origin.size == 0) return RK_ENOMEM;
-    }
-    (void)take_header(headers, HEADER_SOURCE);
-    (void)take_header(headers, HEADER_SOURCE_ID);
-    uint32_t count = 0;
-    for (; count < headers->count; count++)
-        items[count] = headers->items[count];
-    items[count++] = (struct rk_header){HEADER_SOURCE, rk_topic_name(message->topic)};
-    items[count++] = (struct rk_header){HEADER_SOURCE_ID, id};
-    if (origin.size != 0) items[count++] = (struct rk_header){RK_HEADER_ORIGIN, origin};
-    *headers = (struct rk_headers){items, count};
-    return RK_OK;
-}
-
-enum rk_status rk_message_send(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_message *message, struct rk_topic *from,
-                               struct rk_slice to, bool is_dead_letter)
-{
-    struct rk_message_in out = {.data = {rk_message_data(message), message->encoding},
-                                .priority = message->priority,
-                                .group = rk_message_group(message),
-                                .tenant = rk_message_tenant(message),
-                                .origin.is_dead_letter = is_dead_letter};
-    if (out.data.encoding == RK_ENCODING_NONE) out.data.encoding = RK_ENCODING_RAW;
-    enum rk_status status = rk_message_headers(&out.headers, message, apply->arena);
-    if (status == RK_OK && is_dead_letter)
-        status = name_source(&out.headers, machine, message, apply->arena);
-    if (!is_dead_letter && message->source_size != 0 && machine->version >= 9)
-        (void)take_header(&out.headers, RK_HEADER_ORIGIN);
-    if (status == RK_OK) status = append(machine, from, to, &out, message);
-    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }

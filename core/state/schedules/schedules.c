@@ -4,7 +4,10 @@
 #include "api/outbox.h"
 #include "base/mutant.h"
 
-enum { PAGE_BYTES_MAX = 1 << 20 };
+enum {
+    PAGE_BYTES_MAX = 1 << 20,
+    HAS_SKIPPED = 256, /* added to the count of an encoded rk_schedule_advance */
+};
 
 /* Drops the firings up to now. An interval keeps its phase. */
 static void restart(const struct rk_machine *machine, struct rk_schedule *schedule)
@@ -159,21 +162,25 @@ void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_adv
     rk_buf_varint(out, item->id);
     rk_buf_varint(out, item->revision);
     rk_buf_varint(out, item->next_at);
-    rk_buf_varint(out, item->fired_count);
+    rk_buf_varint(out, item->fired_count + (item->skipped != NULL ? HAS_SKIPPED : 0));
     for (uint32_t i = 0; i < item->fired_count; i++)
         rk_buf_varint(out, item->fired[i]);
+    if (item->skipped != NULL) rk_buf_append(out, item->skipped, item->fired_count);
 }
 
 static bool take_advance(struct rk_schedule_advance *out, struct rk_reader *in,
-                         uint64_t fired[RK_SCHEDULE_FIRINGS_MAX])
+                         uint32_t version, uint64_t fired[RK_SCHEDULE_FIRINGS_MAX])
 {
     *out = (struct rk_schedule_advance){.id = rk_read_varint(in), .fired = fired};
     out->revision = rk_read_varint(in);
     out->next_at = rk_read_varint(in);
     uint64_t count = rk_read_varint(in);
+    bool has_skipped = version >= RK_WORKERS_VERSION && count >= HAS_SKIPPED;
+    if (has_skipped) count -= HAS_SKIPPED;
     if (count > RK_SCHEDULE_FIRINGS_MAX) return false;
     while (out->fired_count < count)
         fired[out->fired_count++] = rk_read_varint(in);
+    if (has_skipped) out->skipped = rk_read_bytes(in, count).data;
     return !in->is_failed;
 }
 
@@ -192,7 +199,9 @@ static void advance_one(const struct rk_machine *machine, struct rk_schedule *sc
         if (has_spans)
             rk_schedule_note_firing(schedule, time, i > 0 || time == timing->next_at);
         schedule->last_at = time;
-        schedule->fired++;
+        schedule->is_blocked = item->skipped != NULL && item->skipped[i] != 0;
+        schedule->skipped += schedule->is_blocked;
+        schedule->fired += !schedule->is_blocked;
     }
     if (!is_current || item->next_at <= timing->next_at) return;
     timing->next_at = item->next_at;
@@ -205,7 +214,7 @@ static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply
     struct rk_schedule_advance item;
     uint64_t fired[RK_SCHEDULE_FIRINGS_MAX];
     rk_reader_init(&in, apply->request->value.bytes);
-    while (rk_reader_left(&in) > 0 && take_advance(&item, &in, fired)) {
+    while (rk_reader_left(&in) > 0 && take_advance(&item, &in, machine->version, fired)) {
         struct rk_schedule_object *object = rk_schedule_with_id(machine, item.id);
         if (object == NULL) continue;
         enum rk_status status = rk_object_touch(machine, &object->object);
@@ -244,7 +253,9 @@ static enum rk_status line_of(struct rk_schedule_line *out,
         .paused = schedule->is_paused,
         .next_at = shown_next_at(machine, schedule),
         .last_at = rk_schedule_timestamp(machine, &schedule->timing, schedule->last_at),
-        .fired = schedule->fired};
+        .fired = schedule->fired,
+        .skipped = schedule->skipped,
+        .blocked = schedule->is_blocked};
     return status;
 }
 

@@ -4,8 +4,10 @@
 #include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "state/kernel/snapshot.h"
 
 enum { SCHEDULE_OVERHEAD = 320 };
+enum { FLAG_PAUSED = 1, FLAG_HAS_SKIPPED = 2, FLAG_BLOCKED = 4 }; /* in the record */
 
 static bool is_due_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
 {
@@ -226,9 +228,12 @@ static void schedule_encode(const struct rk_machine *machine,
     rk_buf_blob(out, schedule->message);
     rk_buf_u8(out, schedule->missed);
     rk_buf_u8(out, schedule->overlap);
-    rk_buf_u8(out, schedule->is_paused);
+    rk_buf_u8(out, (uint8_t)((schedule->is_paused ? FLAG_PAUSED : 0) |
+                             (schedule->skipped != 0 ? FLAG_HAS_SKIPPED : 0) |
+                             (schedule->is_blocked ? FLAG_BLOCKED : 0)));
     rk_buf_varint(out, schedule->last_at);
     rk_buf_varint(out, schedule->fired);
+    if (schedule->skipped != 0) rk_buf_varint(out, schedule->skipped);
     const struct rk_fired_spans *spans = &schedule->spans;
     if (spans->count == 0 && schedule->former_since == 0) return;
     rk_buf_varint(out, schedule->former_since);
@@ -276,14 +281,18 @@ static enum rk_status schedule_restore(struct rk_machine *machine, struct rk_rea
     schedule.message = rk_read_blob(body);
     schedule.missed = rk_read_u8(body);
     schedule.overlap = rk_read_u8(body);
-    uint8_t paused = rk_read_u8(body);
-    schedule.is_paused = paused != 0;
+    uint8_t flags = rk_record_flags(body, FLAG_PAUSED | FLAG_HAS_SKIPPED | FLAG_BLOCKED);
+    bool has_skipped = (flags & FLAG_HAS_SKIPPED) != 0;
+    schedule.is_paused = (flags & FLAG_PAUSED) != 0;
+    schedule.is_blocked = (flags & FLAG_BLOCKED) != 0;
     schedule.last_at = rk_read_varint(body);
     schedule.fired = rk_read_varint(body);
+    schedule.skipped = has_skipped ? rk_read_varint(body) : 0;
     take_history(&schedule, body);
     if (body->is_failed || schedule.name.size == 0 || schedule.topic.size == 0 ||
         schedule.missed > RK_MISSED_ALL || schedule.overlap > RK_OVERLAP_SKIP ||
-        paused > 1 || schedule.message.size > RK_SCHEDULE_MESSAGE_MAX ||
+        has_skipped != (schedule.skipped != 0) ||
+        schedule.message.size > RK_SCHEDULE_MESSAGE_MAX ||
         rk_schedule_find(machine, schedule.name) != NULL)
         return RK_EPROTO;
     struct rk_schedule_object *object = NULL;

@@ -75,7 +75,7 @@ void rk_scheduler_flush(struct rk_scheduler *scheduler)
 }
 
 void rk_scheduler_record(struct rk_scheduler *scheduler, const struct rk_due *due,
-                         uint32_t delivered)
+                         uint32_t delivered, const uint8_t *skipped)
 {
     struct rk_record *record = scheduler->open_record;
     if (record == NULL) {
@@ -92,7 +92,8 @@ void rk_scheduler_record(struct rk_scheduler *scheduler, const struct rk_due *du
         .revision = due->revision,
         .next_at = delivered < due->count ? due->times[delivered] : due->next_at,
         .fired = due->times,
-        .fired_count = delivered};
+        .fired_count = delivered,
+        .skipped = skipped};
     rk_schedule_advance_encode(&record->value, &item);
     record->ids[record->count++] = due->id;
     scheduler->firings += delivered;
@@ -161,19 +162,23 @@ static void on_delivered(void *context, const struct rk_reply *reply)
     struct rk_scheduler *scheduler = delivery->scheduler;
     uint64_t left = reply->status == RK_OK ? reply->count : 0, retry_at = 0;
     uint64_t rejected_size = 0; /* of the first message that did not fit */
+    bool has_skipped =
+        reply->value.bytes.size == delivery->message_count &&
+        rk_machine_version(rk_broker_definitions(scheduler->broker)) >= RK_WORKERS_VERSION;
     if (RK_MUTANT(schedule_assumes_delivery) && reply->status != RK_OK)
         left = delivery->message_count;
     if (left > 0) rk_backoff_clear(&scheduler->backoff, delivery->topic);
     if (left < delivery->message_count)
         retry_at = back_off(scheduler, delivery->topic, reply);
-    for (uint32_t i = 0; i < delivery->due_count; i++) {
+    for (uint32_t i = 0, at = 0; i < delivery->due_count; at += delivery->due[i++].count) {
         const struct rk_due *due = &delivery->due[i];
         uint32_t delivered = left < due->count ? (uint32_t)left : due->count;
         left -= delivered;
         if (reply->status == RK_OK && delivered < due->count && rejected_size == 0)
             rejected_size = due->size;
         if (delivered > 0)
-            rk_scheduler_record(scheduler, due, delivered);
+            rk_scheduler_record(scheduler, due, delivered,
+                                has_skipped ? reply->value.bytes.data + at : NULL);
         else
             release(scheduler, due->id, due->size < rejected_size ? 0 : retry_at);
     }

@@ -74,7 +74,7 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
                          .has_missed = firings.has_missed,
                          .is_smaller = is_smaller};
     if (due.count == 0) {
-        rk_scheduler_record(scheduler, &due, 0);
+        rk_scheduler_record(scheduler, &due, 0, NULL);
         return 0;
     }
     due.times = rk_arena_alloc(&scheduler->arena, due.count * sizeof(*due.times));

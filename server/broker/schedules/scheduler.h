@@ -63,9 +63,10 @@ static inline uint64_t rk_firing_size(const struct rk_schedule *schedule)
 /* Delivers the firings of schedules with the same topic and is_smaller, in one request. */
 void rk_scheduler_deliver(struct rk_scheduler *scheduler, const struct rk_due *due,
                           uint32_t count);
-/* Adds the schedule's first `delivered` firings to the next log entry. */
+/* Adds the schedule's first `delivered` firings to the next log entry. `skipped` is as in
+ * struct rk_schedule_advance. */
 void rk_scheduler_record(struct rk_scheduler *scheduler, const struct rk_due *due,
-                         uint32_t delivered);
+                         uint32_t delivered, const uint8_t *skipped);
 /* Sends that log entry, if there is one. */
 void rk_scheduler_flush(struct rk_scheduler *scheduler);
 /* Frees what is in flight, when the broker closes. */

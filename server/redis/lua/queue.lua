@@ -1,5 +1,6 @@
 -- What all topic scripts share: this part has topics and messages. It is followed by
--- queue_ready, queue_jobs, queue_outbox, queue_tenants, queue_moves and queue_answers.
+-- queue_ready, queue_jobs, queue_outbox, queue_tenants, queue_moves, queue_letters and
+-- queue_answers.
 --
 -- Redis creates every function of a script again on each call. Code that most topics never need
 -- is therefore inside a function that builds its module on first use.
@@ -60,7 +61,8 @@ local now_text = text(now)
 
 local needs_listing = false
 local opened = {}
-local outboxes, fairness -- return the modules of queue_outbox and queue_tenants
+local outboxes, fairness, letters -- the modules of queue_outbox, queue_tenants and queue_letters
+local has_worker_forms = ARGV[RK_ARG_PREFIX]:byte(-1) == 119 -- "w": see layout.def
 
 -- --- topics
 

@@ -1,4 +1,5 @@
--- internal.deliver. The response has the number of messages that were stored or dropped.
+-- internal.deliver. The response has the number of messages that were stored or dropped, and
+-- then the index of each whose unique key was a duplicate.
 -- queue_deliver_fast.lua has the watermarks and a fast path.
 local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
 
@@ -13,7 +14,9 @@ local function inputs_read(topic)
         input.is_own = ARGV[at + RK_ORIGIN_SOURCE] == ARGV[RK_MADE_NAME]
         if ARGV[at + RK_ORIGIN_IS_DEAD] == '1' then
             input.is_dead, input.publish_id, input.scope = true, '', '0'
-            if not topic.routed then
+            if topic.routed then
+                letters().make_plain(input)
+            else
                 input.source = ARGV[at + RK_ORIGIN_SOURCE]
                 input.cost = cost_of(input, input.body)
             end
@@ -48,7 +51,7 @@ local function must_wait(topic, input)
 end
 
 local function deliver(topic, inputs, allowed)
-    local count, is_limited = 0, allowed < #inputs
+    local count, is_limited, duplicates = 0, allowed < #inputs, {}
     prepare(topic)
     for _, input in ipairs(inputs) do
         if is_limited and is_stored(topic, input) then
@@ -63,6 +66,9 @@ local function deliver(topic, inputs, allowed)
             elseif must_wait(topic, input) then
                 break
             else
+                if has_worker_forms and input.scope ~= '0' and repeated(topic, input) then
+                    duplicates[#duplicates + 1] = count
+                end
                 publish_one(topic, input)
             end
             marks[input.mark] = input.seq
@@ -71,7 +77,7 @@ local function deliver(topic, inputs, allowed)
     end
     if topic.routed then outboxes().flush(topic) end
     marks_save(marks)
-    return answer_of(count)
+    return answer_of(count, unpack(duplicates))
 end
 
 local function main()

@@ -103,31 +103,6 @@ local function topic_dead(topic)
     return dead
 end
 
--- Body, number and history stay, so a late ack still finds it. Its time to live ends with
--- its life; the dead letters' own begins at `at`.
-local function bury(topic, m, at)
-    if topic.is_extended and topic.dead_topic ~= '' then
-        outboxes().send_dead_letter(topic, m, at)
-        return remove(topic, m, at)
-    end
-    local dead = topic_dead(topic)
-    if dead.is_absent then
-        topic_create(dead, topic.name .. '/dead')
-        needs_listing = true
-    end
-    unique_release(topic, m)
-    detach(topic, m)
-    local body = call('HGET', topic.base .. ':msg', m.id)
-    call('HSET', dead.base .. ':msg', m.id, body)
-    call('HDEL', topic.base .. ':msg', m.id)
-    add(dead, 'order', 1)
-    add(dead, 'published', 1)
-    m.order, m.requeue_order, m.state = dead.order, nil, 'R'
-    m.expires_at = dead.ttl_ms ~= 0 and at + dead.ttl_ms or 0
-    if m.expires_at ~= 0 then timer_set(dead, m, m.expires_at) end
-    attach(dead, m, true)
-end
-
 local function is_worn_out(topic, m)
     return topic.deliveries_max ~= 0 and not topic.is_dead and
         m.deliveries >= topic.deliveries_max
@@ -140,9 +115,9 @@ end
 
 local function time_out(topic, m, at)
     count_failure(topic, m)
-    if ARGV[RK_ARG_PREFIX]:sub(-1) == 'w' then m.timeouts = m.timeouts and 2 or 1 end
+    if has_worker_forms then m.timeouts = m.timeouts and 2 or 1 end
     job_failed(topic, m, at, 'timed_out', '')
-    if is_worn_out(topic, m) then bury(topic, m, at) else make_ready(topic, m, at) end
+    if is_worn_out(topic, m) then letters().bury(topic, m, at) else make_ready(topic, m, at) end
 end
 
 local function backoff_ms(topic, m)

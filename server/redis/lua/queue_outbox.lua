@@ -14,7 +14,7 @@ local outbox_module
 
 function outboxes()
     if outbox_module then return outbox_module end
-    local outbox = {ORIGIN = 'rukun-origin'} -- RK_HEADER_ORIGIN
+    local outbox = {}
     outbox_module = outbox
     local GRACE_MS = 3000 -- RK_OUTBOX_GRACE_MS
     local BATCH, EXPIRE_BATCHES_MAX = 1000, 5
@@ -186,36 +186,6 @@ function outboxes()
             end
         end
         set(topic, 'outbox_due', tonumber(call('ZRANGE', due, 0, 0, 'WITHSCORES')[2]) or 0)
-    end
-
-    -- Appends a copy of a stored message, without its TTL, delay and unique key.
-    function outbox.send(topic, m, body, to, is_dead, at)
-        local input = {
-            body = body, priority = m.priority, group = m.group, tenant = m.tenant or '',
-            delay_ms = 0, deliver_at = 0, ttl_ms = 0, publish_id = '', scope = '0', unique = '',
-            is_dead = is_dead,
-        }
-        input.cost = cost_of(input, body)
-        outbox.append(topic, input, {to}, at)
-    end
-
-    local function origin_of(topic, m, body)
-        for _, header in ipairs((select(2, body_parts(body)))) do
-            if header.name == outbox.ORIGIN then
-                local deliveries, rest = header.value:match('^(%d+)( .*)$')
-                if rest and #deliveries <= 9 then return text(deliveries + m.deliveries) .. rest end
-            end
-        end
-        return format('%s %s %s %s', text(m.deliveries), m.id, text(published_before(topic, m)),
-            text(m.first_at))
-    end
-
-    function outbox.send_dead_letter(topic, m, at)
-        local body = call('HGET', topic.base .. ':msg', m.id)
-        local headers = {{'rukun-source', topic.name}, {'rukun-source-id', m.id}}
-        if m.first_at then headers[3] = {outbox.ORIGIN, origin_of(topic, m, body)} end
-        outbox.send(topic, m, with_headers(body, headers), topic.dead_topic, true, at)
-        outbox.flush(topic)
     end
 
     return outbox

@@ -19,13 +19,12 @@ end
 local function revive(m, from, to, keeps_source)
     detach(from, m)
     local body = call('HGET', from.base .. ':msg', m.id)
-    call('HSET', to.base .. ':msg', m.id, body)
     call('HDEL', from.base .. ':msg', m.id)
     settle_home(m, from, to)
-    if m.tenant and not keeps_source then
-        m.source = ''
-        m.cost = cost_of(m, body)
-    end
+    if m.tenant and not keeps_source then m.source = '' end
+    if (m.source or '') == '' then body = letters().revive(body) end
+    call('HSET', to.base .. ':msg', m.id, body)
+    m.cost = cost_of(m, body)
     m.deliveries, m.failures, m.settled, m.first_at, m.timeouts = 0, 0, 's', nil, nil
     add(to, 'order', 1)
     m.order, m.requeue_order, m.state = to.order, nil, 'R'
@@ -39,25 +38,21 @@ local function is_full(to, m)
         (to.bytes_max ~= 0 and to.bytes + m.cost > to.bytes_max)
 end
 
--- Through the outbox of the request's topic. The message gets a new id at its destination.
-local function send(topic, from, m, to)
-    local body = call('HGET', from.base .. ':msg', m.id)
-    if (m.source or '') ~= '' then body = with_headers(body, {{outboxes().ORIGIN}}) end
-    outboxes().send(topic, m, body, to, false)
-    remove(from, m)
-end
-
 -- Each of these moves a message, or returns false if its destination is full.
 local function movers(topic, from, to)
     local function move_letter(m)
-        send(topic, topic, m, has_to and to_name or m.source)
+        letters().send(topic, topic, m, has_to and to_name or m.source)
         return true
     end
     local function move_dead(m)
         if topic == from and (m.source or '') ~= '' then return move_letter(m) end
         if to and is_full(to, m) then return false end
         -- One that also failed in its dead_topic returns there as a dead letter.
-        if to then revive(m, from, to, to == topic) else send(topic, from, m, to_name) end
+        if to then
+            revive(m, from, to, to == topic)
+        else
+            letters().send(topic, from, m, to_name)
+        end
         return true
     end
     return move_dead, move_letter

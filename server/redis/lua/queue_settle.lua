@@ -62,7 +62,7 @@ function settle.nack(topic, m)
     job_failed(topic, m, now, 'failed', reason)
     if reason ~= '' then note(topic, m, reason) end
     if (ARGV[RK_SETTLE_BURY] == '1' and not topic.is_dead) or is_worn_out(topic, m) then
-        return bury(topic, m, now)
+        return letters().bury(topic, m, now)
     end
     requeue(topic, m, tonumber(ARGV[RK_SETTLE_DELAY_MS]) or backoff_ms(topic, m))
 end

@@ -2,6 +2,7 @@
 #ifndef RK_REDIS_QUEUES_INTERNAL_H
 #define RK_REDIS_QUEUES_INTERNAL_H
 
+#include "api/dead_letter.h"
 #include "api/message_clock.h"
 #include "api/outbox.h"
 #include "base/slot.h"

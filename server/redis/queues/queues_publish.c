@@ -98,8 +98,19 @@ static void delivered(struct rk_ask *call, const struct redisReply *reply)
 {
     if (!rk_script_ok(call, reply)) return;
     rk_topic_changed(call->store, call->topic);
-    rk_ask_answer(call,
-                  &(struct rk_reply){.count = rk_answer_number(reply, RK_RESULT_VALUE)});
+    struct rk_reply out = {.count = rk_answer_number(reply, RK_RESULT_VALUE)};
+    if (reply->elements > RK_RESULT_END) {
+        uint32_t count = call->request.message_count;
+        uint8_t *marks = rk_arena_calloc(&call->store->replies, count, 1);
+        if (marks == NULL) {
+            rk_ask_unreadable(call, RK_ENOMEM);
+            return;
+        }
+        for (size_t at = RK_RESULT_END; at < reply->elements; at++)
+            marks[rk_answer_number(reply, at) % count] = 1;
+        out.value = (struct rk_value){rk_slice_of(marks, count), RK_ENCODING_RAW};
+    }
+    rk_ask_answer(call, &out);
 }
 
 /* How the texts of this topic's message ids begin, before the number; its check digits are

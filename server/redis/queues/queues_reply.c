@@ -133,6 +133,8 @@ enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *
     enum rk_status status =
         rk_body_decode(&out->message, &out->headers, rk_answer_text_at(line, RK_LINE_BODY),
                        &store->replies);
+    struct rk_slice letter = rk_headers_take(&out->headers, RK_HEADER_LETTER);
+    if (!is_delivery) out->failed_at = rk_letter_parse(letter).failed_at;
     if (status == RK_OK) status = rk_delivery_id_parse(&id, out->message_id);
     if (status != RK_OK || !is_delivery) return status;
     id.attempt = out->attempt;

@@ -49,8 +49,8 @@ static const struct rk_reply *change(struct world *world, enum rk_op op, const c
 static void advance(struct world *world, const struct rk_schedule_timing *timing,
                     uint64_t fired, uint64_t next_at)
 {
-    const struct rk_schedule_advance item = {timing->id, timing->revision, next_at, &fired,
-                                             fired != 0};
+    const struct rk_schedule_advance item = {timing->id, timing->revision, next_at,
+                                             &fired,     fired != 0,       NULL};
     struct rk_request request = ask(RK_OP_SCHEDULE_ADVANCE);
     struct rk_buf value;
     rk_buf_init(&value);

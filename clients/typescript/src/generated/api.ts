@@ -3095,11 +3095,12 @@ export interface Schedule {
   next_at?: number;
   /** Scheduled time of the latest firing in Unix milliseconds, if any. */
   last_at?: number;
-  /**
-   * Number of firings, including those dropped by `overlap`. Missed firings and `schedule.run` do
-   * not count.
-   */
+  /** Number of firings that published a message. `schedule.run` does not count. */
   fired: number;
+  /** Number of firings that `overlap` dropped. */
+  skipped: number;
+  /** Whether `overlap` dropped the latest firing. */
+  blocked: boolean;
 }
 
 /**

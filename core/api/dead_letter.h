@@ -1,0 +1,58 @@
+/* dead_letter.h - what a dead letter carries besides its message, on both engines.
+ *
+ * From machine version 13 on, this is in hidden headers. Their names start with a NUL, so
+ * clients cannot use them, and responses never show them. In an outbox entry, a hidden
+ * header is the last one. */
+#ifndef RK_API_DEAD_LETTER_H
+#define RK_API_DEAD_LETTER_H
+
+#include "api/request.h"
+
+/* The RK_HEADER_REASON of a dead letter whose last delivery timed out. */
+#define RK_REASON_TIMEOUT RK_SLICE_LITERAL("visibility timeout expired")
+
+/* "<failed_at> <unique key>". The key is the one that the message held, or empty. */
+#define RK_HEADER_LETTER RK_SLICE_LITERAL("\0letter")
+
+struct rk_letter {
+    uint64_t failed_at; /* ms since 1970 */
+    struct rk_slice unique_key;
+};
+
+/* The result borrows from the value of RK_HEADER_LETTER. It is zeroed if that is empty. */
+static inline struct rk_letter rk_letter_parse(struct rk_slice value)
+{
+    struct rk_letter letter = {0};
+    size_t at = 0;
+    for (; at < value.size && value.data[at] != ' '; at++)
+        letter.failed_at = letter.failed_at * 10 + (uint8_t)(value.data[at] - '0');
+    if (at < value.size && value.size - at - 1 <= RK_NAME_MAX)
+        letter.unique_key = rk_slice_of(value.data + at + 1, value.size - at - 1);
+    return letter;
+}
+
+/* Removes a header in place, and returns its value or an empty slice. */
+static inline struct rk_slice rk_headers_take(struct rk_headers *headers,
+                                              struct rk_slice name)
+{
+    struct rk_slice value = RK_SLICE_EMPTY;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < headers->count; i++) {
+        if (rk_slice_is_equal(headers->items[i].name, name))
+            value = headers->items[i].value;
+        else
+            headers->items[count++] = headers->items[i];
+    }
+    headers->count = count;
+    return value;
+}
+
+/* The value of the last header if it has this name, or else an empty slice. */
+static inline struct rk_slice rk_headers_last(struct rk_headers headers,
+                                              struct rk_slice name)
+{
+    bool has_it = headers.count != 0 &&
+                  rk_slice_is_equal(headers.items[headers.count - 1].name, name);
+    return has_it ? headers.items[headers.count - 1].value : RK_SLICE_EMPTY;
+}
+#endif
