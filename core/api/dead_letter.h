@@ -2,17 +2,39 @@
  *
  * From machine version 13 on, this is in hidden headers. Their names start with a NUL, so
  * clients cannot use them, and responses never show them. In an outbox entry, a hidden
- * header is the last one. */
+ * header is the last one.
+ *
+ * A late ack must work although a dead_topic is in another group or slot. When a timeout
+ * sends a message there, its job record therefore stays for RK_LATE_ACK_MS, and the dead
+ * letter gets a hidden unique key: a NUL and the original message ID. A late ack ends the
+ * job, and appends a retraction to the outbox that carried the dead letter.
+ *
+ * A message that times out for the last time behind an older one of its group is overdue.
+ * It stays delayed until it is the oldest, and then becomes a dead letter. */
 #ifndef RK_API_DEAD_LETTER_H
 #define RK_API_DEAD_LETTER_H
 
 #include "api/request.h"
+
+enum {
+    RK_LATE_ACK_MS = 3600000,
+    RK_OVERDUE_CHECK_MS = 60000, /* the timer of an overdue message */
+};
 
 /* The RK_HEADER_REASON of a dead letter whose last delivery timed out. */
 #define RK_REASON_TIMEOUT RK_SLICE_LITERAL("visibility timeout expired")
 
 /* "<failed_at> <unique key>". The key is the one that the message held, or empty. */
 #define RK_HEADER_LETTER RK_SLICE_LITERAL("\0letter")
+
+/* An outbox entry with this header is no message. It removes the dead letter whose hidden
+ * key is the value. */
+#define RK_HEADER_RETRACT RK_SLICE_LITERAL("\0retract")
+
+/* Marks a dead letter on the way back to its source, with its original ID. The source drops
+ * it if it has accepted a late ack, and otherwise rejects later ones. The message is stored
+ * without this header, and without its unique key if that is taken. */
+#define RK_HEADER_RETURN RK_SLICE_LITERAL("\0return")
 
 struct rk_letter {
     uint64_t failed_at; /* ms since 1970 */
@@ -54,5 +76,10 @@ static inline struct rk_slice rk_headers_last(struct rk_headers headers,
     bool has_it = headers.count != 0 &&
                   rk_slice_is_equal(headers.items[headers.count - 1].name, name);
     return has_it ? headers.items[headers.count - 1].value : RK_SLICE_EMPTY;
+}
+
+static inline bool rk_is_retraction(const struct rk_message_in *message)
+{
+    return rk_headers_last(message->headers, RK_HEADER_RETRACT).size != 0;
 }
 #endif

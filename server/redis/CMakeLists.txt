@@ -49,7 +49,7 @@ rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
     lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_answers.lua)
 set(queue_parts lua/queue.lua ${rule_parts})
-set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_enter.lua)
+set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_unique.lua lua/queue_enter.lua)
 rk_redis_function(publish lua/queue.lua ${enter_parts} lua/queue_publish.lua)
 rk_redis_function(consume ${queue_parts} lua/queue_consume.lua)
 rk_redis_function(settle ${queue_parts} lua/queue_settle.lua)
@@ -58,7 +58,7 @@ rk_redis_embed(lua_batch queue_batch lua/queue_id_format.lua lua/queue_append.lu
 rk_redis_embed(lua_deliver queue_deliver lua/queue_id_format.lua lua/queue_append.lua lua/queue.lua
     lua/queue_deliver_fast.lua ${enter_parts} lua/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
-rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
+rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_unique.lua lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_reclaim.lua
     lua/queue_settings.lua lua/queue_admin.lua)

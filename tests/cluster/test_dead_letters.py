@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-from harness.rukun_cluster import wait_until
+from harness.rukun_cluster import RpcError, wait_until
 from test_api_calls import unique
-from test_job_controls import new_topic, rpc, take  # noqa: F401 (a fixture)
+from test_job_controls import HOUR_MS, new_topic, rpc, take  # noqa: F401 (a fixture)
 
 TIMED_OUT = "visibility timeout expired"
 
@@ -63,3 +63,75 @@ def test_a_dead_letter_says_when_and_why_it_failed(queues):
     lines = queues.lines(queues.topic, 2)
     assert not any("failed_at" in line for line in lines)
     assert "rukun-reason" not in lines[1].get("headers", {})
+
+
+def test_a_late_ack_finishes_a_dead_letter(queues):
+    follow_ups = unique("next")
+    queues.rpc.call("queue.configure", topic=queues.topic, keep_ms=HOUR_MS)
+    message = queues.publish(1)
+    job = queues.time_out()
+    status = queues.rpc.call("queue.job", id=message, wait_ms=15000)
+    assert (status["state"], status["reason"]) == ("dead", TIMED_OUT)
+    queues.lines(queues.dead, 1)
+    with pytest.raises(RpcError, match="stale_delivery"):
+        queues.rpc.call("queue.extend", id=job["id"], visibility_ms=1000)
+
+    queues.rpc.call("queue.ack", id=job["id"], value=7, publish=[{"topic": follow_ups, "data": 2}])
+    assert take(queues.rpc, follow_ups)["message"] == 2
+    queues.lines(queues.dead, 0)
+    status = queues.rpc.call("queue.job", id=message)
+    assert (status["state"], status["result"]) == ("done", 7)
+    with pytest.raises(RpcError, match="gone"):
+        queues.rpc.call("queue.ack", id=job["id"])
+
+
+def test_a_redrive_restores_the_unique_key_and_ends_late_acks(queues):
+    key = {"key": "customer-7", "scope": "acked"}
+    queues.publish("first", unique=key)
+    job = queues.time_out()
+    queues.lines(queues.dead, 1)
+    queues.redrive()
+    [line] = queues.lines(queues.topic, 1)
+    assert queues.publish("second", unique=key) == line["id"]
+    with pytest.raises(RpcError, match="stale_delivery"):
+        queues.rpc.call("queue.ack", id=job["id"])
+
+
+def test_a_redriven_firing_blocks_its_schedule(queues):
+    name = unique("overlap")
+    queues.rpc.call("schedule.set", name=name, topic=queues.topic, every_ms=HOUR_MS, overlap="skip")
+    queues.rpc.call("schedule.run", name=name)
+    queues.reject()
+    queues.lines(queues.dead, 1)
+    queues.redrive()
+    [line] = queues.lines(queues.topic, 1)
+    assert queues.rpc.call("schedule.run", name=name)["id"] == line["id"]
+    queues.rpc.call("schedule.delete", name=name)
+
+
+def test_a_group_keeps_its_order_when_later_messages_time_out_first(queues):
+    for number in range(3):
+        queues.publish(number, group="g")
+    first = queues.rpc.call("queue.consume", topic=queues.topic, max=3, group_batch=True,
+                            visibility_ms=HOUR_MS)["messages"]
+    later = [job["id"] for job in first[1:]]
+    queues.rpc.call("queue.extend", ids=later, visibility_ms=100)
+    wait_until(lambda: queues.rpc.call("queue.info", topic=queues.topic)["in_flight"] == 1)
+    queues.rpc.call("queue.extend", id=first[0]["id"], visibility_ms=100)
+    assert [line["message"] for line in queues.lines(queues.dead, 3)] == [0, 1, 2]
+    queues.redrive()
+    assert [line["message"] for line in queues.lines(queues.topic, 3)] == [0, 1, 2]
+
+
+def test_subscribers_of_a_dead_topic_get_plain_copies(rpc):  # noqa: F811
+    queues, subscriber = Queues(rpc, True), unique("subscriber")
+    rpc.call("queue.subscribe", topic=queues.dead, to=subscriber)
+    queues.publish(1, unique={"key": "k", "scope": "acked"})
+    rpc.call("queue.configure", topic=subscriber)
+    job = queues.time_out()
+    [line] = queues.lines(subscriber, 1)
+    assert "failed_at" not in line
+    assert sorted(line["headers"]) == ["rukun-reason", "rukun-source", "rukun-source-id"]
+    # The follow-up is behind the retraction in the same outbox.
+    rpc.call("queue.ack", id=job["id"], publish=[{"topic": queues.dead, "data": 2}])
+    assert [line["message"] for line in queues.lines(subscriber, 2)] == [1, 2]

@@ -68,12 +68,23 @@ static void check_group_order(const struct rk_topic *topic, const struct rk_repl
     }
 }
 
+static void check_nothing_hidden(const struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        const struct rk_headers headers = reply->messages[i].headers;
+        for (uint32_t j = 0; j < headers.count; j++)
+            if (rk_slice_has_prefix(headers.items[j].name, RK_SLICE_LITERAL("\0")))
+                fail("a consumer sees a hidden header");
+    }
+}
+
 void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply,
                       uint64_t now)
 {
     const struct rk_topic *topic = watch->topic;
     if (topic == NULL || topic->delivered == watch->delivered) return; /* a retry */
     check_group_order(topic, reply);
+    check_nothing_hidden(reply);
     const struct rk_topic_settings limits = topic->settings;
     if (limits.in_flight_max != 0 && count_in_flight(topic, NULL) > limits.in_flight_max)
         fail("a consume exceeds in_flight_max");

@@ -16,6 +16,8 @@ if(REDIS_SERVER)
             DEPENDS rk_redis_twin TIMEOUT 120)
     endforeach()
     rk_test(test_redis_queue_twin SOURCES test_queue_twin.c DEPENDS rk_redis_twin TIMEOUT 120)
+    rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
+        DEPENDS rk_redis_twin TIMEOUT 120)
 else()
     message(STATUS "redis-server not found: skipping the Redis queue tests")
 endif()

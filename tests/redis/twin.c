@@ -3,6 +3,7 @@
  * own. Redis is a real one; only the time is the test's. */
 #include "twin.h"
 
+#include "api/dead_letter.h"
 #include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -317,6 +318,23 @@ static bool is_id(struct rk_slice text)
 
 /* --- a call ------------------------------------------------------------------------ */
 
+/* Both engines are given the machine's outbox entries. A returning one names a job. */
+static void returns_across(const struct bench *bench, struct rk_request *request)
+{
+    struct rk_message_in *messages =
+        rk_arena_calloc(&twin->arena, request->message_count + 1, sizeof(*messages));
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        messages[i] = request->messages[i];
+        struct rk_headers *headers = &messages[i].headers;
+        struct rk_slice id = rk_headers_last(*headers, RK_HEADER_RETURN);
+        if (id.size == 0) continue;
+        size_t size = headers->count * sizeof(*headers->items);
+        headers->items = memcpy(rk_arena_alloc(&twin->arena, size), headers->items, size);
+        headers->items[headers->count - 1].value = id_across(bench, id, 0);
+    }
+    request->messages = messages;
+}
+
 /* Texts that are no ids are refused before either engine: their lines are left out. */
 static void request_across(const struct bench *bench, struct rk_request *request)
 {
@@ -328,6 +346,7 @@ static void request_across(const struct bench *bench, struct rk_request *request
             ids[count++] = id_across(bench, request->ids.items[i], 0);
     request->ids = (struct rk_strings){ids, count};
     if (RK_HAS(request, ID)) request->id = count > 0 ? ids[0] : request->id;
+    if (request->op == RK_OP_DELIVER) returns_across(bench, request);
     if (request->op != RK_OP_QUEUE_PEEK && request->op != RK_OP_QUEUE_JOB) return;
     request->id = id_across(bench, request->id, 0);
     request->after = id_across(bench, request->after, 0);
@@ -460,6 +479,10 @@ static void compare(const struct rk_reply *expected, const struct rk_reply *repl
     struct rk_reply plain = *expected;
     if (plain.op == RK_OP_OUTBOX_READ && plain.value.bytes.size != 0)
         plain.value.bytes = without_delay_marks(plain.value.bytes);
+    /* Only the first attempt of a delivery reports duplicates. */
+    if (plain.op == RK_OP_DELIVER && getenv("RUKUN_TWIN_FAILS") != NULL &&
+        reply->value.bytes.size == 0)
+        plain.value = reply->value;
     expected = &plain;
     if (is_same(expected, reply, expected->status != RK_OK, false)) return;
     (void)fprintf(stderr, "call %llu, %s: two engines, two answers\n",

@@ -2,6 +2,7 @@
  * message IDs. */
 #include "twin.h"
 
+#include "api/dead_letter.h"
 #include "api/outbox.h"
 #include "base/assert.h"
 #include "base/hash.h"
@@ -66,6 +67,14 @@ static void check_origin(struct rk_slice expected, struct rk_slice seen)
               strcmp(words[1][2], words[1][3]) <= 0);
 }
 
+static void hidden_key_across(struct rk_slice expected, struct rk_slice *seen)
+{
+    RK_ASSERT(expected.size > 1 && expected.data[0] == '\0');
+    twin_learn(rk_slice_of(expected.data + 1, expected.size - 1),
+               rk_slice_of(seen->data + 1, seen->size - 1));
+    *seen = expected;
+}
+
 static void entry_across(const struct rk_message_in *expected, struct rk_message_in *entry)
 {
     RK_ASSERT(known.count < SEQS_MAX);
@@ -74,6 +83,11 @@ static void entry_across(const struct rk_message_in *expected, struct rk_message
     entry->origin.seq = expected->origin.seq;
     entry->origin.stream = expected->origin.stream;
     uint32_t count = entry->headers.count;
+    if (entry->unique_key.size != 0 && entry->unique_key.data[0] == '\0')
+        hidden_key_across(expected->unique_key, &entry->unique_key);
+    if (rk_is_retraction(entry))
+        hidden_key_across(rk_headers_last(expected->headers, RK_HEADER_RETRACT),
+                          &entry->headers.items[count - 1].value);
     if (!entry->origin.is_dead_letter || count != expected->headers.count) return;
     for (uint32_t i = 0; i < count; i++) {
         struct rk_header *header = &entry->headers.items[i];

@@ -70,8 +70,7 @@ static enum rk_status message_give(const struct rk_machine *machine,
     }
     if (unique != NULL) {
         content.message.unique_scope = unique->scope;
-        content.message.unique_key =
-            rk_slice_of(unique->key + DEDUP_HEAD, unique->key_size - DEDUP_HEAD);
+        content.message.unique_key = rk_dedup_key(unique);
     }
     enum rk_status status = rk_buf_check(&headers);
     if (status == RK_OK) status = take(context, &content);
@@ -114,7 +113,7 @@ static enum rk_status window_give(const struct rk_machine *machine,
     const struct rk_content content = {
         .kind = RK_CONTENT_WINDOW,
         .name = rk_topic_name(topic),
-        .key = rk_slice_of(dedup->key + DEDUP_HEAD, dedup->key_size - DEDUP_HEAD),
+        .key = rk_dedup_key(dedup),
         .window = {.home = rk_topic_name(home),
                    .number = dedup->message,
                    .expires_at = dedup->expires_at,

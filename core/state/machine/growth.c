@@ -17,7 +17,8 @@ enum {
     OBJECT_BYTES = 1024,
     RESPONSE_BYTES = 1024,
     LINE_BYTES = 96, /* of a response's line with a delivery ID */
-    /* A message's headers as a dead letter, and the outbox or topic that it may create. */
+    /* A message's headers as a dead letter, its job record, and the outbox or topic that it
+     * may create. */
     BURIAL_BYTES = 2 * OBJECT_BYTES + 6 * RK_NAME_MAX,
     /* What a response or record typically keeps, which is what a share is checked for. */
     KEPT_RESPONSE_BYTES = 256,
@@ -110,7 +111,9 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             (in == request->messages || in->origin.stream != in[-1].origin.stream ||
              !rk_slice_is_equal(in->origin.source, in[-1].origin.source)))
             growth->bytes += OBJECT_BYTES + request->topic.size + in->origin.source.size;
-        if (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED && request->op == RK_OP_DELIVER) continue;
+        if (request->op == RK_OP_DELIVER &&
+            (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED || rk_is_retraction(in)))
+            continue;
         if (in->publish_id.size != 0)
             add_record(growth, RK_HOLDS_PUBLISH_IDS,
                        RK_DEDUP_BYTES + 16 + in->publish_id.size);
@@ -184,6 +187,16 @@ static struct rk_ref find_message(const struct rk_machine *machine, struct rk_sl
                                                     : (struct rk_ref){0};
 }
 
+/* The topic of a job that went to a dead_topic and can still be acked, or NULL. */
+static const struct rk_topic *late_topic(const struct rk_machine *machine,
+                                         struct rk_slice text)
+{
+    struct rk_delivery_id id;
+    return machine->queues->late_count != 0 && rk_delivery_id_parse(&id, text) == RK_OK
+               ? rk_job_find_late(machine, &id).topic
+               : NULL;
+}
+
 static void add_follow_ups(struct rk_growth *growth, const struct rk_machine *machine,
                            const struct rk_request *request)
 {
@@ -210,10 +223,13 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         request->reason.size != 0 || request->value.encoding != RK_ENCODING_NONE;
     if (ids->count != 0 && (has_follow_ups || has_text || command->is_kept)) {
         const struct rk_ref first = find_message(machine, ids->items[0]);
-        if (rk_ref_exists(first)) growth->name = rk_topic_name(rk_ref_topic(first));
-        if (rk_ref_exists(first) && has_follow_ups)
-            add_follow_ups(growth, machine, request);
+        const struct rk_topic *topic =
+            rk_ref_exists(first) ? rk_ref_topic(first) : late_topic(machine, ids->items[0]);
+        if (topic != NULL) growth->name = rk_topic_name(topic);
+        if (topic != NULL && has_follow_ups) add_follow_ups(growth, machine, request);
     }
+    for (uint32_t i = 0; request->op == RK_OP_QUEUE_ACK && i < ids->count; i++)
+        if (late_topic(machine, ids->items[i]) != NULL) growth->bytes += BURIAL_BYTES;
     for (uint32_t i = 0; machine->queues->cold.segment_count != 0 && i < ids->count; i++) {
         const struct rk_ref ref = find_message(machine, ids->items[i]);
         if (ref.run != NULL) growth->bytes += rk_ref_cost(ref) + OBJECT_BYTES;

@@ -23,6 +23,11 @@ static struct rk_slice text_of(const struct rk_job *job, enum rk_job_text which)
     return rk_slice_of(job->texts[which].data, job->texts[which].size);
 }
 
+static bool has_route(const struct rk_job *job)
+{
+    return job->texts[RK_JOB_ROUTE].size != 0;
+}
+
 /* --- one job */
 
 static void job_count(struct rk_machine *machine, struct rk_job *job)
@@ -51,6 +56,7 @@ static enum rk_status text_set(struct rk_machine *machine, struct rk_job *job,
     uint8_t *copy = text.size != 0 ? rk_blob_new(text) : NULL;
     if (text.size != 0 && copy == NULL) return RK_ENOMEM;
     text_take(machine, job, which, copy, text.size);
+    if (which == RK_JOB_ROUTE) machine->queues->late_count += text.size != 0;
     return which == RK_JOB_TOPIC ? rk_job_topic_join(machine, job, text) : RK_OK;
 }
 
@@ -107,6 +113,7 @@ enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job)
     enum rk_status status = rk_object_touch(machine, &job->object);
     if (status != RK_OK) return status;
     if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    machine->queues->late_count -= has_route(job);
     rk_list_remove(&job->ended);
     rk_job_topic_leave(machine, job);
     rk_map_remove(&machine->queues->jobs, &job->node);
@@ -242,11 +249,14 @@ static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_job *job, enum rk_job_state state)
 {
     struct rk_queues *queues = machine->queues;
+    if (job->state == RK_JOB_LIVE) queues->ended_bytes += job->object.bytes;
     job->state = (uint8_t)state;
     job->ended_ms = apply->now;
-    queues->ended_bytes += job->object.bytes;
+    rk_list_remove(&job->ended);
     ended_insert(queues, job);
-    rk_timer_start_at(machine, &job->object, apply->now + job->keep_ms);
+    bool is_short = has_route(job) && job->keep_ms < RK_LATE_ACK_MS;
+    rk_timer_start_at(machine, &job->object,
+                      apply->now + (is_short ? RK_LATE_ACK_MS : job->keep_ms));
 
     /* A topic with many jobs displaces its own, and not those of other topics. */
     struct rk_slice topic = text_of(job, RK_JOB_TOPIC);
@@ -260,14 +270,20 @@ static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
 }
 
+enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
+                          struct rk_job *job)
+{
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK && job->keep_ms != 0)
+        status = value_set(machine, apply, job, RK_JOB_RESULT);
+    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DONE) : status;
+}
+
 enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
                            const struct rk_message *message)
 {
     struct rk_job *job = job_find(machine, message->object.id);
-    if (job == NULL) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &job->object);
-    if (status == RK_OK) status = value_set(machine, apply, job, RK_JOB_RESULT);
-    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DONE) : status;
+    return job != NULL ? rk_job_ack(machine, apply, job) : RK_OK;
 }
 
 enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *apply,
@@ -288,6 +304,67 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
     return status == RK_OK ? value_set(machine, apply, job, RK_JOB_PROGRESS) : status;
 }
 
+/* --- jobs in a dead_topic */
+
+enum rk_status rk_job_buried(struct rk_machine *machine, struct rk_apply *apply,
+                             const struct rk_message *message, struct rk_slice to)
+{
+    const struct rk_slice topic = rk_topic_name(message->topic);
+    struct rk_job *job = job_find(machine, message->object.id);
+    if (job == NULL && message->is_settled) return RK_OK;
+    bool is_new = job == NULL;
+    enum rk_status status = is_new ? job_enter(machine, message->object.id, 0, &job)
+                                   : rk_object_touch(machine, &job->object);
+    if (status == RK_OK && is_new) status = text_set(machine, job, RK_JOB_TOPIC, topic);
+    if (status == RK_OK && !message->is_settled) {
+        struct rk_buf *route = &machine->scratch;
+        rk_buf_reset(route);
+        rk_buf_append_slice(route, topic);
+        rk_buf_u8(route, 0);
+        rk_buf_append_slice(route, to);
+        job->attempts = message->attempt;
+        status = rk_buf_check(route);
+        if (status == RK_OK)
+            status = text_set(machine, job, RK_JOB_ROUTE, rk_buf_slice(route));
+        if (status == RK_OK)
+            status = text_set(machine, job, RK_JOB_REASON, RK_REASON_TIMEOUT);
+    }
+    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DEAD) : status;
+}
+
+struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
+                                    const struct rk_delivery_id *id)
+{
+    const struct rk_late_job none = {0};
+    if (machine->queues->late_count == 0 || id->history != machine->history) return none;
+    struct rk_job *job = job_find(machine, id->message);
+    if (job == NULL || !has_route(job) || job->state == RK_JOB_DONE ||
+        rk_job_is_dropped(job))
+        return none;
+    const struct rk_slice route = text_of(job, RK_JOB_ROUTE);
+    size_t size = strnlen((const char *)route.data, route.size);
+    struct rk_topic *topic = rk_topic_find(machine, rk_slice_of(route.data, size));
+    if (topic == NULL || topic->slot != id->slot || size + 1 >= route.size) return none;
+    return (struct rk_late_job){job, topic,
+                                rk_slice_of(route.data + size + 1, route.size - size - 1)};
+}
+
+enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
+                               bool *is_done)
+{
+    struct rk_delivery_id parsed;
+    struct rk_job *job =
+        rk_delivery_id_parse(&parsed, id) == RK_OK && parsed.history == machine->history
+            ? job_find(machine, parsed.message)
+            : NULL;
+    if (job == NULL || rk_job_is_dropped(job)) return RK_OK;
+    *is_done = job->state == RK_JOB_DONE && has_route(job);
+    if (job->state != RK_JOB_DEAD) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK) job->state = RK_JOB_REMOVED; /* it goes on under a new ID */
+    return status;
+}
+
 /* --- records */
 
 static void job_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -306,12 +383,13 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
         rk_buf_blob(out, text_of(job, (enum rk_job_text)i));
     rk_record_value(machine, out, text_of(job, RK_JOB_RESULT),
                     job->texts[RK_JOB_RESULT].data);
+    if (has_route(job)) rk_buf_blob(out, text_of(job, RK_JOB_ROUTE));
 }
 
 static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
                                    enum rk_job_text which, struct rk_slice text)
 {
-    if (which < RK_JOB_PROGRESS || text.size < RK_SHARED_VALUE_MIN)
+    if (which < RK_JOB_PROGRESS || which == RK_JOB_ROUTE || text.size < RK_SHARED_VALUE_MIN)
         return text_set(machine, job, which, text);
     uint8_t *blob = rk_shared_value(&machine->restored_values, text);
     if (blob == NULL) return RK_ENOMEM;
@@ -331,11 +409,15 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     fields.ended_ms = rk_read_varint(body);
     fields.attempts = rk_record_u32(body);
     fields.failures = rk_record_u32(body);
-    for (int i = 0; i < RK_JOB_TEXTS; i++)
+    for (int i = 0; i < RK_JOB_ROUTE; i++)
         texts[i] = rk_read_blob(body);
+    bool has_more = rk_reader_left(body) != 0; /* since machine version 13 */
+    texts[RK_JOB_ROUTE] = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
-    if (fields.state > RK_JOB_REMOVED || texts[RK_JOB_TOPIC].size == 0) return RK_EPROTO;
+    if (fields.state > RK_JOB_DEAD || texts[RK_JOB_TOPIC].size == 0 ||
+        (has_more && (texts[RK_JOB_ROUTE].size == 0 || fields.state == RK_JOB_LIVE)))
+        return RK_EPROTO;
     for (int i = RK_JOB_PROGRESS; i <= RK_JOB_RESULT; i++)
         if (texts[i].size != 0 &&
             (texts[i].data[0] == RK_ENCODING_NONE || texts[i].data[0] > RK_ENCODING_RAW))
@@ -435,8 +517,9 @@ static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_o
 {
     if (!has_message) {
         out->topic = text_of(job, RK_JOB_TOPIC);
-        out->state = job->state == RK_JOB_DONE ? RK_SLICE_LITERAL("done")
-                                               : RK_SLICE_LITERAL("removed");
+        out->state = job->state == RK_JOB_DONE   ? RK_SLICE_LITERAL("done")
+                     : job->state == RK_JOB_DEAD ? RK_SLICE_LITERAL("dead")
+                                                 : RK_SLICE_LITERAL("removed");
         out->attempts = job->attempts;
         out->failures = job->failures;
         out->published_at = job->published_ms;
@@ -465,12 +548,15 @@ static void show_calendar_times(const struct rk_machine *machine, struct rk_job_
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
-    (void)now;
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, request->id) != RK_OK)
         return rk_refuse(reply, RK_ERROR(BAD_ID));
     const struct rk_job *job = job_find(machine, id.message);
     if (job != NULL && rk_job_is_dropped(job)) job = NULL;
+    /* After keep_ms, the record is only there for a late ack. */
+    if (job != NULL && has_route(job) &&
+        (job->keep_ms == 0 || now >= job->ended_ms + job->keep_ms))
+        job = NULL;
     const struct rk_ref ref = rk_message_find(machine, &id);
     bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
     if (id.history != machine->history || (job == NULL && !has_message))

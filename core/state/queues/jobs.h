@@ -1,10 +1,12 @@
 /* jobs.h - inside core/state: what became of messages, for topics that keep it.
  *
  * A job exists from the first delivery of its message on, while the message does and for
- * the topic's keep_ms after it. All of it since machine version 4. */
+ * the topic's keep_ms after it. All of it since machine version 4. From version 13 on, a
+ * topic without keep_ms has records too, for late acks: see api/dead_letter.h. */
 #ifndef RK_STATE_JOBS_H
 #define RK_STATE_JOBS_H
 
+#include "api/delivery_id.h"
 #include "state/queues/queues.h"
 #include "state/resources.h"
 
@@ -15,7 +17,7 @@ enum {
 };
 
 /* Stand in records. */
-enum rk_job_state { RK_JOB_LIVE = 0, RK_JOB_DONE = 1, RK_JOB_REMOVED = 2 };
+enum rk_job_state { RK_JOB_LIVE = 0, RK_JOB_DONE = 1, RK_JOB_REMOVED = 2, RK_JOB_DEAD = 3 };
 enum rk_try_end { RK_TRY_FAILED = 0, RK_TRY_TIMED_OUT = 1 };
 
 enum rk_job_text {
@@ -25,6 +27,7 @@ enum rk_job_text {
     RK_JOB_REASON,   /* of the last failure */
     RK_JOB_PROGRESS, /* encoding, then the value */
     RK_JOB_RESULT,   /* likewise */
+    RK_JOB_ROUTE, /* if a timeout sent it to a dead_topic: its topic, a NUL, and that one */
     RK_JOB_TEXTS
 };
 
@@ -58,6 +61,27 @@ RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
 /* The message is acknowledged, with the request's value as its result. */
 RK_MUST_CHECK enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
                                          const struct rk_message *message);
+/* The message moves to the dead_topic `to`. */
+RK_MUST_CHECK enum rk_status rk_job_buried(struct rk_machine *machine,
+                                           struct rk_apply *apply,
+                                           const struct rk_message *message,
+                                           struct rk_slice to);
+
+/* A job that a timeout has sent from `topic` to the dead_topic `to`, and that nobody has
+ * acked. It is RK_JOB_DEAD, or RK_JOB_REMOVED after its return. */
+struct rk_late_job {
+    struct rk_job *job; /* NULL: the ID names no such job */
+    struct rk_topic *topic;
+    struct rk_slice to;
+};
+struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
+                                    const struct rk_delivery_id *id);
+/* rk_job_done for such a job. It may free the job. */
+RK_MUST_CHECK enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
+                                        struct rk_job *job);
+/* The dead letter of the message with that ID returns. *is_done: it was acked meanwhile. */
+RK_MUST_CHECK enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
+                                             bool *is_done);
 /* The message goes; without an ack before, it was removed. */
 RK_MUST_CHECK enum rk_status rk_job_message_gone(struct rk_machine *machine,
                                                  struct rk_apply *apply, uint64_t number);

@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
+#include "state/queues/jobs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,6 +41,13 @@ static void put_last(struct rk_headers *headers, struct rk_slice name,
     if (value.size == 0) return;
     (void)rk_headers_take(headers, name);
     headers->items[headers->count++] = (struct rk_header){name, value};
+}
+
+static struct rk_slice hidden_key(uint8_t out[1 + RK_DELIVERY_ID_SIZE], struct rk_slice id)
+{
+    out[0] = '\0';
+    memcpy(out + 1, id.data, id.size);
+    return rk_slice_of(out, 1 + id.size);
 }
 
 /* --- becoming a dead letter */
@@ -94,7 +103,16 @@ static enum rk_status send_to_dead_topic(struct rk_machine *machine, struct rk_a
     put_last(headers, HEADER_SOURCE_ID, id);
     put_last(headers, RK_HEADER_ORIGIN, origin);
     put_last(headers, RK_HEADER_LETTER, rk_message_header(message, RK_HEADER_LETTER));
-    status = rk_topic_send(machine, message->topic, to, &copy, message);
+    uint8_t key[1 + RK_DELIVERY_ID_SIZE];
+    if (machine->version >= RK_WORKERS_VERSION) {
+        if (!message->is_settled) {
+            copy.unique_key = hidden_key(key, id);
+            copy.unique_scope = RK_UNIQUE_ACKED;
+        }
+        status = rk_job_buried(machine, apply, message, to);
+    }
+    if (status == RK_OK)
+        status = rk_topic_send(machine, message->topic, to, &copy, message);
     return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }
 
@@ -121,13 +139,27 @@ static enum rk_status move_to_dead_queue(struct rk_machine *machine, struct rk_a
     return rk_message_arrive(machine, apply, message, dead);
 }
 
+/* The unique key to hold again after a return. A dead letter of another topic keeps that
+ * topic's key, until it moves on to a second dead_topic. */
+static struct rk_slice key_to_keep(const struct rk_machine *machine,
+                                   const struct rk_message *message, bool moves_on)
+{
+    if (message->source_size != 0 && !moves_on)
+        return rk_letter_parse(rk_message_header(message, RK_HEADER_LETTER)).unique_key;
+    bool is_own = message->source_size == 0 && message->unique != NULL &&
+                  rk_dedup_topic(machine, message->unique) == message->topic;
+    return is_own ? rk_dedup_key(message->unique) : RK_SLICE_EMPTY;
+}
+
 /* Records when and why the message failed. Only a nack has settled its last delivery. */
 static enum rk_status note_failure(struct rk_machine *machine, struct rk_apply *apply,
-                                   struct rk_message *message)
+                                   struct rk_message *message, struct rk_slice key)
 {
-    char text[24];
+    char text[24 + RK_NAME_MAX];
     size_t size = (size_t)snprintf(text, sizeof(text), "%" PRIu64 " ",
                                    rk_calendar_timestamp(machine, apply->now));
+    if (key.size != 0) memcpy(text + size, key.data, key.size);
+    size += key.size;
     enum rk_status status = RK_OK;
     if (!message->is_settled)
         status = rk_message_set_header(
@@ -143,11 +175,81 @@ enum rk_status rk_letter_bury(struct rk_machine *machine, struct rk_apply *apply
     const struct rk_source *source = rk_source_find(machine, rk_topic_name(message->topic));
     struct rk_slice to = source != NULL ? source->routes.dead_topic : RK_SLICE_EMPTY;
     if (machine->version >= RK_WORKERS_VERSION) {
-        enum rk_status status = note_failure(machine, apply, message);
+        enum rk_status status = note_failure(machine, apply, message,
+                                             key_to_keep(machine, message, to.size != 0));
         if (status != RK_OK) return status;
     }
     return to.size != 0 ? send_to_dead_topic(machine, apply, message, to)
                         : move_to_dead_queue(machine, apply, message);
+}
+
+enum rk_status rk_letter_time_out(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_message *message)
+{
+    if (machine->version < RK_WORKERS_VERSION || message->group == NULL ||
+        rk_group_next(message->topic, message->group->digest, 0).hot == message)
+        return rk_letter_bury(machine, apply, message);
+    /* rk_group_unblock ends the wait. A timer of this kind keeps the message in memory. */
+    rk_timer_start(machine, &message->object, apply->now, RK_OVERDUE_CHECK_MS);
+    return rk_message_move(apply, message, RK_MESSAGE_DELAYED);
+}
+
+/* --- late acks */
+
+static enum rk_status ack_late(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_late_job late)
+{
+    const struct rk_request *request = apply->request;
+    uint8_t key[1 + RK_DELIVERY_ID_SIZE];
+    struct rk_slice id =
+        rk_message_id_text(machine, late.topic, late.job->number, 0, apply->arena);
+    if (id.size == 0) return RK_ENOMEM;
+    struct rk_header header = {RK_HEADER_RETRACT, hidden_key(key, id)};
+    const struct rk_message_in retraction = {.data.encoding = RK_ENCODING_RAW,
+                                             .headers = {&header, 1}};
+    enum rk_status status = rk_object_touch(machine, &late.topic->object);
+    if (status != RK_OK) return status;
+    late.topic->acked++;
+    status = rk_topic_send(machine, late.topic, late.to, &retraction, NULL);
+    if (status == RK_OK && request->ids.count == 1)
+        status = rk_topic_send_all(machine, late.topic, request);
+    return status == RK_OK ? rk_job_ack(machine, apply, late.job) : status;
+}
+
+enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_result *result)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, result->id) != RK_OK) return RK_OK;
+    const struct rk_late_job late = rk_job_find_late(machine, &id);
+    if (late.job == NULL || id.attempt > late.job->attempts) return RK_OK;
+    bool is_ack = request->op == RK_OP_QUEUE_ACK && !request->if_in_flight;
+    bool is_open = id.attempt == late.job->attempts && late.job->state == RK_JOB_DEAD;
+    result->status = is_ack && is_open ? RK_OK : RK_ESTALE;
+    if (apply->command->is_kept && apply->topic.size == 0) {
+        apply->topic = rk_arena_copy(apply->arena, rk_topic_name(late.topic));
+        if (apply->topic.size == 0) return RK_ENOMEM;
+    }
+    return result->status == RK_OK ? ack_late(machine, apply, late) : RK_OK;
+}
+
+enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_topic *topic, const struct rk_message_in *in,
+                                 bool *is_void)
+{
+    const struct rk_slice returned = rk_headers_last(in->headers, RK_HEADER_RETURN);
+    const struct rk_slice key = rk_headers_last(in->headers, RK_HEADER_RETRACT);
+    *is_void = key.size != 0;
+    if (returned.size != 0) return rk_job_returned(machine, returned, is_void);
+    if (key.size == 0 || key.size > RK_NAME_MAX) return RK_OK;
+    const struct rk_delivery_id id = {
+        .slot = topic->slot,
+        .message = rk_dedup_find(machine, topic, true, key, apply->now)};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic
+               ? rk_ref_remove(machine, apply, ref)
+               : RK_OK;
 }
 
 /* --- returning */
@@ -161,11 +263,18 @@ static bool has_timed_out(const struct rk_message *message)
                              RK_REASON_TIMEOUT);
 }
 
-enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_message *message)
+enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_message *message, struct rk_topic *home)
 {
+    const struct rk_slice letter = rk_message_header(message, RK_HEADER_LETTER);
+    const struct rk_slice key = rk_letter_parse(letter).unique_key;
     enum rk_status status = RK_OK;
-    if (rk_message_header(message, RK_HEADER_LETTER).size == 0) return RK_OK;
-    if (has_timed_out(message))
+    if (letter.size == 0) return RK_OK;
+    if (home != NULL && key.size != 0 && message->unique == NULL &&
+        rk_dedup_find(machine, home, true, key, apply->now) == 0)
+        status = rk_dedup_remember(machine, apply, home, RK_UNIQUE_ACKED, key,
+                                   message->object.id, message);
+    if (status == RK_OK && has_timed_out(message))
         status = rk_message_set_header(machine, message,
                                        (struct rk_header){.name = RK_HEADER_REASON});
     if (status != RK_OK) return status;
@@ -183,7 +292,13 @@ enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply
     if (message->source_size != 0 && machine->version >= 9)
         (void)rk_headers_take(&copy.headers, RK_HEADER_ORIGIN);
     if (has_timed_out(message)) (void)rk_headers_take(&copy.headers, RK_HEADER_REASON);
-    (void)rk_headers_take(&copy.headers, RK_HEADER_LETTER);
+    const struct rk_slice letter = rk_headers_take(&copy.headers, RK_HEADER_LETTER);
+    if (letter.size != 0 && rk_slice_is_equal(to, rk_message_source(message))) {
+        put_last(&copy.headers, RK_HEADER_RETURN,
+                 rk_message_header(message, HEADER_SOURCE_ID));
+        copy.unique_key = rk_letter_parse(letter).unique_key;
+        if (copy.unique_key.size != 0) copy.unique_scope = RK_UNIQUE_ACKED;
+    }
     status = rk_topic_send(machine, from, to, &copy, message);
     return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }

@@ -11,9 +11,26 @@
 RK_MUST_CHECK enum rk_status rk_letter_bury(struct rk_machine *machine,
                                             struct rk_apply *apply,
                                             struct rk_message *message);
-/* A touched dead letter becomes an ordinary message. It is in no topic at the moment. */
+/* The same for a message whose last delivery has timed out, unless it is overdue. */
+RK_MUST_CHECK enum rk_status rk_letter_time_out(struct rk_machine *machine,
+                                                struct rk_apply *apply,
+                                                struct rk_message *message);
+/* Sets result->status for a request on a delivery whose message is gone, if it went to a
+ * dead_topic, and carries out a late ack. */
+RK_MUST_CHECK enum rk_status rk_letter_settle(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              struct rk_result *result);
+/* Acts on the hidden header of an outbox entry that arrives in a touched topic. *is_void:
+ * there is nothing to store. */
+RK_MUST_CHECK enum rk_status
+rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
+                  struct rk_topic *topic, const struct rk_message_in *in, bool *is_void);
+/* A touched dead letter, which is in no topic at the moment, becomes an ordinary message.
+ * `home` is the topic in which it failed if it returns there, and otherwise NULL. */
 RK_MUST_CHECK enum rk_status rk_letter_revive(struct rk_machine *machine,
-                                              struct rk_message *message);
+                                              struct rk_apply *apply,
+                                              struct rk_message *message,
+                                              struct rk_topic *home);
 /* Removes a dead letter from its touched topic, and appends it to an outbox of `from`. */
 RK_MUST_CHECK enum rk_status rk_letter_send(struct rk_machine *machine,
                                             struct rk_apply *apply,

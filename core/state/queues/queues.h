@@ -209,6 +209,7 @@ struct rk_queues {
     struct rk_map job_topics;  /* see jobs_topics.c */
     struct rk_list ended_jobs; /* derived: the oldest first */
     uint64_t ended_bytes;      /* likewise: logical bytes of these */
+    uint64_t late_count;       /* likewise: jobs with an RK_JOB_ROUTE */
     struct rk_cold cold;
 
     /* Derived, see queues_stats.c. */
@@ -382,6 +383,12 @@ static inline bool rk_message_is_purged(const struct rk_message *message)
 {
     return message->order <= message->topic->purged_order;
 }
+/* See api/dead_letter.h. A nack or a snooze settles the delivery of other delayed ones. */
+static inline bool rk_message_is_overdue(const struct rk_message *message)
+{
+    return message->state == RK_MESSAGE_DELAYED && message->timeouts != 0 &&
+           !message->is_settled;
+}
 /* Purges all messages of a touched topic: O(1). Then sweep. */
 void rk_topic_purge(struct rk_topic *topic);
 /* Whether purged messages are still to be removed. */
@@ -443,6 +450,7 @@ RK_MUST_CHECK enum rk_status rk_message_set_header(struct rk_machine *machine,
 /* NULL: its topic is gone. */
 struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
                                 const struct rk_dedup *dedup);
+struct rk_slice rk_dedup_key(const struct rk_dedup *dedup); /* as the client gave it */
 /* The number of the message for which the key is remembered (is_unique: a unique key, else
  * a publish id), or 0. A window that is over does not count, even while it is still there.
  */

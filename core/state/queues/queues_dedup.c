@@ -42,6 +42,11 @@ struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
     return (void *)rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key));
 }
 
+struct rk_slice rk_dedup_key(const struct rk_dedup *dedup)
+{
+    return rk_slice_of(dedup->key + KEY_HEAD, dedup->key_size - KEY_HEAD);
+}
+
 uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
                        bool is_unique, struct rk_slice key, uint64_t now)
 {

@@ -71,6 +71,7 @@ static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
     const struct named named = message_find(machine, result->id, true);
     struct rk_message *message;
     result->status = named.status;
+    if (named.status == RK_EGONE) return rk_letter_settle(machine, apply, result);
     if (named.status == RK_OK && !rk_ref_may_thaw(apply, named.ref))
         result->status = RK_ESTALE;
     if (result->status != RK_OK) return RK_OK;
@@ -426,6 +427,14 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
     return RK_OK;
 }
 
+static enum rk_status after_timeout(struct rk_machine *machine, struct rk_apply *apply,
+                                    struct rk_message *message)
+{
+    return rk_message_is_exhausted(message)
+               ? rk_letter_time_out(machine, apply, message)
+               : rk_message_make_ready(machine, apply, message);
+}
+
 static enum rk_status visibility_over(struct rk_machine *machine, struct rk_apply *apply,
                                       struct rk_message *message)
 {
@@ -435,8 +444,7 @@ static enum rk_status visibility_over(struct rk_machine *machine, struct rk_appl
     enum rk_status status = rk_job_failed(machine, apply, message, RK_TRY_TIMED_OUT);
     if (status != RK_OK) return status;
     if (RK_MUTANT(timed_out_dropped)) return rk_message_remove(machine, apply, message);
-    if (rk_message_is_exhausted(message)) return rk_letter_bury(machine, apply, message);
-    return rk_message_make_ready(machine, apply, message);
+    return after_timeout(machine, apply, message);
 }
 
 enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply,
@@ -450,6 +458,7 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (rk_message_is_purged(message)) return rk_message_remove(machine, apply, message);
     if (message->state == RK_MESSAGE_IN_FLIGHT)
         return visibility_over(machine, apply, message);
+    if (rk_message_is_overdue(message)) return after_timeout(machine, apply, message);
     /* After a divergence, the entry may have been meant for a timer of another kind. */
     if ((message->state == RK_MESSAGE_DELAYED || rk_machine_has_diverged(machine)) &&
         !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))

@@ -2,6 +2,7 @@
 #include "state/queues/queues.h"
 
 #include "state/outbox/outboxes.h"
+#include "state/queues/letters.h"
 
 /* A topic that messages are published to. */
 struct target {
@@ -252,6 +253,19 @@ static enum rk_status report_duplicate(struct rk_apply *apply, struct target *ta
     return RK_OK;
 }
 
+/* A redrive never discards a message, so it returns without its key if that is taken. */
+static struct rk_message_in as_returned(const struct rk_machine *machine,
+                                        const struct target *target,
+                                        struct rk_message_in in)
+{
+    in.headers.count--;
+    if (target->is_fanout || repeated(machine, target, &in, machine->time_ms) != 0) {
+        in.unique_scope = RK_UNIQUE_NONE;
+        in.unique_key = RK_SLICE_EMPTY;
+    }
+    return in;
+}
+
 /* RK_EBUSY: the topic is full. A repeated delivery does not create the topic again. */
 static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct target *target, const struct rk_message_in *in,
@@ -262,7 +276,16 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
         target->topic != NULL
             ? rk_object_touch(machine, &target->topic->object)
             : rk_topic_enter(machine, apply->request->topic, 0, &target->topic);
-    if (status != RK_OK) return status;
+    bool is_void = false;
+    if (status == RK_OK)
+        status = rk_letter_receive(machine, apply, target->topic, in, &is_void);
+    if (is_void && watermark != NULL) watermark->seq = in->origin.seq;
+    if (status != RK_OK || is_void) return status;
+    struct rk_message_in returned;
+    if (rk_headers_last(in->headers, RK_HEADER_RETURN).size != 0) {
+        returned = as_returned(machine, target, *in);
+        in = &returned;
+    }
     bool has_expired = in->ttl_ms == RK_OUTBOX_TTL_EXPIRED;
     if (!has_expired && must_wait(machine, target, in)) return RK_EBUSY;
     if (!has_expired && target->allowed_count != UINT64_MAX &&

@@ -4,6 +4,7 @@
 #include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
+#include "state/queues/jobs.h"
 #include "state/outbox.h"
 
 enum {
@@ -320,10 +321,13 @@ enum rk_status rk_message_usage(struct rk_machine *machine,
     if (rk_delivery_id_parse(&id, request->id) != RK_OK || id.history != machine->history)
         return RK_OK;
     const struct rk_ref ref = rk_message_find(machine, &id);
-    if (!rk_ref_exists(ref) || rk_ref_is_purged(ref)) return RK_OK;
+    bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
+    const struct rk_topic *topic =
+        has_message ? rk_ref_topic(ref) : rk_job_find_late(machine, &id).topic;
+    if (topic == NULL) return RK_OK;
     reply->found = true;
-    reply->topic = rk_topic_name(rk_ref_topic(ref));
-    reply->count = rk_ref_cost(ref);
+    reply->topic = rk_topic_name(topic);
+    reply->count = has_message ? rk_ref_cost(ref) : 0;
     return RK_OK;
 }
 
@@ -332,7 +336,9 @@ enum rk_status rk_machine_message_topic(const struct rk_machine *machine,
                                         struct rk_slice *topic)
 {
     const struct rk_ref ref = rk_message_find(machine, id);
-    if (!rk_ref_exists(ref)) return id->message > machine->object_id ? RK_EBUSY : RK_ENOENT;
-    *topic = rk_topic_name(rk_ref_topic(ref));
+    const struct rk_topic *found =
+        rk_ref_exists(ref) ? rk_ref_topic(ref) : rk_job_find_late(machine, id).topic;
+    if (found == NULL) return id->message > machine->object_id ? RK_EBUSY : RK_ENOENT;
+    *topic = rk_topic_name(found);
     return RK_OK;
 }

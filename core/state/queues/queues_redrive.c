@@ -40,7 +40,8 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
     if (status != RK_OK) return status;
     /* A dead letter that also failed in its dead_topic returns there as a dead letter. */
     if (to != redrive->base) rk_message_forget_source(machine, message);
-    if (message->source_size == 0) status = rk_letter_revive(machine, message);
+    if (message->source_size == 0)
+        status = rk_letter_revive(machine, apply, message, to == redrive->base ? to : NULL);
     if (status != RK_OK) return status;
     message->deliveries = 0;
     message->failures = 0;

@@ -132,8 +132,12 @@ enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topi
     const struct rk_header *destinations = take_destinations(machine, &message.headers);
     message.publish_id = RK_SLICE_EMPTY;
     message.origin = (struct rk_origin){0};
-    if (rk_headers_last(message.headers, RK_HEADER_LETTER).size != 0)
+    if (rk_headers_last(message.headers, RK_HEADER_LETTER).size != 0) {
+        /* Subscribers get an ordinary copy of a dead letter. */
         message.headers.count--;
+        message.unique_scope = RK_UNIQUE_NONE;
+        message.unique_key = RK_SLICE_EMPTY;
+    }
     if (message.ttl_ms == 0) message.ttl_ms = topic->settings.ttl_ms;
 
     struct copy copy = {0};

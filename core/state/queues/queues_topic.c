@@ -268,6 +268,12 @@ enum rk_status rk_group_unblock(struct rk_machine *machine, struct rk_apply *app
 {
     const struct rk_ref first = rk_group_next(topic, digest, 0);
     if (first.run != NULL) rk_slot_unblock(machine, apply, first);
+    if (first.hot != NULL && rk_message_is_overdue(first.hot) && apply != NULL &&
+        first.hot->object.timer.duration_ms != 0) {
+        enum rk_status status = rk_object_touch(machine, &first.hot->object);
+        if (status == RK_OK) rk_timer_start(machine, &first.hot->object, apply->now, 0);
+        return status;
+    }
     if (first.hot == NULL || first.hot->state != RK_MESSAGE_READY ||
         rk_message_is_purged(first.hot) || rk_ready_has(first.hot))
         return RK_OK;

@@ -1,6 +1,7 @@
 /* What a write adds under each quota, less what it removes. */
 #include "broker/quotas/write.h"
 
+#include "api/dead_letter.h"
 #include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/slot.h"
@@ -47,7 +48,8 @@ static void charge_messages(struct write *write, const struct rk_request *reques
     struct rk_amount sum = {0};
     for (uint32_t i = 0; i < count; i++)
         if (write->op != RK_OP_DELIVER ||
-            request->messages[i].ttl_ms != RK_OUTBOX_TTL_EXPIRED)
+            (request->messages[i].ttl_ms != RK_OUTBOX_TTL_EXPIRED &&
+             !rk_is_retraction(&request->messages[i])))
             rk_amount_add(&sum, message_cost(&request->messages[i]));
     write->one_copy = copies_of(sum, 0, 1);
     for (uint32_t i = 0; i < write->charge_count; i++) {

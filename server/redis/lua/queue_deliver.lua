@@ -12,8 +12,10 @@ local function inputs_read(topic)
         input.mark = mark_keys[#inputs + 1]
         input.seq = ARGV[at + RK_ORIGIN_SEQ] + 0
         input.is_own = ARGV[at + RK_ORIGIN_SOURCE] == ARGV[RK_MADE_NAME]
+        input.is_marked = ARGV[at + RK_ORIGIN_IS_DEAD] == '2'
         if ARGV[at + RK_ORIGIN_IS_DEAD] == '1' then
-            input.is_dead, input.publish_id, input.scope = true, '', '0'
+            input.is_dead, input.publish_id = true, ''
+            if input.unique:byte() ~= 0 then input.scope = '0' end -- a hidden key stays
             if topic.routed then
                 letters().make_plain(input)
             else
@@ -28,11 +30,13 @@ end
 
 -- How many messages a full Redis may store. Its memory may be held by outboxes, which only
 -- consumers can free. So a topic that holds little still gets a batch, and dead letters, which
--- only change their place, always move.
+-- only change their place, always move in both directions.
 local function allowed_when_full(topic, inputs)
     if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return #inputs end
     for _, input in ipairs(inputs) do
-        if input.seq > marks[input.mark] and not input.is_dead then return 0 end
+        if input.seq > marks[input.mark] and not input.is_dead and not input.is_marked then
+            return 0
+        end
     end
     return #inputs
 end
@@ -54,6 +58,11 @@ local function deliver(topic, inputs, allowed)
     local count, is_limited, duplicates = 0, allowed < #inputs, {}
     prepare(topic)
     for _, input in ipairs(inputs) do
+        if input.is_marked and input.seq > marks[input.mark] then
+            if letters().receive(topic, input) then marks[input.mark] = input.seq end
+            -- A redrive never discards a message, so it returns without its key if that is taken.
+            if topic.routed or repeated(topic, input) then input.scope, input.unique = '0', '' end
+        end
         if is_limited and is_stored(topic, input) then
             if allowed == 0 then break end
             allowed = allowed - 1

@@ -9,39 +9,18 @@ local function id_next(topic)
         ARGV[RK_ENTER_ID_BIT_COUNT] + 0, topic.number, topic.last)
 end
 
--- The message ID under a deduplication key, unless its window has ended. queue.drop deletes
--- these keys only in steps, so it records the last number that it has made void.
-local function window_find(topic, key)
-    local value = call('GET', key)
-    if not value then return nil end
-    local expires_at, id = value:match('^(%d+) (.*)$')
-    if now >= expires_at + 0 then return nil end
-    local dropped = call('HGET', topic.base .. ':info', 'dropped')
-    return (not dropped or id_number(id) > dropped + 0) and id or nil
-end
-
 local function window_keep(topic, key, id)
     if topic.dedup_ms == 0 then return end
     call('SET', key, text(now + topic.dedup_ms) .. ' ' .. id, 'PX', keep_ms(topic.dedup_ms))
 end
 
 local function publish_id_key(topic, input) return topic.base .. ':id:' .. input.publish_id end
-local function window_key(topic, input) return topic.base .. ':window:' .. input.unique end
-
--- The id of the message with which the unique key goes. One that was redriven may have been
--- purged elsewhere: its key is free.
-local function held_by(topic, unique)
-    local id = call('HGET', topic.base .. ':unique', unique)
-    if not id or call('HEXISTS', topic.base .. ':state', id) == 1 then return id end
-    local base = call('HGET', topic.base .. ':moved', id)
-    return base and call('HEXISTS', base .. ':state', id) == 1 and id
-end
 
 -- The id of the first message that this one repeats. Subscribers check unique keys themselves.
 local function repeated(topic, input)
     local id = input.publish_id ~= '' and window_find(topic, publish_id_key(topic, input))
     if not id and input.scope ~= '0' and not topic.routed then
-        id = held_by(topic, input.unique) or window_find(topic, window_key(topic, input))
+        id = unique_find(topic, input.unique)
     end
     return id
 end
@@ -71,7 +50,7 @@ local function enter(topic, input)
         timer_set(topic, m, m.expires_at)
     end
     if input.scope == SCOPE_WINDOW then
-        window_keep(topic, window_key(topic, input), m.id)
+        window_keep(topic, topic.base .. ':window:' .. input.unique, m.id)
     elseif input.scope ~= '0' then
         m.scope, m.unique = input.scope, input.unique
         call('HSET', topic.base .. ':unique', m.unique, m.id)

@@ -94,11 +94,12 @@ local function jobs_evict(home, bytes, kept, ended_by)
     return is_recent or #keys >= JOBS_EVICT_MAX
 end
 
--- how is done or removed. What is over goes by itself, as do the lines of all when the last is.
-local function job_end(home, id, how, at)
+-- how is done, dead or removed. What is over goes by itself, as do the lines of all when the last
+-- is. The record stays for at least least_ms, if given, and can then end again.
+local function job_end(home, id, how, at, least_ms)
     local key, ended = job_key(home, id), home.base .. ':ended'
     call('ZREM', home.base .. ':jobs', id)
-    local left = at + tonumber(call('HGET', key, 'keep_ms') or 0) - now
+    local left = at + math.max(tonumber(call('HGET', key, 'keep_ms') or 0), least_ms or 0) - now
     if left <= 0 then
         call('UNLINK', key)
         return
@@ -115,7 +116,9 @@ local function job_end(home, id, how, at)
     end
     add(home, 'jobs', 1)
     add(home, 'jobs_bytes', bytes)
-    call('ZADD', ended, text(now + left), format('%015.0f %s %.0f', home.jobs, id, bytes))
+    local own_line = format('%015.0f %s %.0f', home.jobs, id, bytes)
+    call('ZADD', ended, text(now + left), own_line)
+    if least_ms then call('HSET', key, 'line', own_line) end
     call('PEXPIRE', ended, text(math.max(call('PTTL', ended), keep_ms(left) + 0)))
     while home.jobs_bytes > JOBS_ENDED_MAX do
         local oldest = call('ZRANGE', ended, 0, 0)[1]

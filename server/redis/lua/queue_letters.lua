@@ -6,7 +6,9 @@ function letters()
     if letters_module then return letters_module end
     local letter = {}
     letters_module = letter
-    local ORIGIN, LETTER = 'rukun-origin', '\0letter'
+    local ORIGIN, SOURCE_ID = 'rukun-origin', 'rukun-source-id'
+    local LETTER, RETRACT, RETURN = '\0letter', '\0retract', '\0return'
+    local LATE_ACK_MS, OVERDUE_CHECK_MS, ACKED = 3600000, 60000, '2'
     local REASON_TIMEOUT = 'visibility timeout expired'
 
     local function values_of(body)
@@ -14,6 +16,8 @@ function letters()
         for _, header in ipairs(headers) do values[header.name] = header.value end
         return values
     end
+
+    local function kept_key(values) return (values[LETTER] or ''):match(' (.*)') or '' end
 
     local function copy_of(m, body)
         local input = {
@@ -33,15 +37,37 @@ function letters()
             text(m.first_at))
     end
 
+    -- After a timeout, the record has what a late ack needs. `:home:<id>` leads a returning dead
+    -- letter to the record, if another topic keeps that.
+    local function job_buried(topic, m, at)
+        local home, is_late = job_home(topic, m), m.settled ~= 's'
+        local key = job_key(home, m.id)
+        if not is_late and not job_of(topic, m) then return end
+        if is_late then
+            extend(home)
+            if home.jobs == 0 then set(home, 'jobs', 1) end
+            call('HSETNX', key, 'topic', topic.name)
+            call('HSET', key, 'attempts', text(m.attempt), 'reason', REASON_TIMEOUT, 'source',
+                topic.base, 'to', topic.dead_topic)
+        end
+        job_end(home, m.id, 'dead', at, is_late and LATE_ACK_MS or nil)
+        if home ~= topic then
+            call('SET', topic.base .. ':home:' .. m.id, home.base, 'PX',
+                keep_ms(math.max(call('PTTL', key), 0) + LATE_ACK_MS))
+        end
+    end
+
     local function send_to_dead_topic(topic, m, at, body, headers, note)
         table.insert(headers, {'rukun-source', topic.name})
-        table.insert(headers, {'rukun-source-id', m.id})
+        table.insert(headers, {SOURCE_ID, m.id})
         if m.first_at then
             table.insert(headers, {ORIGIN, origin_of(topic, m, values_of(body)[ORIGIN])})
         end
         headers[#headers + 1] = note
         local copy = copy_of(m, with_headers(body, headers))
         copy.is_dead = true
+        if note and m.settled ~= 's' then copy.scope, copy.unique = ACKED, '\0' .. m.id end
+        if note then job_buried(topic, m, at) end
         outboxes().append(topic, copy, {topic.dead_topic}, at)
         outboxes().flush(topic)
         remove(topic, m, at)
@@ -66,17 +92,74 @@ function letters()
         attach(dead, m, true)
     end
 
+    local function key_to_keep(m, body, moves_on)
+        if (m.source or '') == '' then return m.home == '' and m.unique or '' end
+        return moves_on and '' or kept_key(values_of(body))
+    end
+
     function letter.bury(topic, m, at)
         local body, headers, note = call('HGET', topic.base .. ':msg', m.id), {}, nil
+        local moves_on = topic.is_extended and topic.dead_topic ~= ''
         if has_worker_forms then
             if m.settled ~= 's' then headers[1] = {REASON, REASON_TIMEOUT} end
-            note = {LETTER, text(at) .. ' '}
+            note = {LETTER, text(at) .. ' ' .. key_to_keep(m, body, moves_on)}
         end
-        if topic.is_extended and topic.dead_topic ~= '' then
-            return send_to_dead_topic(topic, m, at, body, headers, note)
-        end
+        if moves_on then return send_to_dead_topic(topic, m, at, body, headers, note) end
         headers[#headers + 1] = note
         move_to_dead_queue(topic, m, at, note and with_headers(body, headers) or body)
+    end
+
+    -- The same after the last delivery has timed out, unless the message is overdue.
+    function letter.time_out(topic, m, at)
+        if not m.timeouts or m.group == '' or group_head(topic, m.group) == m.id then
+            return letter.bury(topic, m, at)
+        end
+        timer_set(topic, m, at + OVERDUE_CHECK_MS) -- detach ends the wait
+        move(topic, m, 'D')
+    end
+
+    -- --- late acks
+
+    -- A job that a timeout has sent to a dead_topic, and that nobody has acked; or nil.
+    function letter.find_late(home, id)
+        local source, to, state, attempts, line = unpack(call('HMGET', job_key(home, id), 'source',
+            'to', 'state', 'attempts', 'line'))
+        if not line or state == 'done' then return nil end
+        if now >= tonumber(call('ZSCORE', home.base .. ':ended', line) or 0) then return nil end
+        return {id = id, home = home, topic = topic_open(source, false), to = to, line = line,
+            attempt = attempts + 0, is_dead = state == 'dead'}
+    end
+
+    -- The caller flushes the outboxes of late.topic.
+    function letter.ack_late(late, result)
+        local home, key = late.home, job_key(late.home, late.id)
+        local body = with_headers('\3\0', {{RETRACT, '\0' .. late.id}})
+        add(late.topic, 'acked', 1)
+        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.to})
+        if result ~= '' and call('HEXISTS', key, 'keep_ms') == 1 then
+            call('HSET', key, 'result', result)
+        end
+        call('ZREM', home.base .. ':ended', late.line)
+        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.line:match('%d+$'), 0))
+        job_end(home, late.id, 'done', now, LATE_ACK_MS)
+    end
+
+    -- Acts on the hidden header of an outbox entry, and removes it. True: nothing is to be stored.
+    function letter.receive(topic, input)
+        local values = values_of(input.body)
+        if values[RETRACT] then
+            local id = call('HGET', topic.base .. ':unique', values[RETRACT])
+            local m = id and message_load(topic, id)
+            if m then remove(topic, m) end
+            return true
+        end
+        local id = values[RETURN]
+        local key = (call('GET', topic.base .. ':home:' .. id) or topic.base) .. ':job:' .. id
+        local state, to = unpack(call('HMGET', key, 'state', 'to'))
+        if state == 'dead' then call('HSET', key, 'state', 'removed') end
+        input.body = with_headers(input.body, {{RETURN}})
+        input.cost = cost_of(input, input.body)
+        return state == 'done' and to
     end
 
     -- --- returning
@@ -87,24 +170,31 @@ function letters()
         return {{LETTER}, has_timed_out and {REASON} or nil}
     end
 
-    -- The body of a dead letter as an ordinary message.
+    -- The body of a dead letter as an ordinary message, and the unique key that it held.
     function letter.revive(body)
-        if not body:find(LETTER, 1, true) then return body end
-        return with_headers(body, obsolete_headers(values_of(body)))
+        if not body:find(LETTER, 1, true) then return body, '' end
+        local values = values_of(body)
+        return with_headers(body, obsolete_headers(values)), kept_key(values)
     end
 
     -- Moves a message of `from` to an outbox of `topic`. The caller flushes that.
     function letter.send(topic, from, m, to)
         local body = call('HGET', from.base .. ':msg', m.id)
-        local headers = obsolete_headers(values_of(body))
+        local values = values_of(body)
+        local headers, returns = obsolete_headers(values), values[LETTER] and to == m.source
         if (m.source or '') ~= '' then table.insert(headers, {ORIGIN}) end
-        outboxes().append(topic, copy_of(m, with_headers(body, headers)), {to})
+        if returns then table.insert(headers, {RETURN, values[SOURCE_ID]}) end
+        local copy = copy_of(m, with_headers(body, headers))
+        if returns and kept_key(values) ~= '' then
+            copy.scope, copy.unique = ACKED, kept_key(values)
+        end
+        outboxes().append(topic, copy, {to})
         remove(from, m)
     end
 
     -- Subscribers get an ordinary copy of a dead letter.
     function letter.make_plain(input)
-        input.body = with_headers(input.body, {{LETTER}})
+        input.body, input.scope, input.unique = with_headers(input.body, {{LETTER}}), '0', ''
         input.cost = cost_of(input, input.body)
     end
 

@@ -26,6 +26,9 @@ local function attach(topic, m, is_newest)
     message_save(topic, m)
 end
 
+-- See core/api/dead_letter.h. A nack or a snooze settles the delivery of other delayed messages.
+local function is_overdue(m) return m.state == 'D' and m.timeouts and m.settled ~= 's' end
+
 -- Out of its topic; the next of its group may become ready.
 local function detach(topic, m)
     ready_remove(topic, m)
@@ -45,6 +48,9 @@ local function detach(topic, m)
     if after and after.state == 'R' and after.place == '-' then
         ready_insert(topic, after)
         message_save(topic, after)
+    elseif after and is_overdue(after) then
+        topic.woken_at = topic.timer_at or now
+        timer_set(topic, after, topic.woken_at)
     end
 end
 
@@ -117,7 +123,7 @@ local function time_out(topic, m, at)
     count_failure(topic, m)
     if has_worker_forms then m.timeouts = m.timeouts and 2 or 1 end
     job_failed(topic, m, at, 'timed_out', '')
-    if is_worn_out(topic, m) then letters().bury(topic, m, at) else make_ready(topic, m, at) end
+    if is_worn_out(topic, m) then letters().time_out(topic, m, at) else make_ready(topic, m, at) end
 end
 
 local function backoff_ms(topic, m)
@@ -170,6 +176,7 @@ function due_move(topic)
         if #due == 0 then return end
         begin()
         local messages = {}
+        topic.woken_at = nil
         for i = 1, #due, 2 do
             local m = message_load(topic, due[i])
             if m then
@@ -186,16 +193,20 @@ function due_move(topic)
         for _, known in ipairs(messages) do
             -- What was carried out before may have changed where it stands.
             local m, at = message_load(topic, known.id), known.at
+            if topic.woken_at and topic.woken_at < at then break end -- that timer comes first
+            topic.timer_at = at
             if m.state == 'F' then
                 visibility_end(topic, m, at)
-            elseif m.state == 'D' and (m.expires_at == 0 or at < m.expires_at) then
+            elseif is_overdue(m) and is_worn_out(topic, m) then
+                letters().time_out(topic, m, at)
+            elseif is_overdue(m) or m.state == 'D' and (m.expires_at == 0 or at < m.expires_at) then
                 make_ready(topic, m, at)
             else
                 add(topic, 'expired', 1)
                 remove(topic, m, at)
             end
         end
-        left = left - #due / 2
+        left, topic.timer_at = left - #due / 2, nil
     end
 end
 

@@ -255,7 +255,9 @@ end
 local function message_usage(home, id)
     if home.is_absent then return answer_of() end
     local topic, m = find(home, id)
-    return answer_with(m and {[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m.cost} or {})
+    topic = topic or (letters().find_late(home, id) or {}).topic
+    if not topic then return answer_of() end
+    return answer_with({[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m and m.cost or 0})
 end
 
 local function main()

@@ -22,7 +22,13 @@ local function revive(m, from, to, keeps_source)
     call('HDEL', from.base .. ':msg', m.id)
     settle_home(m, from, to)
     if m.tenant and not keeps_source then m.source = '' end
-    if (m.source or '') == '' then body = letters().revive(body) end
+    local key = ''
+    if (m.source or '') == '' then body, key = letters().revive(body) end
+    if key ~= '' and m.home == '' and m.scope == '0' and to.base == strip(from.base) and
+        not unique_find(to, key) then
+        m.scope, m.unique = '2', key -- RK_UNIQUE_ACKED
+        call('HSET', to.base .. ':unique', key, m.id)
+    end
     call('HSET', to.base .. ':msg', m.id, body)
     m.cost = cost_of(m, body)
     m.deliveries, m.failures, m.settled, m.first_at, m.timeouts = 0, 0, 's', nil, nil

@@ -27,15 +27,35 @@ local function job_discard(topic, m)
     call('UNLINK', key)
 end
 
-function settle.ack(topic, m)
-    add(topic, 'acked', 1)
-    if displaced[m.id] then job_discard(topic, m) else job_done(topic, m) end
-    remove(topic, m)
-    if follow_ups == 0 then return end
+local function follow_up(topic)
     for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
         outboxes().append(topic, message_in(at), {ARGV[at + RK_FOLLOW_UP_TOPIC]})
     end
     outboxes().flush(topic)
+end
+
+function settle.ack(topic, m)
+    add(topic, 'acked', 1)
+    if displaced[m.id] then job_discard(topic, m) else job_done(topic, m) end
+    remove(topic, m)
+    if follow_ups ~= 0 then follow_up(topic) end
+end
+
+local function find_late(home, id)
+    return home.is_extended and home.jobs ~= 0 and letters().find_late(home, id) or nil
+end
+
+-- For a message that is gone. Of one that went to a dead_topic, only the ack is still of use.
+local function settle_late(home, id, attempt)
+    local late = operation ~= 'delete' and find_late(home, id)
+    if not late or attempt > late.attempt then return RK_EGONE end
+    if operation ~= 'ack' or ARGV[RK_SETTLE_IF_IN_FLIGHT] == '1' or attempt < late.attempt or
+        not late.is_dead then
+        return RK_ESTALE
+    end
+    letters().ack_late(late, ARGV[RK_SETTLE_VALUE])
+    follow_up(late.topic)
+    return RK_OK
 end
 
 -- The reason becomes a header, in place of an earlier one.
@@ -124,7 +144,8 @@ end
 local function has_foreign(home)
     if #ARGV == LAST + RK_RECEIPT_END or home.is_absent then return false end
     for at = IDS, LAST, RK_RECEIPT_END do
-        local topic = find(home, ARGV[at + RK_RECEIPT_ID])
+        local id = ARGV[at + RK_RECEIPT_ID]
+        local topic = find(home, id) or (find_late(home, id) or {}).topic
         if topic and not is_in_scope(ARGV[#ARGV], topic.name) then return true end
     end
     return false
@@ -156,8 +177,13 @@ local function find_displaced(home)
     end
 end
 
--- Follow-up messages and dead letters go to an outbox. An extend restarts a timer that can.
+-- Follow-ups, retractions and dead letters go to an outbox. An extend restarts a timer that can.
 local function unwatched(home)
+    for at = IDS, operation == 'ack' and home.is_extended and LAST or 0, RK_RECEIPT_END do
+        local late = find_late(home, ARGV[at + RK_RECEIPT_ID])
+        local answer = late and outboxes().unwatched(late.topic)
+        if answer then return answer end
+    end
     if follow_ups == 0 then
         if operation ~= 'nack' and operation ~= 'extend' then return nil end
         if not home.is_extended and call('EXISTS', home.base .. ':moved') == 0 then return nil end
@@ -219,8 +245,10 @@ local function main()
     for at = IDS, LAST, RK_RECEIPT_END do
         local topic, m
         if not home.is_absent then topic, m = find(home, ARGV[at + RK_RECEIPT_ID]) end
-        local status = status_of(topic, m, tonumber(ARGV[at + RK_RECEIPT_ATTEMPT]))
-        if status == RK_OK then one(topic, m) end
+        local attempt = tonumber(ARGV[at + RK_RECEIPT_ATTEMPT])
+        local status = m and status_of(topic, m, attempt) or
+            settle_late(home, ARGV[at + RK_RECEIPT_ID], attempt)
+        if m and status == RK_OK then one(topic, m) end
         statuses[#statuses + 1] = status
     end
     if is_full and operation == 'ack' then

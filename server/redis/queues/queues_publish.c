@@ -159,12 +159,15 @@ void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_
     rk_args_set(args, at + RK_MSG_TENANT, in->tenant);
 }
 
-static void set_origin(struct rk_args *args, uint32_t at, const struct rk_origin *origin)
+static void set_origin(struct rk_args *args, uint32_t at, const struct rk_message_in *in)
 {
+    const struct rk_origin *origin = &in->origin;
+    bool is_marked =
+        rk_is_retraction(in) || rk_headers_last(in->headers, RK_HEADER_RETURN).size != 0;
     rk_args_set(args, at + RK_ORIGIN_SOURCE, origin->source);
     rk_args_number(args, at + RK_ORIGIN_STREAM, origin->stream);
     rk_args_number(args, at + RK_ORIGIN_SEQ, origin->seq);
-    rk_args_number(args, at + RK_ORIGIN_IS_DEAD, origin->is_dead_letter);
+    rk_args_number(args, at + RK_ORIGIN_IS_DEAD, is_marked ? 2 : origin->is_dead_letter);
 }
 
 void rk_publish_start(struct rk_ask *call)
@@ -193,7 +196,7 @@ void rk_publish_start(struct rk_ask *call)
     for (uint32_t i = 0; i < request->message_count; i++) {
         uint32_t at = rk_args_grow(&args, each);
         rk_args_message(&args, at, &request->messages[i], &call->store->scratch);
-        if (is_deliver) set_origin(&args, at, &request->messages[i].origin);
+        if (is_deliver) set_origin(&args, at, &request->messages[i]);
     }
     if (is_deliver)
         rk_args_eval(&args, call, RK_SCRIPT_DELIVER, NULL, delivered);

@@ -1,0 +1,353 @@
+/* Random histories of one topic and its dead letters, checked against a model of each job.
+ *
+ * The same rules hold with <topic>/dead, and with a dead_topic whose relay lags. The test
+ * also runs with the Redis engine as a twin: see tests/redis/CMakeLists.txt. */
+#include "../unit/state/queue_bench.h"
+
+#include "api/dead_letter.h"
+#include "api/outbox.h"
+#include "api/table.h"
+#include "base/random.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum { STEPS = 400, SEEDS = 60, TWIN_SEEDS = 4, JOBS_IN_TOPIC = 8, RELAY_BATCH = 3 };
+
+struct job {
+    uint32_t group, key; /* 0: none */
+    uint32_t deliveries, timeouts;
+    uint32_t departure; /* orders the dead letters; 0: it has always been in its topic */
+    bool is_in_topic, is_in_flight, holds_key, is_done;
+    bool is_open; /* its last delivery can be acked */
+    id_text delivery;
+};
+
+struct model {
+    struct bench *bench;
+    struct rk_random random;
+    const char *dead;
+    uint32_t deliveries_max, departures, late_acks;
+    struct job jobs[STEPS];
+    uint32_t job_count;
+    struct job *in_topic[STEPS]; /* oldest first */
+    uint32_t in_topic_count;
+};
+
+static uint32_t pick(struct model *model, uint32_t bound)
+{
+    return (uint32_t)rk_random_below(&model->random, bound);
+}
+
+static bool has_dead_topic(const struct model *model)
+{
+    return strcmp(model->dead, "t/dead") != 0;
+}
+
+static struct job *job_of(struct model *model, const struct rk_delivery_out *line)
+{
+    char text[16];
+    snprintf(text, sizeof(text), "%.*s", (int)line->message.bytes.size,
+             (const char *)line->message.bytes.data);
+    for (uint32_t i = 0; i < line->headers.count; i++)
+        assert_int_not_equal(line->headers.items[i].name.data[0], '\0');
+    return &model->jobs[strtoul(text, NULL, 10)];
+}
+
+static bool is_key_held(const struct model *model, uint32_t key)
+{
+    for (uint32_t i = 0; i < model->job_count; i++)
+        if (model->jobs[i].holds_key && model->jobs[i].key == key) return true;
+    return false;
+}
+
+static const struct rk_reply *peek(struct model *model, const char *topic)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_PEEK);
+    request.topic = text_slice(topic);
+    request.limit = RK_BATCH_MAX;
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, LIMIT);
+    return bench_query(model->bench, &request);
+}
+
+/* Dead letters of one group keep their order, in both directions. */
+static void check_order(uint32_t last[3], const struct job *job)
+{
+    if (job->group != 0) assert_true(job->departure > last[job->group]);
+    last[job->group] = job->departure;
+}
+
+/* Follows the jobs that have left the topic or returned. `settled` may leave out of order.
+ */
+static void observe(struct model *model, const struct job *settled)
+{
+    bool is_there[STEPS] = {false}, has_older[3] = {false};
+    uint32_t last[3] = {0};
+    bench_pass(model->bench, 0);
+    const struct rk_reply *reply = peek(model, "t");
+    for (uint32_t i = 0; i < reply->message_count; i++)
+        is_there[job_of(model, &reply->messages[i]) - model->jobs] = true;
+    for (uint32_t i = 0; i < model->in_topic_count; i++) {
+        struct job *job = model->in_topic[i];
+        if (is_there[job - model->jobs]) {
+            has_older[job->group] = job->group != 0;
+            continue;
+        }
+        assert_true(job == settled || !has_older[job->group]);
+        assert_true(job == settled || job->deliveries == model->deliveries_max);
+        job->is_in_topic = job->is_in_flight = job->holds_key = false;
+        job->departure = ++model->departures;
+    }
+    model->in_topic_count = reply->message_count;
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        struct job *job = model->in_topic[i] = job_of(model, &reply->messages[i]);
+        assert_false(job->is_done);
+        job->is_in_flight = is_text(reply->messages[i].state, "in_flight");
+        if (job->is_in_topic) continue;
+        check_order(last, job);
+        if (is_key_held(model, job->key)) job->key = 0; /* a redrive discards nothing */
+        job->holds_key = job->key != 0;
+        job->deliveries = job->timeouts = 0;
+        job->is_in_topic = true;
+        job->is_open = false;
+    }
+}
+
+static void do_publish(struct model *model)
+{
+    static const char *const names[] = {"", "a", "b"};
+    if (model->in_topic_count >= JOBS_IN_TOPIC) return;
+    struct job *job = &model->jobs[model->job_count];
+    *job = (struct job){.group = pick(model, 3), .key = pick(model, 2) * pick(model, 3)};
+    const struct rk_message_in in = {.group = text_slice(names[job->group]),
+                                     .unique_key = text_slice(names[job->key]),
+                                     .unique_scope = job->key != 0 ? RK_UNIQUE_ACKED : 0};
+    char data[16];
+    snprintf(data, sizeof(data), "%u", model->job_count);
+    bool is_duplicate = is_key_held(model, job->key);
+    assert_int_equal(q_publish(model->bench, "t", data, in)->status, RK_OK);
+    assert_int_equal(peek(model, "t")->message_count,
+                     model->in_topic_count + !is_duplicate);
+    if (is_duplicate) return;
+    job->is_in_topic = true;
+    job->holds_key = job->key != 0;
+    model->job_count++;
+}
+
+static void do_consume(struct model *model)
+{
+    struct rk_request request = q_consume_request("t", 1 + pick(model, 4));
+    request.group_batch = request.details = true;
+    request.visibility_ms = 100 + pick(model, 400);
+    RK_SET(&request, VISIBILITY_MS);
+    const struct rk_reply *reply = bench_call(model->bench, &request);
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        const struct rk_delivery_out *line = &reply->messages[i];
+        struct job *job = job_of(model, line);
+        job->timeouts += job->is_open;
+        job->is_open = true;
+        assert_int_equal(line->deliveries, ++job->deliveries);
+        assert_true(job->deliveries <= model->deliveries_max);
+        bool is_last = job->timeouts != 0 && job->deliveries == model->deliveries_max;
+        assert_int_equal(line->last_attempt, is_last);
+        assert_int_equal(line->alone, is_last || job->timeouts >= 2);
+        q_keep(job->delivery, line->id);
+    }
+}
+
+static struct job *do_ack(struct model *model)
+{
+    uint32_t recent = model->job_count < 16 ? model->job_count : 16;
+    struct job *job =
+        &model->jobs[recent != 0 ? model->job_count - 1 - pick(model, recent) : 0];
+    if (recent == 0 || job->delivery[0] == '\0') return NULL;
+    assert_int_equal(q_ack(model->bench, job->delivery) == RK_OK, job->is_open);
+    if (!job->is_open) return NULL;
+    model->late_acks += !job->is_in_topic;
+    job->is_done = true;
+    job->is_open = false;
+    return job;
+}
+
+/* Extends, snoozes or nacks a delivery in flight. */
+static struct job *do_settle(struct model *model)
+{
+    if (model->in_topic_count == 0) return NULL;
+    struct job *job = model->in_topic[pick(model, model->in_topic_count)];
+    uint32_t what = pick(model, 4);
+    if (!job->is_in_flight) return NULL;
+    if (what < 2) {
+        assert_int_equal(q_extend(model->bench, job->delivery, 900), RK_OK);
+        return NULL;
+    }
+    const struct rk_reply *reply =
+        q_json(model->bench, what == 2 ? RK_OP_QUEUE_RETURN : RK_OP_QUEUE_NACK,
+               "{'id':'%s','delay_ms':%u}", job->delivery, pick(model, 300));
+    assert_int_equal(reply->status, RK_OK);
+    job->is_open = false;
+    if (what == 2) job->deliveries--;
+    if (what == 3) job->timeouts = 0;
+    return what == 3 ? job : NULL;
+}
+
+/* Moves the head of an outbox. False: it is empty. */
+static bool relay(struct model *model, const char *from, const char *to)
+{
+    struct rk_message_in messages[RELAY_BATCH];
+    struct rk_request read, deliver;
+    struct rk_reader reader;
+    struct rk_arena arena;
+    if (!has_dead_topic(model)) return false;
+    rk_request_init(&read, RK_OP_OUTBOX_READ);
+    read.topic = text_slice(from);
+    read.to = text_slice(to);
+    read.limit = RELAY_BATCH;
+    RK_SET(&read, TOPIC);
+    RK_SET(&read, TO);
+    RK_SET(&read, LIMIT);
+    const struct rk_reply *reply = bench_query(model->bench, &read);
+    uint32_t count = (uint32_t)reply->count;
+    if (count == 0) return false;
+    rk_arena_init(&arena);
+    rk_reader_init(&reader, rk_arena_copy(&arena, reply->value.bytes));
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(rk_message_decode(&messages[i], &reader, &arena), RK_OK);
+    rk_request_init(&deliver, RK_OP_DELIVER);
+    deliver.topic = read.to;
+    deliver.messages = messages;
+    deliver.message_count = count;
+    RK_SET(&deliver, TOPIC);
+    RK_SET(&deliver, MESSAGES);
+    assert_int_equal(bench_call(model->bench, &deliver)->count, count);
+    read.op = RK_OP_OUTBOX_TRIM;
+    read.number = messages[count - 1].origin.seq;
+    RK_SET(&read, NUMBER);
+    RK_UNSET(&read, LIMIT);
+    assert_int_equal(bench_call(model->bench, &read)->status, RK_OK);
+    rk_arena_fini(&arena);
+    return true;
+}
+
+/* Once the relay has caught up, each unfinished job is in exactly one place. */
+static void check_dead_letters(struct model *model)
+{
+    uint32_t last[3] = {0}, unfinished = 0;
+    while (relay(model, "t", model->dead) || relay(model, model->dead, "t"))
+        observe(model, NULL);
+    const struct rk_reply *reply = peek(model, model->dead);
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        struct rk_delivery_out line = reply->messages[i];
+        const struct job *job = job_of(model, &line);
+        assert_false(job->is_done || job->is_in_topic);
+        assert_int_not_equal(line.failed_at, 0);
+        assert_int_equal(rk_slice_is_equal(rk_headers_take(&line.headers, RK_HEADER_REASON),
+                                           RK_REASON_TIMEOUT),
+                         job->is_open);
+        check_order(last, job);
+    }
+    for (uint32_t i = 0; i < model->job_count; i++)
+        unfinished += !model->jobs[i].is_done;
+    assert_int_equal(unfinished, model->in_topic_count + reply->message_count);
+}
+
+static void set_up(struct model *model)
+{
+    struct rk_request request;
+    struct rk_buf routes;
+    bench_raise(model->bench, RK_MACHINE_VERSION);
+    assert_true(q_json(model->bench, RK_OP_QUEUE_CONFIGURE,
+                       "{'topic':'t','deliveries_max':%u,'keep_ms':%u}",
+                       model->deliveries_max, pick(model, 2) * 1000)
+                    ->ok);
+    assert_true(
+        q_json(model->bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'%s'}", model->dead)->ok);
+    if (!has_dead_topic(model)) return;
+    rk_buf_init(&routes);
+    rk_routes_encode(&routes, &(struct rk_routes){.dead_topic = text_slice(model->dead)});
+    rk_request_init(&request, RK_OP_ROUTES);
+    request.topic = text_slice("t");
+    request.number = 1;
+    request.value = (struct rk_value){rk_buf_slice(&routes), RK_ENCODING_RAW};
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, NUMBER);
+    RK_SET(&request, VALUE);
+    assert_true(bench_call(model->bench, &request)->ok);
+    rk_buf_fini(&routes);
+}
+
+static void step(struct model *model)
+{
+    const struct job *settled = NULL;
+    uint32_t what = pick(model, 100);
+    if (what < 18)
+        do_publish(model);
+    else if (what < 38)
+        do_consume(model);
+    else if (what < 50)
+        settled = do_ack(model);
+    else if (what < 65)
+        settled = do_settle(model);
+    else if (what < 80)
+        bench_pass(model->bench, what == 79 ? 150000 : pick(model, 500));
+    else if (what < 86)
+        (void)q_json(model->bench, RK_OP_QUEUE_REDRIVE, "{'topic':'%s','limit':3}",
+                     model->dead);
+    else if (what < 93)
+        (void)relay(model, "t", model->dead);
+    else if (what < 96)
+        (void)relay(model, model->dead, "t");
+    else if (what < 99)
+        check_dead_letters(model);
+    else if (bench_twin() == NULL)
+        bench_restore(model->bench);
+    observe(model, settled);
+}
+
+static void run(const char *dead)
+{
+    uint32_t late_acks = 0;
+    for (uint32_t seed = 1; seed <= (bench_twin() != NULL ? TWIN_SEEDS : SEEDS); seed++) {
+        struct model *model = calloc(1, sizeof(*model));
+        assert_non_null(model);
+        model->bench = bench_new();
+        model->dead = dead;
+        model->deliveries_max = 1 + seed % 4;
+        rk_random_init(&model->random, seed);
+        set_up(model);
+        for (int i = 0; i < STEPS; i++)
+            step(model);
+        check_dead_letters(model);
+        late_acks += model->late_acks;
+        bench_free(model->bench);
+        free(model);
+    }
+    assert_true(late_acks >= 5);
+}
+
+static void test_with_the_dead_letter_queue_of_the_topic(void **state)
+{
+    (void)state;
+    run("t/dead");
+}
+
+static void test_with_a_dead_topic(void **state)
+{
+    (void)state;
+    run("failed");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_with_the_dead_letter_queue_of_the_topic),
+        cmocka_unit_test(test_with_a_dead_topic)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
