@@ -14,7 +14,7 @@
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
     RK_MACHINE_VERSION = 13,      /* the newest behaviour that this build knows */
-    RK_WORKERS_VERSION = 13,      /* snooze, and jobs that run alone */
+    RK_WORKERS_VERSION = 13,      /* snooze, jobs that run alone, and api/dead_letter.h */
     RK_RECOVERY_VERSION = 12,     /* the calendar offset, and recovery from lost pages */
     RK_RESOURCES_VERSION = 11,    /* outboxes are queues, and records have owners */
     RK_CLIENT_NAME_MAX = 64,      /* bytes of a client id */

@@ -328,6 +328,19 @@ def test_a_single_follow_up_counts_by_its_net_growth(cluster, rpc):
     assert "send less" in rejection(rpc, "queue.ack", **ack(jobs[2], 3000))
 
 
+def test_follow_ups_of_a_late_ack_count_although_the_job_has_left(rpc):
+    prefix = new_quota(rpc, bytes_max=10_000)
+    topic, dead = prefix + "in", unique("failed")
+    rpc.call("queue.configure", topic=topic, deliveries_max=1, dead_topic=dead)
+    rpc.call("queue.configure", topic=dead)
+    rpc.call("queue.publish", topic=topic, data=1)
+    job = rpc.call("queue.consume", topic=topic, visibility_ms=100)
+    wait_until(lambda: rpc.call("queue.info", topic=dead)["ready"] == 1)
+    rejection(rpc, "queue.ack", id=job["id"], publish=[{"topic": topic, "data": "x" * 50_000}])
+    rpc.call("queue.ack", id=job["id"])
+    wait_until(lambda: rpc.call("queue.info", topic=dead)["ready"] == 0)
+
+
 def test_follow_ups_for_another_prefix_use_the_allowance(rpc):
     prefix, to = new_quota(rpc, objects_max=4), unique("to")
     block(rpc, to)

@@ -270,6 +270,24 @@ def test_a_topic_beside_ids_opens_no_other(guarded):
         assert codes == [403 if topic.startswith("theirs") else 200] * 6, topic
 
 
+def test_a_late_ack_needs_the_rule_for_the_topic_that_the_job_has_left(guarded):
+    admin(guarded, "role.set", name="late", rules=["queue.* mine/"])
+    headers = bearer(make_token(guarded, "late", "late"))
+    for topic, expected in ("theirs/late", 403), ("mine/late", 200):
+        dead = "failed/" + topic
+        admin(guarded, "queue.configure", topic=topic, deliveries_max=1, dead_topic=dead)
+        admin(guarded, "queue.configure", topic=dead)
+        admin(guarded, "queue.publish", topic=topic, data=1)
+        job = admin(guarded, "queue.consume", topic=topic, visibility_ms=100)
+        wait_until(lambda dead=dead: admin(guarded, "queue.info", topic=dead)["ready"] == 1)
+
+        def ack(job=job):
+            status = guarded["n1"].post("/queue/ack", {"id": job["id"]}, headers=headers).status
+            return status if status != 503 else None
+
+        assert wait_until(ack, what="it knows the message") == expected
+
+
 def test_a_worker_of_one_prefix(guarded):
     """The library asks again where a node has not heard of the message yet."""
     admin(guarded, "role.set", name="worker", rules=["queue.* work/"])

@@ -15,7 +15,7 @@ rk_long_seeds(generative_long generative 1001 1500)
 set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 900 COST 900)
 
 # Late acks, unique keys and the order of groups, with and without a dead_topic.
-rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_state_bench)
+rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
 
 # The differential test of cold messages.
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)

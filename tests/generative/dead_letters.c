@@ -1,22 +1,16 @@
 /* Random histories of one topic and its dead letters, checked against a model of each job.
  *
  * The same rules hold with <topic>/dead, and with a dead_topic whose relay lags. The test
- * also runs with the Redis engine as a twin: see tests/redis/CMakeLists.txt. */
-#include "../unit/state/queue_bench.h"
+ * also runs with the Redis engine as a twin. Without one, it spills and restores. */
+#include "../unit/state/backlog/cold_bench.h"
 
 #include "api/dead_letter.h"
 #include "api/outbox.h"
 #include "api/table.h"
 #include "base/random.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 enum { STEPS = 400, SEEDS = 60, TWIN_SEEDS = 4, JOBS_IN_TOPIC = 8, RELAY_BATCH = 3 };
 
@@ -30,7 +24,8 @@ struct job {
 };
 
 struct model {
-    struct bench *bench;
+    struct cold_bench cold;
+    struct bench *bench; /* that of `cold` */
     struct rk_random random;
     const char *dead;
     uint32_t deliveries_max, departures, late_acks;
@@ -262,7 +257,6 @@ static void set_up(struct model *model)
 {
     struct rk_request request;
     struct rk_buf routes;
-    bench_raise(model->bench, RK_MACHINE_VERSION);
     assert_true(q_json(model->bench, RK_OP_QUEUE_CONFIGURE,
                        "{'topic':'t','deliveries_max':%u,'keep_ms':%u}",
                        model->deliveries_max, pick(model, 2) * 1000)
@@ -286,7 +280,7 @@ static void set_up(struct model *model)
 static void step(struct model *model)
 {
     const struct job *settled = NULL;
-    uint32_t what = pick(model, 100);
+    uint32_t what = pick(model, 104);
     if (what < 18)
         do_publish(model);
     else if (what < 38)
@@ -306,8 +300,10 @@ static void step(struct model *model)
         (void)relay(model, model->dead, "t");
     else if (what < 99)
         check_dead_letters(model);
+    else if (bench_twin() == NULL && what == 99)
+        cold_restore(&model->cold);
     else if (bench_twin() == NULL)
-        bench_restore(model->bench);
+        (void)cold_spill(&model->cold, 1 << 20);
     observe(model, settled);
 }
 
@@ -317,7 +313,8 @@ static void run(const char *dead)
     for (uint32_t seed = 1; seed <= (bench_twin() != NULL ? TWIN_SEEDS : SEEDS); seed++) {
         struct model *model = calloc(1, sizeof(*model));
         assert_non_null(model);
-        model->bench = bench_new();
+        cold_init(&model->cold);
+        model->bench = model->cold.bench;
         model->dead = dead;
         model->deliveries_max = 1 + seed % 4;
         rk_random_init(&model->random, seed);
@@ -326,7 +323,7 @@ static void run(const char *dead)
             step(model);
         check_dead_letters(model);
         late_acks += model->late_acks;
-        bench_free(model->bench);
+        cold_fini(&model->cold);
         free(model);
     }
     assert_true(late_acks >= 5);

@@ -17,7 +17,7 @@ if(REDIS_SERVER)
     endforeach()
     rk_test(test_redis_queue_twin SOURCES test_queue_twin.c DEPENDS rk_redis_twin TIMEOUT 120)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
-        DEPENDS rk_redis_twin TIMEOUT 120)
+        DEPENDS rk_redis_twin rk_cold_bench TIMEOUT 120)
 else()
     message(STATUS "redis-server not found: skipping the Redis queue tests")
 endif()

@@ -59,7 +59,7 @@ class Connection:
 
 
 PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "queue_tenants.lua",
-         "queue_moves.lua", "queue_answers.lua")
+         "queue_moves.lua", "queue_letters.lua", "queue_answers.lua")
 
 
 @functools.cache
@@ -78,7 +78,10 @@ def script(name, parts=PARTS, has_clock=True, lua=LUA):
     if name == "queue_deliver.lua":
         parts = ("queue_append.lua", parts[0], "queue_deliver_fast.lua", *parts[1:])
     if name in ("queue_publish.lua", "queue_deliver.lua"):
-        parts = ("queue_id_format.lua", *parts, "queue_fanout.lua", "queue_enter.lua")
+        parts = ("queue_id_format.lua", *parts, "queue_fanout.lua", "queue_unique.lua",
+                 "queue_enter.lua")
+    if name == "queue_redrive.lua":
+        parts = (*parts, "queue_unique.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
     if name in ("queue_admin.lua", "queue_read.lua"):

@@ -86,7 +86,8 @@ function letters()
         call('HDEL', topic.base .. ':msg', m.id)
         add(dead, 'order', 1)
         add(dead, 'published', 1)
-        m.order, m.requeue_order, m.state, m.cost = dead.order, nil, 'R', cost_of(m, body)
+        m.order, m.requeue_order, m.state = dead.order, nil, 'R'
+        if has_worker_forms then m.cost = cost_of(m, body) end
         m.expires_at = dead.ttl_ms ~= 0 and at + dead.ttl_ms or 0
         if m.expires_at ~= 0 then timer_set(dead, m, m.expires_at) end
         attach(dead, m, true)

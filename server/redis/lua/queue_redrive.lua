@@ -18,11 +18,11 @@ end
 
 local function revive(m, from, to, keeps_source)
     detach(from, m)
-    local body = call('HGET', from.base .. ':msg', m.id)
+    local stored = call('HGET', from.base .. ':msg', m.id)
     call('HDEL', from.base .. ':msg', m.id)
     settle_home(m, from, to)
     if m.tenant and not keeps_source then m.source = '' end
-    local key = ''
+    local body, key = stored, ''
     if (m.source or '') == '' then body, key = letters().revive(body) end
     if key ~= '' and m.home == '' and m.scope == '0' and to.base == strip(from.base) and
         not unique_find(to, key) then
@@ -30,7 +30,7 @@ local function revive(m, from, to, keeps_source)
         call('HSET', to.base .. ':unique', key, m.id)
     end
     call('HSET', to.base .. ':msg', m.id, body)
-    m.cost = cost_of(m, body)
+    if m.tenant or body ~= stored then m.cost = cost_of(m, body) end
     m.deliveries, m.failures, m.settled, m.first_at, m.timeouts = 0, 0, 's', nil, nil
     add(to, 'order', 1)
     m.order, m.requeue_order, m.state = to.order, nil, 'R'

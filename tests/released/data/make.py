@@ -267,10 +267,37 @@ class Store:
         schedule = {"name": at + "yearly", "cron": "30 2 1 6 *", "timezone": "Europe/Berlin",
                     "topic": at + "reports", "data": [1], "headers": {"a": "b"}, "missed": "skip"}
         store("schedule.set", **schedule)
-        later(at + "a schedule", "schedule.list", {"schedules": [schedule]}, prefix=at)
+        later(at + "a schedule", "schedule.list", {"schedules": [schedule]},
+              prefix=schedule["name"])
         quota = {"prefix": at + "team/", "bytes_max": 1000000, "objects_max": 1000}
         store("quota.set", **quota)
         later(at + "a quota", "quota.list", {"quotas": [quota]}, prefix=at)
+
+    def failures(self, at):
+        store, later = self, self.later
+        topic, dead, suspect, blocked = (at + name for name in ("doomed", "lost", "bad", "blocked"))
+        key = {"key": "k", "scope": "acked"}
+        store("queue.configure", topic=topic, deliveries_max=1, dead_topic=dead, keep_ms=DAY)
+        store("queue.configure", topic=dead)
+        store("queue.publish", topic=topic, data=1, unique=key)
+        store("queue.publish", topic=suspect, data=2)
+        for name in topic, suspect, suspect:
+            assert store("queue.consume", topic=name, visibility_ms=100, wait_ms=20000)["id"]
+        wait_until(lambda: all(store("queue.info", topic=name)["ready"] for name in (dead, suspect)))
+        [line] = store("queue.peek", topic=dead)["messages"]
+        later(at + "a time of failure", "queue.peek", {"messages": [
+            {"failed_at": line["failed_at"], "headers": line["headers"]}]}, topic=dead)
+        later(at + "its redrive", "queue.redrive", {"count": 1}, topic=dead)
+        later(at + "its return", "queue.consume", {"message": 1}, topic=topic, wait_ms=20000)
+        later(at + "a duplicate", "queue.publish", {"ok": True}, topic=topic, data=3, unique=key)
+        later(at + "its unique key", "queue.info", {"ready": 0}, topic=topic)
+        later(at + "two timeouts", "queue.consume", {"message": 2, "alone": True}, topic=suspect)
+
+        store("schedule.set", name=blocked, topic=blocked, every_ms=100, overlap="skip")
+        wait_until(lambda: store("schedule.list", prefix=blocked)["schedules"][0]["blocked"])
+        store("schedule.pause", name=blocked)
+        later(at + "a blocked schedule", "schedule.list",
+              {"schedules": [{"fired": 1, "blocked": True}]}, prefix=blocked)
 
     # --- caches
 
@@ -428,6 +455,7 @@ class Store:
             self.one_of_a_kind(at)
             self.topics(at)
             self.jobs(at)
+            self.failures(at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)
