@@ -341,10 +341,39 @@ static void test_with_a_dead_topic(void **state)
     run("failed");
 }
 
+static void test_a_dead_topic_allows_late_acks_for_an_hour(void **state)
+{
+    struct model *model = calloc(1, sizeof(*model));
+    id_text ids[2];
+    (void)state;
+    assert_non_null(model);
+    cold_init(&model->cold);
+    model->bench = model->cold.bench;
+    model->dead = "failed";
+    model->deliveries_max = 1;
+    rk_random_init(&model->random, 1);
+    set_up(model);
+    for (int i = 0; i < 2; i++) {
+        q_put(model->bench, "1");
+        q_take(model->bench, "t", "1", ids[i]);
+    }
+    bench_pass(model->bench, q_info(model->bench, "t")->settings.visibility_ms);
+    assert_true(relay(model, "t", "failed"));
+    bench_pass(model->bench, RK_LATE_ACK_MS - 1000);
+    assert_int_equal(q_ack(model->bench, ids[0]), RK_OK);
+    bench_pass(model->bench, 2000);
+    assert_int_equal(q_ack(model->bench, ids[1]), RK_EGONE);
+    assert_true(relay(model, "t", "failed"));
+    assert_int_equal(q_info(model->bench, "failed")->ready, 1);
+    cold_fini(&model->cold);
+    free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_with_the_dead_letter_queue_of_the_topic),
-        cmocka_unit_test(test_with_a_dead_topic)};
+        cmocka_unit_test(test_with_a_dead_topic),
+        cmocka_unit_test(test_a_dead_topic_allows_late_acks_for_an_hour)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
