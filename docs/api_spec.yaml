@@ -547,6 +547,9 @@ paths:
                     fence: 228114529517569
                     holders: 1
                     waiters: 1
+                    owner: "worker-1"
+                    held_ms: 1800
+                    waited_ms: 1500
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.list.reply"
@@ -694,6 +697,9 @@ paths:
                     fence: 228114529517569
                     holders: 1
                     waiters: 1
+                    owner: "worker-1"
+                    held_ms: 1800
+                    waited_ms: 1500
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.top.reply"
@@ -6522,6 +6528,17 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Number of waiters."
+              owner:
+                type: "string"
+                description: "Owner name of the first holder, if the lock is held."
+              held_ms:
+                type: "integer"
+                format: "int64"
+                description: "Milliseconds since that holder's grant."
+              waited_ms:
+                type: "integer"
+                format: "int64"
+                description: "The longest current wait in milliseconds, if any."
             required:
               - "resource"
               - "mode"
@@ -6717,6 +6734,17 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Number of waiters."
+              owner:
+                type: "string"
+                description: "Owner name of the first holder, if the lock is held."
+              held_ms:
+                type: "integer"
+                format: "int64"
+                description: "Milliseconds since that holder's grant."
+              waited_ms:
+                type: "integer"
+                format: "int64"
+                description: "The longest current wait in milliseconds, if any."
             required:
               - "resource"
               - "mode"
@@ -7803,7 +7831,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
+          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
         client:
           type: "string"
           minLength: 1
@@ -7908,6 +7936,10 @@ components:
         after:
           type: "string"
           description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+        examined:
+          type: "integer"
+          format: "int64"
+          description: "With `search`, the number of messages that this request examined. Absent if 0."
       required:
         - "messages"
     queue.info:

@@ -35,10 +35,13 @@ SHAPE(waiter, rk_waiter, WAITER(TEXT, owner, ALWAYS), WAITER(MODE, mode, ALWAYS)
 #define LISTED(kind, member, wire, when) PART_OF(rk_listed, kind, member, wire, when)
 SHAPE(session_line, rk_listed, LISTED(TEXT, name, "session", ALWAYS),
       LISTED(U64, ttl_ms, "ttl_ms", ALWAYS), LISTED(U64, holder_count, "locks", ALWAYS));
+#define LOCK_AGES                                                                          \
+    LISTED(TEXT, owner, "owner", SET), LISTED(U64, held_ms, "held_ms", SET),               \
+        LISTED(U64, waited_ms, "waited_ms", SET)
 SHAPE(lock_line, rk_listed, LISTED(TEXT, name, "resource", ALWAYS),
       LISTED(MODE, mode, "mode", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
       LISTED(U64, holder_count, "holders", ALWAYS),
-      LISTED(U64, waiter_count, "waiters", ALWAYS));
+      LISTED(U64, waiter_count, "waiters", ALWAYS), LOCK_AGES);
 SHAPE(topic_line, rk_listed, LISTED(TEXT, name, "topic", ALWAYS),
       LISTED(U64, message_count, "messages", ALWAYS));
 
@@ -249,11 +252,11 @@ const struct rk_shape *rk_reply_shape(enum rk_op op)
 
 /* The log form: everything of every line. Places are fixed for ever; add at the end. */
 GROWN_SHAPE(log_holder, rk_holder, 2, HOLDER_PARTS, HOLDER_ADDED);
-SHAPE(log_listed, rk_listed, LISTED(TEXT, name, "name", ALWAYS),
-      LISTED(U8, mode, "mode", ALWAYS), LISTED(U64, holder_count, "holders", ALWAYS),
-      LISTED(U64, waiter_count, "waiters", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
-      LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
-      LISTED(U64, message_count, "messages", ALWAYS));
+GROWN_SHAPE(log_listed, rk_listed, 3, LISTED(TEXT, name, "name", ALWAYS),
+            LISTED(U8, mode, "mode", ALWAYS), LISTED(U64, holder_count, "holders", ALWAYS),
+            LISTED(U64, waiter_count, "waiters", ALWAYS),
+            LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
+            LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
 GROWN_SHAPE(log_delivery, rk_delivery_out, 9, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),

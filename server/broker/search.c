@@ -1,21 +1,23 @@
 /* queue.peek with `search`: the messages whose payload or failure reason contains a text.
  *
  * The module filters ordinary pages of the engine. Each page is a request of its own, so
- * other clients wait for at most one of them. A response covers a limited number of pages,
- * and `after` continues the search even if nothing has matched yet. */
+ * other clients wait for at most one of them. A response covers a limited number of
+ * messages, and `after` continues the search even if nothing has matched yet. */
 #include "broker/held.h"
 
 enum {
-    STEP_COUNT = 200,       /* messages in one page of the engine */
-    STEPS_MAX = 50,         /* pages for one response */
-    SEARCHED_MAX = 8 << 20, /* payload bytes after which no further page is read */
+    LIMIT_DEFAULT = 100,
+    STEP_COUNT_MAX = 64,    /* messages in one page of the engine */
+    STEP_SIZE = 16 << 10,   /* bytes of payloads and headers that such a page aims at */
+    EXAMINED_MAX = 10000,   /* messages for one response */
+    SEARCHED_MAX = 8 << 20, /* bytes after which no further page is read */
     FOUND_MAX = 1 << 20,    /* likewise, of the matches */
 };
 
 struct search {
     struct rk_held held; /* first */
     struct rk_slice text;
-    uint32_t limit, step_count;
+    uint32_t limit;
     size_t searched_size, found_size;
     struct rk_reply found; /* in the arena of `held` */
 };
@@ -78,15 +80,21 @@ static bool payload_contains(struct rk_value value, const struct pattern *patter
     return is_found;
 }
 
-static bool matches(const struct rk_delivery_out *message, const struct pattern *pattern)
+/* An ID matches only as a whole, or short texts would match by chance. */
+static bool matches(const struct rk_delivery_out *message, struct rk_slice text,
+                    const struct pattern *pattern)
 {
     for (uint32_t i = 0; i < message->headers.count; i++) {
         const struct rk_header *header = &message->headers.items[i];
         if (rk_slice_is_equal(header->name, RK_HEADER_REASON) &&
             contains(header->value, pattern))
             return true;
+        if (rk_slice_is_equal(header->name, RK_SLICE_LITERAL("rukun-source-id")) &&
+            rk_slice_is_equal(header->value, text))
+            return true;
     }
-    return payload_contains(message->message, pattern);
+    return rk_slice_is_equal(message->message_id, text) ||
+           payload_contains(message->message, pattern);
 }
 
 /* Replaces the borrowed lines from `first` on, and `after`, with copies. */
@@ -122,8 +130,12 @@ static enum rk_status filter(struct search *search, const struct rk_reply *page)
     for (; at < page->message_count && found->message_count < search->limit; at++) {
         const struct rk_delivery_out *message = &page->messages[at];
         search->searched_size += message->message.bytes.size;
-        if (matches(message, &pattern)) found->messages[found->message_count++] = *message;
+        for (uint32_t i = 0; i < message->headers.count; i++)
+            search->searched_size += message->headers.items[i].value.size;
+        if (matches(message, search->text, &pattern))
+            found->messages[found->message_count++] = *message;
     }
+    found->count += at;
     found->position_group = page->position_group;
     found->position_index = page->position_index;
     found->position_history = page->position_history;
@@ -136,9 +148,18 @@ static bool continues(const struct search *search)
     const struct rk_held *held = &search->held;
     uint64_t elapsed_ms = rk_broker_now(held->set->broker) - held->started_ms;
     return search->found.after.size != 0 && search->found.message_count < search->limit &&
-           search->step_count < STEPS_MAX && search->searched_size < SEARCHED_MAX &&
+           search->found.count < EXAMINED_MAX && search->searched_size < SEARCHED_MAX &&
            search->found_size < FOUND_MAX &&
            (held->request.deadline_ms == 0 || elapsed_ms < held->request.deadline_ms / 2);
+}
+
+/* Goes by the average size of the messages so far. */
+static uint64_t step_limit(const struct search *search)
+{
+    uint64_t examined = search->found.count;
+    uint64_t limit = STEP_SIZE * examined / (search->searched_size + 1) + 1;
+    if (limit > STEP_COUNT_MAX) limit = STEP_COUNT_MAX;
+    return limit < EXAMINED_MAX - examined ? limit : EXAMINED_MAX - examined;
 }
 
 static void on_page(void *context, const struct rk_reply *reply)
@@ -147,15 +168,16 @@ static void on_page(void *context, const struct rk_reply *reply)
     struct rk_request *request = &search->held.request;
     /* A later error waits for the client's next request, so that the matches arrive. */
     if (reply->status != RK_OK) {
-        rk_held_respond(&search->held, search->step_count == 0 ? reply : &search->found);
+        rk_held_respond(&search->held,
+                        search->found.after.size == 0 ? reply : &search->found);
         return;
     }
-    search->step_count++;
     if (filter(search, reply) != RK_OK) {
         rk_held_fail(&search->held);
     } else if (continues(search)) {
         request->after = search->found.after;
         RK_SET(request, AFTER);
+        request->limit = step_limit(search);
         rk_held_send(&search->held, request, on_page);
     } else {
         rk_held_respond(&search->held, &search->found);
@@ -169,7 +191,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     if (search == NULL) return true;
     struct rk_request *step = &search->held.request;
     search->text = step->search;
-    search->limit = request->limit != 0 ? (uint32_t)request->limit : STEP_COUNT;
+    search->limit = request->limit != 0 ? (uint32_t)request->limit : LIMIT_DEFAULT;
     search->found = (struct rk_reply){
         .op = RK_OP_QUEUE_PEEK,
         .is_bulk = true,
@@ -178,7 +200,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     };
     step->search = (struct rk_slice){NULL, 0};
     RK_UNSET(step, SEARCH);
-    step->limit = STEP_COUNT;
+    step->limit = step_limit(search);
     RK_SET(step, LIMIT);
     if (search->found.messages != NULL)
         rk_held_send(&search->held, step, on_page);

@@ -15,8 +15,9 @@ EXAMPLE = re.compile(r"```http\nPOST /(\w+)/(\w+)\n(.*?)```\s+```json\n(.*?)```"
 # The node chooses these values. Later requests use the real value in place of the documented one.
 IDS = {"id", "ids", "message_id", "session", "fence"}
 # Times, secrets and properties of the machine: only the type must agree.
-VARYING = re.compile(r".*_at|at|(lease_left|waited|oldest|clock)_ms|.*version|token|hash|from|"
-                     r".*access_key.*|history|cluster|http|rpc|peer|(memory|disk)_.*|term|behind")
+VARYING = re.compile(r".*_at|at|(lease_left|waited|held|oldest|clock)_ms|.*version|token|hash|"
+                     r"from|.*access_key.*|history|cluster|http|rpc|peer|(memory|disk)_.*|term|"
+                     r"behind")
 COUNTDOWNS = {"cache.get", "cache.find"}  # their ttl_ms is the remaining time
 
 # Each step runs the operation's example, in the state that the earlier steps left.

@@ -143,8 +143,15 @@ def test_search_matches_the_reason_of_dead_letters(rpc):
         search(rpc, unique("absent"), "smtp")
 
 
+def test_search_matches_only_a_whole_id(rpc):
+    topic, ids = new_topic(rpc, 1, 2)
+    assert search(rpc, topic, ids[1]) == [[2]]
+    assert search(rpc, topic, ids[1][:-1]) == [[]]
+
+
 def test_search_limits_the_work_of_one_request(rpc):
     marked = {5: "needle 1", 7000: "needle 2", 10_400: "needle 3"}
     topic, _ = new_topic(rpc, *(marked.get(at, "hay") for at in range(10_500)))
     assert search(rpc, topic, "needle") == [["needle 1", "needle 2"], ["needle 3"]]
+    assert rpc.call("queue.peek", topic=topic, search="needle")["examined"] == 10_000
     rpc.call("queue.drop", topic=topic)

@@ -92,7 +92,7 @@ def comparable(value, name, key=""):
     if isinstance(value, list):
         return [comparable(item, name, key) for item in value]
     if re.fullmatch(r"(message_)?ids?|fence|version|session|token|hash|after|detail|.*_at|"
-                    r".*ttl_ms|oldest_ms|bytes", key):
+                    r".*ttl_ms|(oldest|held)_ms|bytes", key):
         return type(value)
     if key == "lease_left_ms":
         return value > LONG_MS / 2
@@ -259,6 +259,7 @@ def use_locks(api):
     wait_until(lambda: api.do("lock.info", resource=other)["waiters"], what="the waiter")
     api.do("lock.info", resource=one)
     assert api.do("lock.graph")["edges"] and api.do("lock.top")["locks"]
+    api.do("lock.list", prefix=other)
     cycle = api.call("lock.acquire", {"resource": one, "owner": "b", "wait_ms": 60000})
     assert cycle["code"] == "deadlock"
     api.do("lock.release", resource=other, owner="b")
@@ -275,6 +276,7 @@ def use_queues(api):
             data | {"priority": 1, "group": group, "headers": {"a": "b"}} for group in "ab"])
         first = api.do("queue.consume", topic=topic)["id"]
         api.do("queue.peek", topic=topic)
+        api.do("queue.peek", topic=topic, limit=1, search="null")
         api.do("queue.peek", topic=topic, limit=1)
         api.do("queue.nack", id=first, reason="failed", delay_ms=0)
         ids = [one["id"] for one in api.do("queue.consume", topic=topic, max=2)["messages"]]

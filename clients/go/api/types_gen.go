@@ -1120,6 +1120,12 @@ type LockSummary struct {
 	Holders int64 `msgpack:"holders"`
 	// Number of waiters.
 	Waiters int64 `msgpack:"waiters"`
+	// Owner name of the first holder, if the lock is held.
+	Owner string `msgpack:"owner,omitempty"`
+	// Milliseconds since that holder's grant.
+	HeldMs int64 `msgpack:"held_ms,omitempty"`
+	// The longest current wait in milliseconds, if any.
+	WaitedMs int64 `msgpack:"waited_ms,omitempty"`
 }
 
 // LockReleaseRequest is the request of `lock.release`.
@@ -2070,8 +2076,8 @@ type QueuePeekRequest struct {
 	// Return only messages in this state. Values: `ready`, `delayed`, `in_flight`.
 	State string `msgpack:"state,omitempty"`
 	// Return only messages whose payload or failure reason contains this text, ignoring the case of
-	// ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be
-	// empty. Continue until `after` is absent.
+	// ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
+	// up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
 	Search string `msgpack:"search,omitempty"`
 }
 
@@ -2084,6 +2090,8 @@ type QueuePeekResponse struct {
 	Messages []QueuePeekMessage `msgpack:"messages"`
 	// Cursor for the next page: pass it as `after`. Absent on the last page.
 	After string `msgpack:"after,omitempty"`
+	// With `search`, the number of messages that this request examined. Absent if 0.
+	Examined int64 `msgpack:"examined,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

@@ -339,6 +339,9 @@ RK_MUST_CHECK enum rk_status rk_locks_query_info(struct rk_machine *machine,
                                                  struct rk_reply *reply);
 /* As lists show it. */
 struct rk_listed rk_lock_line(const struct rk_lock *lock);
+/* Adds the first holder, its age and the longest wait to the lines of a response. */
+void rk_lock_lines_add_ages(const struct rk_machine *machine, uint64_t now,
+                            struct rk_reply *reply);
 /* locks_stats.c */
 enum rk_status rk_lock_top(struct rk_machine *machine, const struct rk_request *request,
                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply);

@@ -125,6 +125,41 @@ struct rk_listed rk_lock_line(const struct rk_lock *lock)
                               .fence = lock->fence};
 }
 
+/* At least 1, because a response leaves out 0. */
+static uint64_t age_ms(uint64_t since_ms, uint64_t now)
+{
+    return now > since_ms ? now - since_ms : 1;
+}
+
+/* Upgrades are at the front. The other waiters follow in the order of their arrival. */
+static uint64_t longest_wait_ms(const struct rk_lock *lock, uint64_t now)
+{
+    uint64_t since_ms = now;
+    rk_list_each (link, &lock->places) {
+        const struct rk_wait *wait = rk_place_at(link)->wait;
+        if (wait->since_ms < since_ms) since_ms = wait->since_ms;
+        if (!wait->is_upgrade) break;
+    }
+    return lock->place_count != 0 ? age_ms(since_ms, now) : 0;
+}
+
+void rk_lock_lines_add_ages(const struct rk_machine *machine, uint64_t now,
+                            struct rk_reply *reply)
+{
+    /* An older node cannot decode these fields in a forwarded response. */
+    if (machine->version < RK_WORKERS_VERSION) return;
+    for (uint32_t i = 0; i < reply->listed_count; i++) {
+        struct rk_listed *line = &reply->listed[i];
+        const struct rk_lock *lock = rk_lock_find(machine, line->name);
+        struct rk_list *first = rk_list_first(&lock->holds);
+        line->waited_ms = longest_wait_ms(lock, now);
+        if (first == NULL) continue;
+        const struct rk_grant *grant = rk_hold_at(first)->grant;
+        line->owner = grant->owner->name;
+        line->held_ms = age_ms(grant->granted_ms, now);
+    }
+}
+
 static struct rk_listed line_of(const struct rk_name_node *node)
 {
     return rk_lock_line(RK_CONTAINER_CONST(node, struct rk_lock, order));
@@ -134,9 +169,10 @@ enum rk_status rk_locks_query_list(struct rk_machine *machine,
                                    const struct rk_request *request, uint64_t now,
                                    struct rk_arena *arena, struct rk_reply *reply)
 {
-    (void)now;
-    return rk_list_page(reply, request, arena, &machine->locks->names, RK_BATCH_MAX,
-                        line_of);
+    enum rk_status status =
+        rk_list_page(reply, request, arena, &machine->locks->names, RK_BATCH_MAX, line_of);
+    if (status == RK_OK) rk_lock_lines_add_ages(machine, now, reply);
+    return status;
 }
 
 static void view_holders(const struct rk_lock *lock, struct rk_lock_view *out, uint32_t max)

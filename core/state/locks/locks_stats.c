@@ -40,11 +40,11 @@ void rk_machine_lock_totals(const struct rk_machine *machine, struct rk_lock_tot
 enum rk_status rk_lock_top(struct rk_machine *machine, const struct rk_request *request,
                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
-    (void)now;
     uint32_t limit = (uint32_t)rk_list_limit(request);
     reply->is_bulk = true;
     reply->listed = rk_arena_calloc(arena, limit, sizeof(*reply->listed));
     if (reply->listed == NULL) return RK_ENOMEM;
     reply->listed_count = rk_machine_waited_locks(machine, limit, reply->listed);
+    rk_lock_lines_add_ages(machine, now, reply);
     return RK_OK;
 }

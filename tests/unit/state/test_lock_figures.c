@@ -60,6 +60,27 @@ static void test_waits_and_holds(void **state)
     world_close(world);
 }
 
+static void test_lines_have_ages_once_all_nodes_know_them(void **state)
+{
+    (void)state;
+    struct world *world = world_open();
+    assert_int_equal(acquire(world, "a", "ada", 0), RK_OK);
+    world_pass(world, 300);
+    assert_int_equal(acquire(world, "a", "bob", 20000), RK_EBUSY);
+    world_pass(world, 200);
+    assert_int_equal(acquire(world, "a", "eve", 20000), RK_EBUSY);
+    struct rk_request list = ask(RK_OP_LOCK_LIST), top = ask(RK_OP_LOCK_TOP);
+    struct rk_listed line = world_query(world, &list).listed[0];
+    assert_true(line.owner.size == 0 && line.held_ms == 0 && line.waited_ms == 0);
+    world_raise(world, RK_WORKERS_VERSION);
+    line = world_query(world, &list).listed[0];
+    assert_text(line.owner, "ada");
+    assert_int_equal(line.held_ms, 500);
+    assert_int_equal(line.waited_ms, 200);
+    assert_int_equal(world_query(world, &top).listed[0].waited_ms, 200);
+    world_close(world);
+}
+
 static void test_deadlocks_count_once(void **state)
 {
     (void)state;
@@ -91,6 +112,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_and_holds),
+        cmocka_unit_test(test_lines_have_ages_once_all_nodes_know_them),
         cmocka_unit_test(test_deadlocks_count_once),
         cmocka_unit_test(test_what_is_replayed_is_no_news),
     };

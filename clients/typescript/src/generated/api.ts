@@ -1164,6 +1164,12 @@ export interface LockSummary {
   holders: number;
   /** Number of waiters. */
   waiters: number;
+  /** Owner name of the first holder, if the lock is held. */
+  owner?: string;
+  /** Milliseconds since that holder's grant. */
+  held_ms?: number;
+  /** The longest current wait in milliseconds, if any. */
+  waited_ms?: number;
 }
 
 /**
@@ -2192,8 +2198,8 @@ export interface QueuePeekRequest {
   state?: "ready" | "delayed" | "in_flight" | undefined;
   /**
    * Return only messages whose payload or failure reason contains this text, ignoring the case of
-   * ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be
-   * empty. Continue until `after` is absent.
+   * ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
+   * up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
    */
   search?: string | undefined;
 }
@@ -2204,6 +2210,8 @@ export interface QueuePeekResponse {
   messages: QueuePeekMessage[];
   /** Cursor for the next page: pass it as `after`. Absent on the last page. */
   after?: string;
+  /** With `search`, the number of messages that this request examined. Absent if 0. */
+  examined?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
