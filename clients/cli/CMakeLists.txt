@@ -10,7 +10,8 @@ add_executable(rukun
     options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
     view_failures.c view_generic.c worker.c
     jobs/control.c
-    jobs/diagnosis_backlog.c jobs/diagnosis_jobs.c jobs/diagnosis_times.c
+    jobs/diagnosis_backlog.c jobs/diagnosis_jobs.c jobs/diagnosis_stuck.c jobs/diagnosis_times.c
+    jobs/failures.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c
     jobs/schedule.c
     jobs/topic.c

@@ -73,6 +73,9 @@ struct cli {
     const char *order;
     const char *state;
     const char *filter;
+    const char *search;
+    const char *reason;
+    bool is_yes;
     const char *cron; /* of a schedule */
     const char *timezone;
     const char *missed;
@@ -111,6 +114,17 @@ int cli_queue_configure(struct cli *cli);
 int cli_queue_subscribe(struct cli *cli);
 int cli_queue_ack_publish(struct cli *cli);
 int cli_queue_peek(struct cli *cli);
+void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli);
+/* The options that select messages; see jobs/matches.h. */
+#define CLI_MATCHES            (CLI_BIT(DEAD) | CLI_BIT(SEARCH) | CLI_BIT(REASON))
+#define CLI_WANTS_MATCHES(cli) (CLI_HAS(cli, SEARCH) || CLI_HAS(cli, REASON))
+int cli_queue_failures(struct cli *cli);
+int cli_queue_redrive_matches(struct cli *cli);
+int cli_queue_purge_matches(struct cli *cli);
+/* Warns if the dead letters of the topic in the first argument go to another topic. */
+void cli_tell_dead_topic(const struct cli *cli);
+/* Prints {"ok":true,"count":count} in the operation's view. */
+void cli_print_count(const struct cli *cli, const char *operation, long long count);
 
 int cli_top(struct cli *cli);
 /* A word or two for an entry of "nodes" in cluster.info. */
@@ -135,6 +149,9 @@ int cli_call_any(struct cli *cli);
 /* The answer to be read, for json_decref; NULL: err says why. The client is open. */
 struct json_t *cli_ask(const struct cli *cli, const char *operation, const char *request,
                        rukun_error *err);
+/* cli_ask for a request that has only a topic. */
+struct json_t *cli_ask_topic(const struct cli *cli, const char *operation, const char *name,
+                             rukun_error *err);
 /* A JSON object of what is given: NULL texts and zero numbers are left out. Freed with
  * free. */
 struct cli_field {

@@ -35,6 +35,11 @@ const char *diagnosis_advice(const struct probe *probe);
 void diagnosis_check_certificates(struct diagnosis *diagnosis);
 /* jobs/diagnosis_jobs.c: outboxes and quotas. It opens the client. */
 void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli);
+/* The page of a list that follows `previous`, which may be NULL. NULL: there is none. */
+json_t *diagnosis_next_page(const struct cli *cli, const char *operation,
+                            const json_t *previous);
+/* jobs/diagnosis_stuck.c: backlogs without consumers, blocked schedules and lock waits. */
+void diagnosis_check_stuck(struct diagnosis *diagnosis, const struct cli *cli);
 /* Prints the largest holders of memory, unless all hold little. */
 void diagnosis_print_memory(const struct diagnosis *diagnosis);
 /* jobs/diagnosis_backlog.c: the segment files of a node, and the space left for more. */

@@ -97,10 +97,16 @@ static const struct manual_entry details[] = {
      "TOPIC, its dead-letter queue or one of its outboxes. All other messages stay."},
     {"queue redrive", "If TOPIC is the dead-letter topic of other topics, each message "
                       "returns to the topic in which it failed."},
+    {"queue failures",
+     "Includes the dead letters that TOPIC has received from other topics, unless `--dead` "
+     "is given. Groups by the first line of the reason, in which `*` replaces each word "
+     "with four or more digits, such as an ID."},
     {"schedule set", "The cluster publishes VALUE to TOPIC once per firing time. Without "
                      "VALUE or `--file`, the message is `null`."},
     {"schedule list",
-     "NEXT and LAST are in this machine's time zone. `-o json` also has the messages."},
+     "NEXT and LAST are in this machine's time zone. SKIPPED counts the firings that "
+     "`--no-overlap` dropped, and BLOCKED marks a schedule whose last firing was dropped. "
+     "`-o json` also has the messages."},
     {"limit take",
      "Exits with 0 if the tokens were taken, and with 75 if there are not enough."},
     {"quota set", "The quota covers topics, caches and locks, and replaces the previous "
@@ -181,7 +187,9 @@ static const struct manual_entry examples[] = {
                   "rukun queue ack \"$id\" --publish 'sent={\"to\":\"ada\"}'\n"},
     {"queue run", "rukun queue run sent mail --order round_robin --limit 1 -- sh -c 'echo "
                   "$RUKUN_TOPIC'\n"},
-    {"queue peek", "rukun queue peek mail --state delayed\n"},
+    {"queue peek", "rukun queue peek mail --state delayed\n"
+                   "rukun queue peek mail --dead --search ada@example.com\n"},
+    {"queue purge", "rukun queue purge mail --dead --reason 'invalid address'\n"},
     {"queue configure",
      "rukun queue configure mail --rate-max 50 --tenant-in-flight-max 2 --dead-topic "
      "failed\n"
@@ -189,7 +197,8 @@ static const struct manual_entry examples[] = {
     {"queue subscribe",
      "rukun queue subscribe orders billing --header region=eu --header region=us\n"
      "rukun queue subscribe orders audit --filter '{\"type\":{\"prefix\":\"refund.\"}}'\n"},
-    {"queue redrive", "rukun queue redrive mail --to retries --limit 100\n"},
+    {"queue redrive", "rukun queue redrive mail --to retries --limit 100\n"
+                      "rukun queue redrive mail --search 'SMTP timeout'\n"},
     {"schedule set", "rukun schedule set nightly reports daily --cron '30 2 * * *' "
                      "--timezone Asia/Jakarta\n"
                      "rukun schedule set sweep cleanup --every 5m --no-overlap\n"},
@@ -216,6 +225,8 @@ static const struct manual_entry json_outputs[] = {
     {"queue snooze", "the same as `queue nack`"},
     {"queue cancel",
      "`{\"id\":...,\"deleted\":true}` for each ID, or `false` and the error `code`"},
+    {"queue failures", "`reasons`, each with `reason`, `count`, and `first_failed_at` and "
+                       "`last_failed_at` if they were recorded"},
     {"cache get",
      "the value itself, or `{\"value_base64\":...}` for raw bytes. `--raw` and "
      "`--text` take precedence"},
@@ -277,6 +288,8 @@ static const struct {
     {"queue run", CLI_TEXT, "Pass a JSON string to the command without its quotes."},
     {"queue redrive", CLI_TO,
      "Move them to this topic. Default: the topic in which they failed."},
+    {"queue failures", CLI_LIMIT,
+     "Maximum number of reasons, largest first. Default: 100."},
     {"queue redrive", CLI_LIMIT, "Maximum number of messages. Default: all."},
     {"queue configure", CLI_VISIBILITY_MS,
      "Time before an unacknowledged message is redelivered."},

@@ -151,6 +151,13 @@ int cli_report(const struct cli *cli, const char *operation, rukun_status status
     return EXIT_DONE;
 }
 
+void cli_print_count(const struct cli *cli, const char *operation, long long count)
+{
+    char text[64];
+    int size = snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", count);
+    cli_print(cli, operation, text, (size_t)size);
+}
+
 int cli_misuse(const char *message)
 {
     fprintf(stderr, "rukun: %s\n", message);

@@ -262,13 +262,13 @@ static int queue_resume(struct cli *cli)
 
 static int queue_purge(struct cli *cli)
 {
+    if (CLI_WANTS_MATCHES(cli)) return cli_queue_purge_matches(cli);
     struct cli_field dead = {"dead", NULL, 0, cli->is_dead};
     return call_topic(cli, "queue.purge", dead);
 }
 
-/* NULL: err says why. */
-static json_t *ask_topic(struct cli *cli, const char *operation, const char *name,
-                         rukun_error *err)
+json_t *cli_ask_topic(const struct cli *cli, const char *operation, const char *name,
+                      rukun_error *err)
 {
     struct cli_field topic = {"topic", name, 0, false};
     char *request = cli_object(&topic, 1);
@@ -284,12 +284,13 @@ static int queue_drop(struct cli *cli)
     if (cli_client(cli, &code) == NULL) return code;
     rukun_error err;
     rukun_error_init(&err);
-    if (!cli->is_json) json_decref(ask_topic(cli, "queue.info", cli->arguments[0], &err));
+    if (!cli->is_json)
+        json_decref(cli_ask_topic(cli, "queue.info", cli->arguments[0], &err));
     if (err.code == RUKUN_ECONNECT || err.code == RUKUN_EUNAVAILABLE) return cli_fail(&err);
     if (err.code != RUKUN_ENOENT)
         return call_topic(cli, "queue.drop", (struct cli_field){NULL, NULL, 0, false});
     /* The drop is still sent, because it also deletes the job history. */
-    json_t *response = ask_topic(cli, "queue.drop", cli->arguments[0], &err);
+    json_t *response = cli_ask_topic(cli, "queue.drop", cli->arguments[0], &err);
     if (response == NULL) return cli_fail(&err);
     json_int_t count = json_integer_value(json_object_get(response, "count"));
     json_decref(response);
@@ -307,7 +308,7 @@ static json_int_t count_dead(struct cli *cli, rukun_error *err)
     const char *name = cli->arguments[0], *suffix = strrchr(name, '/');
     bool is_dead = suffix != NULL && strcmp(suffix, "/dead") == 0;
     char *base = strndup(name, is_dead ? (size_t)(suffix - name) : strlen(name));
-    json_t *info = ask_topic(cli, "queue.info", base, err);
+    json_t *info = cli_ask_topic(cli, "queue.info", base, err);
     json_int_t dead = info != NULL ? json_integer_value(json_object_get(info, "dead")) : -1;
     if (dead >= 0)
         dead += json_integer_value(json_object_get(info, "ready")) +
@@ -334,20 +335,12 @@ static json_int_t redrive_page(bool *has_more, struct cli *cli, json_int_t limit
     return count;
 }
 
-static int print_count(struct cli *cli, const char *operation, json_int_t count)
-{
-    char text[64];
-    int size =
-        snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", (long long)count);
-    cli_print(cli, operation, text, (size_t)size);
-    return EXIT_DONE;
-}
-
 /* Moves at most the number of dead letters that exist at the start, or messages that fail
  * again at once would keep it going forever. */
 static int queue_redrive(struct cli *cli)
 {
     enum { PAGE = 1000 };
+    if (CLI_WANTS_MATCHES(cli)) return cli_queue_redrive_matches(cli);
     rukun_error err;
     rukun_error_init(&err);
     int code = EXIT_DONE;
@@ -367,7 +360,8 @@ static int queue_redrive(struct cli *cli)
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
-    return print_count(cli, "queue.redrive", done);
+    cli_print_count(cli, "queue.redrive", done);
+    return EXIT_DONE;
 }
 
 static int queue_discard_lost(struct cli *cli)
@@ -378,13 +372,14 @@ static int queue_discard_lost(struct cli *cli)
     if (cli_client(cli, &code) == NULL) return code;
     json_int_t count = 0;
     for (bool has_more = true; has_more;) {
-        json_t *page = ask_topic(cli, "queue.discard_lost", cli->arguments[0], &err);
+        json_t *page = cli_ask_topic(cli, "queue.discard_lost", cli->arguments[0], &err);
         if (page == NULL) return cli_fail(&err);
         count += json_integer_value(json_object_get(page, "count"));
         has_more = json_is_true(json_object_get(page, "more"));
         json_decref(page);
     }
-    return print_count(cli, "queue.discard_lost", count);
+    cli_print_count(cli, "queue.discard_lost", count);
+    return EXIT_DONE;
 }
 
 const struct cli_command cli_queue_commands[] = {
@@ -415,8 +410,10 @@ const struct cli_command cli_queue_commands[] = {
          CLI_BIT(SNOOZE),
      1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",
-     CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,
+     CLI_MATCHES | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,
      cli_queue_peek},
+    {"queue", "failures", "TOPIC", "count the dead letters of a topic by reason",
+     CLI_MATCHES | CLI_BIT(LIMIT), 1, 1, false, cli_queue_failures},
     {"queue", "info", "TOPIC", "show the message counts and settings of a topic", 0, 1, 1,
      false, queue_info},
     {"queue", "stats", "[TOPIC]", "show statistics of one topic or of all topics", 0, 0, 1,
@@ -442,13 +439,14 @@ const struct cli_command cli_queue_commands[] = {
      queue_pause},
     {"queue", "resume", "TOPIC", "resume the delivery of messages", 0, 1, 1, false,
      queue_resume},
-    {"queue", "purge", "TOPIC", "delete all messages of a topic", CLI_BIT(DEAD), 1, 1,
-     false, queue_purge},
+    {"queue", "purge", "TOPIC", "delete all or the matching messages of a topic",
+     CLI_MATCHES | CLI_BIT(YES), 1, 1, false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,
      false, queue_drop},
     {"queue", "discard-lost", "TOPIC", "delete the messages that no node can read", 0, 1, 1,
      false, queue_discard_lost},
     {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic",
-     CLI_BIT(TO) | CLI_BIT(LIMIT), 1, 1, false, queue_redrive},
+     CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES), 1, 1,
+     false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -45,7 +45,9 @@ static const struct view views[] = {
      .tables = {{"locks", NULL, "No locks.",
                  FIELDS(AS("resource", "LOCK", TEXT), AS("mode", "MODE", TEXT),
                         AS("fence", "FENCE", COUNT), AS("holders", "HOLDERS", COUNT),
-                        AS("waiters", "WAITERS", COUNT))}}},
+                        AS("waiters", "WAITERS", COUNT),
+                        AS("held_ms", "HELD FOR", DURATION),
+                        AS("owner", "HOLDER", TEXT))}}},
     {"lock.info", .fields = FIELDS(SAME("resource", TEXT), SAME("mode", TEXT)),
      .tables = {{"holders", "Holders:", "No holders.",
                  FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
@@ -73,7 +75,13 @@ static const struct view views[] = {
                         AS("attempt", "ATTEMPT", COUNT), AS("priority", "PRIORITY", COUNT),
                         AS("group", "GROUP", TEXT), AS("tenant", "TENANT", TEXT),
                         AS("published_at", "PUBLISHED", NEAR), AS("due_at", "DUE", NEAR),
+                        AS("failed_at", "FAILED", NEAR),
                         AS("message", "MESSAGE", PREVIEW))}}},
+    {"queue.failures",
+     .tables = {{"reasons", NULL, "No dead letters found.",
+                 FIELDS(AS("count", "COUNT", COUNT), AS("first_failed_at", "FIRST", NEAR),
+                        AS("last_failed_at", "LAST", NEAR),
+                        AS("reason", "REASON", TEXT))}}},
     {"queue.info",
      .fields = FIELDS(SAME("topic", TEXT), SAME("sqs", TEXT), SAME("ready", COUNT),
                       SAME("delayed", COUNT), SAME("in_flight", COUNT), SAME("dead", COUNT),
@@ -139,7 +147,8 @@ static const struct view views[] = {
                         AS("cron", "CRON", TEXT), AS("every_ms", "EVERY", DURATION),
                         AS("timezone", "ZONE", TEXT), AS("paused", "PAUSED", TEXT),
                         AS("next_at", "NEXT", NEAR), AS("last_at", "LAST", NEAR),
-                        AS("fired", "FIRED", COUNT))}}},
+                        AS("fired", "FIRED", COUNT), AS("skipped", "SKIPPED", COUNT),
+                        AS("blocked", "BLOCKED", ALARM))}}},
     {"schedule.pause", .sentence = "Paused schedule $."},
     {"schedule.resume", .sentence = "Resumed schedule $."},
     {"schedule.run", .sentence = "Ran schedule $.", .fields = FIELDS(SAME("id", TEXT))},
@@ -228,6 +237,8 @@ static bool has_column(const struct view_field *field, const json_t *objects)
     bool is_found = false;
     for (size_t i = 0; i < json_array_size(objects) && !is_found; i++) {
         const json_t *object = json_array_get(objects, i);
+        if (field->kind == CELL_ALARM && json_is_false(json_object_get(object, field->key)))
+            continue;
         char *text = field_text(field, object);
         is_found = json_object_get(object, field->key) != NULL ||
                    (text != NULL && strcmp(text, "-") != 0);

@@ -23,7 +23,7 @@ STEPS = [
     ("queue run t --limit 1 -- cat", None), ("queue info t", "ready"),
     ("queue stats", "published"), ("queue list", "topics"), ("queue pause t", "ok"),
     ("queue resume t", "ok"), ("queue redrive t", "ok count"), ("queue purge t", "ok count"),
-    ("queue discard-lost t", "ok count"),
+    ("queue discard-lost t", "ok count"), ("queue failures t", "reasons"),
     ("queue configure t --rate-max 5", "ok"), ("queue tenants t", "tenants count"),
     ("queue consumers t", "consumers"), ("queue subscribe t u", "ok"),
     ("queue subscriptions", "subscriptions"), ("queue outbox t", "outboxes"),

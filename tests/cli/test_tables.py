@@ -20,7 +20,8 @@ STEPS = [
     ("audit", "^No audit entries"), ("certs list --dir .", "^No certificates"),
     ("lock info l", "No holders.*No waiters"), ("lock break l", "^Lock l was not held"),
     ("token create root --role admin", r"^root\."), ("FURNISH", ""),
-    ("lock list", rf"^LOCK +MODE +FENCE +HOLDERS +WAITERS\n.*{LOCK} +exclusive +\d+ +1 +1\n"),
+    ("lock list", rf"^LOCK +MODE +FENCE +HOLDERS +WAITERS +HELD FOR +HOLDER\n"
+                  rf".*{LOCK} +exclusive +\d+ +1 +1 .*{OWNER}\n"),
     (f"lock info {LOCK}", rf"EXPIRES IN.*{OWNER} +exclusive +\d+ .*59m\d*s?.*WAITING FOR"),
     ("lock graph", rf"^WAITER +LOCK +BLOCKED BY\n.*{LOCK}"),
     (f"lock break {LOCK}", "^Broke lock"),
@@ -54,6 +55,7 @@ STEPS = [
     ("queue subscriptions", "^No subscriptions"),
     (f"queue subscribe orders {TOPIC} --header region=eu", "^Subscribed"),
     ("queue subscriptions", rf'^TOPIC +TO +CREATED +FILTER\norders +{TOPIC} .*"region":"eu"'),
+    ("queue failures orders", "^No dead letters"),
     ("queue discard-lost orders", "^Deleted 0 lost messages"),
     ("queue outbox orders", "^No messages are waiting"),
     (f"queue unsubscribe orders {TOPIC}", "^Unsubscribed"), ("schedule list", "^No schedules"),
@@ -125,6 +127,8 @@ def test_every_command_fits_100_columns(own_shell, tmp_path):
         assert done.returncode == 0 or line == "doctor", done  # it may fault a loaded machine
         # A restore prints a sentence, which the terminal wraps.
         lines = [] if line.startswith("snapshot restore") else done.stdout.splitlines()
+        if line == "lock list":  # A pipe gets a lock and its holder on one line, however long.
+            lines = on_terminal(own_shell, *words).splitlines()
         if max(map(len, lines), default=0) > WIDTH or not re.search(pattern, done.stdout, re.S):
             wrong.append((line, done.stdout))
         if line.startswith("queue consume "):
@@ -148,7 +152,7 @@ def test_a_long_name_is_complete_and_affects_only_its_row(shell):
     words = "lock", "list", "--prefix", stem
     rows = shell.say("rukun", *words).splitlines()
     assert [row.split()[:2] for row in rows[1:]] == [[short, "exclusive"], [long, "exclusive"]]
-    assert len(rows[0]) == len(rows[1]) < 70
+    assert rows[0].rindex("HOLDER") == rows[1].rindex("a") < 80
     shown = on_terminal(shell, *words)
     assert long in shown and max(map(len, shown.splitlines())) <= WIDTH
     for name in short, long:

@@ -242,8 +242,8 @@ static void print_usages(const json_t *usages, const char *kind, const char *hea
 {
     const struct table_column columns[] = {{heading, TABLE_WHOLE},
                                            {"IN MEMORY", TABLE_NUMBER},
-                                           {"ON DISK", TABLE_NUMBER},
-                                           {"MESSAGES ON DISK", TABLE_NUMBER}};
+                                           {"ONLY ON DISK", TABLE_NUMBER},
+                                           {"MESSAGES ONLY ON DISK", TABLE_NUMBER}};
     if (json_array_size(usages) == 0) return;
     json_t *rows = json_array();
     for (size_t i = 0; i < json_array_size(usages); i++) {

@@ -45,9 +45,8 @@ static void check_outbox(struct diagnosis *diagnosis, rukun_client *client,
     rukun_list_free(list);
 }
 
-/* The page of a list that follows `previous`, which may be NULL. */
-static json_t *next_page(const struct cli *cli, const char *operation,
-                         const json_t *previous)
+json_t *diagnosis_next_page(const struct cli *cli, const char *operation,
+                            const json_t *previous)
 {
     struct cli_field fields[] = {
         {"limit", NULL, PAGE, false},
@@ -64,7 +63,7 @@ static json_t *next_page(const struct cli *cli, const char *operation,
 static void check_outboxes(struct diagnosis *diagnosis, const struct cli *cli)
 {
     size_t checked = 0;
-    json_t *page = next_page(cli, "queue.table", NULL);
+    json_t *page = diagnosis_next_page(cli, "queue.table", NULL);
     while (page != NULL) {
         const json_t *topics = json_object_get(page, "topics");
         for (size_t i = 0; i < json_array_size(topics) && checked < TOPICS_MAX; i++) {
@@ -73,7 +72,8 @@ static void check_outboxes(struct diagnosis *diagnosis, const struct cli *cli)
             check_outbox(diagnosis, cli->client, document_text(topic, "topic"));
             checked++;
         }
-        json_t *next = checked < TOPICS_MAX ? next_page(cli, "queue.table", page) : NULL;
+        json_t *next =
+            checked < TOPICS_MAX ? diagnosis_next_page(cli, "queue.table", page) : NULL;
         json_decref(page);
         page = next;
     }
@@ -113,7 +113,7 @@ static void check_usage(struct diagnosis *diagnosis, const json_t *quota,
 
 static void check_quotas(struct diagnosis *diagnosis, const struct cli *cli)
 {
-    json_t *page = next_page(cli, "quota.list", NULL);
+    json_t *page = diagnosis_next_page(cli, "quota.list", NULL);
     while (page != NULL) {
         const json_t *quotas = json_object_get(page, "quotas");
         for (size_t i = 0; i < json_array_size(quotas); i++) {
@@ -127,7 +127,7 @@ static void check_quotas(struct diagnosis *diagnosis, const struct cli *cli)
             diagnosis->memory = json_incref(memory);
         else
             (void)json_array_extend(diagnosis->memory, memory);
-        json_t *next = next_page(cli, "quota.list", page);
+        json_t *next = diagnosis_next_page(cli, "quota.list", page);
         json_decref(page);
         page = next;
     }
@@ -166,4 +166,5 @@ void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli)
         return;
     check_outboxes(diagnosis, cli);
     check_quotas(diagnosis, cli);
+    diagnosis_check_stuck(diagnosis, cli);
 }

@@ -9,7 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/jobs/matches.h"
 #include "cli/terminal/progress.h"
+
+enum { LIMIT_DEFAULT = 100 };
 
 static void set_number(json_t *object, const char *key, uint64_t number)
 {
@@ -26,6 +29,7 @@ static json_t *members_of(const rukun_peeked *line)
     set_number(members, "priority", (uint64_t)line->priority);
     set_number(members, "published_at", line->published_at_ms);
     set_number(members, "due_at", line->due_at_ms);
+    set_number(members, "failed_at", line->failed_at_ms);
     if (line->message.encoding == RUKUN_MSGPACK)
         json_object_set_new(members, "encoding", json_string("msgpack"));
     if (line->headers == NULL) return members;
@@ -67,52 +71,93 @@ static void append_line(struct rk_buf *out, const rukun_peeked *line)
     rk_buf_append_string(out, "}");
 }
 
-static int print_page(const struct cli *cli, const rukun_list *page)
-{
+/* A response of queue.peek that is built line by line. */
+struct page {
     struct rk_buf text;
-    rk_buf_init(&text);
-    rk_buf_append_string(&text, "{\"messages\":[");
-    for (size_t i = 0; i < rukun_list_count(page); i++) {
-        if (i > 0) rk_buf_append_string(&text, ",");
-        append_line(&text, rukun_list_peeked(page, i));
+    uint64_t count, limit;
+    char last_id[RUKUN_ID_SIZE];
+};
+
+static void page_init(struct page *page, const struct cli *cli)
+{
+    *page = (struct page){.limit = cli->limit != 0 ? cli->limit : LIMIT_DEFAULT};
+    rk_buf_init(&page->text);
+    rk_buf_append_string(&page->text, "{\"messages\":[");
+}
+
+/* False: the page is full. */
+static bool page_add(void *context, const rukun_peeked *line)
+{
+    struct page *page = context;
+    if (page->count++ > 0) rk_buf_append_string(&page->text, ",");
+    append_line(&page->text, line);
+    (void)snprintf(page->last_id, sizeof(page->last_id), "%s", line->message_id);
+    return page->count < page->limit;
+}
+
+static int page_print(struct page *page, const struct cli *cli, const char *after)
+{
+    struct rk_buf *text = &page->text;
+    rk_buf_append_string(text, "]");
+    if (after != NULL) {
+        rk_buf_append_string(text, ",");
+        append_members(text, json_pack("{s:s}", "after", after));
     }
-    rk_buf_append_string(&text, "]");
-    if (rukun_list_after(page) != NULL) {
-        rk_buf_append_string(&text, ",");
-        append_members(&text, json_pack("{s:s}", "after", rukun_list_after(page)));
-    }
-    rk_buf_append_string(&text, "}");
-    int code = text.is_failed ? EXIT_ERROR : EXIT_DONE;
-    if (code == EXIT_DONE)
-        cli_print(cli, "queue.peek", (const char *)text.data, text.size);
-    else
+    rk_buf_append_string(text, "}");
+    if (text->is_failed) {
         fprintf(stderr, "rukun: out of memory\n");
-    rk_buf_fini(&text);
-    return code;
+        return EXIT_ERROR;
+    }
+    cli_print(cli, "queue.peek", (const char *)text->data, text->size);
+    return EXIT_DONE;
+}
+
+void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli)
+{
+    static const char *const states[] = {"", "ready", "delayed", "in_flight"};
+    rukun_peek_opts_init(opts);
+    opts->limit = (uint32_t)cli->limit;
+    opts->after = cli->after;
+    opts->dead = cli->is_dead;
+    opts->search = cli->search;
+    for (int i = 0; cli->state != NULL && i <= RUKUN_STATE_IN_FLIGHT; i++)
+        if (strcmp(cli->state, states[i]) == 0) opts->state = (rukun_message_state)i;
 }
 
 static int peek_by_line(const struct cli *cli)
 {
-    static const char *const states[] = {"", "ready", "delayed", "in_flight"};
     rukun_peek_opts opts;
-    rukun_peek_opts_init(&opts);
-    opts.limit = (uint32_t)cli->limit;
-    opts.after = cli->after;
-    opts.dead = cli->is_dead;
-    for (int i = 0; cli->state != NULL && i <= RUKUN_STATE_IN_FLIGHT; i++)
-        if (strcmp(cli->state, states[i]) == 0) opts.state = (rukun_message_state)i;
+    cli_peek_opts(&opts, cli);
     rukun_error err;
     rukun_error_init(&err);
-    rukun_list *page = NULL;
-    if (rukun_queue_peek(&page, cli->client, cli->arguments[0], &opts, &err) != RUKUN_OK)
+    rukun_list *list = NULL;
+    if (rukun_queue_peek(&list, cli->client, cli->arguments[0], &opts, &err) != RUKUN_OK)
         return cli_fail(&err);
-    int code = print_page(cli, page);
-    rukun_list_free(page);
+    struct page page;
+    page_init(&page, cli);
+    for (size_t i = 0; i < rukun_list_count(list); i++)
+        (void)page_add(&page, rukun_list_peeked(list, i));
+    int code = page_print(&page, cli, rukun_list_after(list));
+    rk_buf_fini(&page.text);
+    rukun_list_free(list);
+    return code;
+}
+
+static int peek_matches(struct cli *cli)
+{
+    struct page page;
+    page_init(&page, cli);
+    int code = matches_walk(cli, MATCHES_MESSAGES, page_add, &page);
+    if (code == EXIT_DONE && cli->is_dead) cli_tell_dead_topic(cli);
+    if (code == EXIT_DONE)
+        code = page_print(&page, cli, page.count == page.limit ? page.last_id : NULL);
+    rk_buf_fini(&page.text);
     return code;
 }
 
 int cli_queue_peek(struct cli *cli)
 {
+    if (CLI_WANTS_MATCHES(cli)) return peek_matches(cli);
     struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
                                  {"limit", NULL, cli->limit, false},
                                  {"after", cli->after, 0, false},

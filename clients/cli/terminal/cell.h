@@ -19,6 +19,7 @@ enum cell_kind {
     CELL_NEAR, /* the time of day for today, and CELL_MINUTE for other days */
     CELL_MINUTE,
     CELL_DATE,
+    CELL_ALARM,   /* a boolean whose column is left out unless a row has true */
     CELL_LIST,    /* an array of strings, or a comma-separated string */
     CELL_PREVIEW, /* any JSON value; may be cut */
     CELL_EXACT,   /* any JSON value; never cut */
