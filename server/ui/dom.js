@@ -46,17 +46,22 @@ function patchChildren(parent, fresh) {
 const button = (text, onclick, attributes) => el("button", { type: "button", onclick, ...attributes }, text);
 const link = (text, ...path) => el("a", { href: "#/" + path.map(encodeURIComponent).join("/") }, text);
 
-/* rows: arrays of cells. A column: {text, n: a number, wide: left out on phones, sort: its key}. */
-function table(columns, rows, { order, sortBy, empty = "No results.", label } = {}) {
+/* rows: arrays of cells. A column: {text, n: a number, wide: left out on phones, sort: its key}.
+ * details: {row, content} is shown below that row. */
+function table(columns, rows, { order, sortBy, empty = "No results.", label, details } = {}) {
   const cell = column => [column.n && "n", column.wide && "wide"].filter(Boolean).join(" ") || null;
   const head = column => {
     const isOrder = order && column.sort === order;
     const text = column.sort && sortBy ? button([column.text, isOrder && el("span", { "aria-hidden": "true" }, " ▾")], () => sortBy(column.sort), { class: "sort" }) : column.text;
     return el("th", { class: cell(column), scope: "col", "aria-sort": isOrder ? (column.n ? "descending" : "ascending") : null }, text);
   };
+  const line = (cells, row) => [
+    el("tr", null, cells.map((value, i) => el("td", { class: cell(columns[i]) }, value))),
+    row === details?.row && el("tr", { class: "details", "data-key": "details" },
+      el("td", { colspan: columns.length }, details.content))];
   return el("div", { class: "scroll" }, el("table", { "aria-label": label },
     el("thead", null, el("tr", null, columns.map(head))),
-    el("tbody", null, rows.length ? rows.map(cells => el("tr", null, cells.map((value, i) => el("td", { class: cell(columns[i]) }, value))))
+    el("tbody", null, rows.length ? rows.map(line)
       : el("tr", null, el("td", { colspan: columns.length, class: "muted" }, empty)))));
 }
 
@@ -119,7 +124,8 @@ function ask({ title, text, fields: given = [], verb, isDanger, submit, success 
       dialog.remove();
       resolve(answer);
     };
-    document.body.append(dialog);
+    /* A question on top of a form comes first, so that the ID of its title refers to it. */
+    document.body.prepend(dialog);
     dialog.showModal();
     /* An accidental Enter must not confirm a destructive action, so Cancel gets the focus. */
     const input = isDanger && !fields[0]?.check ? null : inputs[fields.findIndex(field => field.isFirst)] ?? inputs[0];

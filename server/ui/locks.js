@@ -8,12 +8,23 @@ async function breakLock(resource, holders) {
     await act("break the lock", () => call("/lock/break", { resource }), "Lock broken.");
 }
 
+const lockColumns = [{ text: "Lock" }, { text: "Holder" }, { text: "Held for", n: 1 },
+  { text: "Mode", wide: 1 }, { text: "Waiters", n: 1 }, { text: "Longest wait", n: 1, wide: 1 },
+  { text: "Fencing token", n: 1, wide: 1 }];
+
+/* Until all nodes are upgraded, a line has only the number of holders. */
+const holderCell = lock => !lock.owner ? counted(lock.holders, "holder")
+  : [name(lock.owner), lock.holders > 1 && el("small", null, `and ${count(lock.holders - 1)} more`)];
+
+const lockRow = lock => [link(name(lock.resource), "locks", lock.resource), holderCell(lock),
+  span(lock.held_ms), lock.holders ? lock.mode : "free", worry(lock.waiters),
+  span(lock.waited_ms), String(lock.fence)];
+
 async function locksView({ query }) {
   listState("locks", lockList, query);
   const [found, { edges }] = await Promise.all([ifAllowed(call("/lock/list", page(lockList)), () => ({ locks: [], isHidden: true })), ifAllowed(call("/lock/graph"), () => ({}))]);
   return [el("h1", null, "Locks"), el("div", { class: "bar" }, searchBox(lockList, "Search locks", "Filter by name prefix"), link("Sessions", "sessions")),
-    table([{ text: "Lock" }, { text: "Mode" }, { text: "Holders", n: 1 }, { text: "Waiters", n: 1 }, { text: "Fencing token", n: 1, wide: 1 }],
-      found.locks.map(lock => [link(name(lock.resource), "locks", lock.resource), lock.holders ? lock.mode : "free", count(lock.holders), worry(lock.waiters), String(lock.fence)]), { label: "Locks", empty: found.isHidden ? byPrefix : lockList.search ? "No locks match this prefix." : "No locks are held." }),
+    table(lockColumns, found.locks.map(lockRow), { label: "Locks", empty: found.isHidden ? byPrefix : lockList.search ? "No locks match this prefix." : "No locks are held." }),
     pager(lockList, found.after, found.locks.length),
     edges && waitsPart(edges)];
 }

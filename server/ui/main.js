@@ -3,6 +3,7 @@
 const views = {
   "": ["Overview", overviewView],
   topics: ["Topics", place => place.parts.length ? topicView(place) : topicsView(place)],
+  jobs: ["Job", jobView],
   subscriptions: ["Subscriptions", subscriptionsView],
   schedules: ["Schedules", schedulesView],
   locks: ["Locks", place => place.parts.length ? lockView(place) : locksView(place)],
@@ -13,7 +14,7 @@ const views = {
   audit: ["Audit", auditView],
 };
 /* Views that are reached through another one instead of the header. */
-const parents = new Map([["sessions", "locks"], ["subscriptions", "topics"]]);
+const parents = new Map([["sessions", "locks"], ["subscriptions", "topics"], ["jobs", "topics"]]);
 const EVERY_MS = 2000, SLOWEST_MS = 15000;
 
 /* "#/topics/a%2Fb/dead?x=y" */
@@ -26,6 +27,10 @@ function where() {
 /* Of several that are under way only the last one is shown; long ones ask whether they still are. */
 let ticket = 0, timer = 0;
 const lateness = () => { const mine = ticket; return () => mine !== ticket; };
+
+/* Scrolls to an element after the next refresh. */
+let revealed = null;
+const reveal = (selector, block) => { revealed = { selector, block }; };
 
 async function refresh() {
   const mine = ++ticket, place = where(), { area } = place, [title, view] = views[Object.hasOwn(views, area) ? area : ""], began = Date.now();
@@ -41,6 +46,8 @@ async function refresh() {
     if (main.dataset.view === place.path) patchChildren(main, fresh);
     else main.replaceChildren(...fresh);
     main.dataset.view = place.path;
+    if (revealed) main.querySelector(revealed.selector)?.scrollIntoView({ block: revealed.block });
+    revealed = null;
     document.title = `${place.parts.length ? visible(place.parts[0]) : title} – Rukun`;
     state.textContent = "";
     /* Expensive views are refreshed less often. Time in the login dialog costs the nodes nothing. */
@@ -70,18 +77,33 @@ function theme(next) {
   document.documentElement.dataset.theme = now;
 }
 
+/* A topic's messages are below its charts, so an address that selects some scrolls to them. */
+let lastPlace = null;
+function navigate() {
+  const place = where(), [topic, tab] = place.area === "topics" ? place.parts : [];
+  const isSameTopic = lastPlace?.area === "topics" && lastPlace.parts[0] === topic;
+  if (place.path !== lastPlace?.path) endSearch();
+  viewed.shown = revealed = null;
+  if (topic && (isSameTopic || tab || place.query.size)) reveal(".tabs, #messages", "start");
+  else scrollTo(0, 0);
+  lastPlace = place;
+  refresh();
+}
+
 const keys = { o: "", t: "topics", s: "schedules", l: "locks", c: "caches", q: "limits", n: "nodes", a: "audit" };
 addEventListener("keydown", event => {
   if (event.ctrlKey || event.altKey || event.metaKey || event.target.matches("input, textarea") || document.querySelector("dialog")) return;
   if (event.key === "/") document.getElementById("search")?.focus();
+  else if (event.key === "j") document.getElementById("job").focus();
   else if (event.key in keys) location.hash = "#/" + keys[event.key];
   else return;
   event.preventDefault();
 });
-addEventListener("hashchange", () => { viewed.shown = null; scrollTo(0, 0); refresh(); });
+addEventListener("hashchange", navigate);
+document.getElementById("job").form.onsubmit = lookUpJob;
 document.addEventListener("visibilitychange", () => document.hidden || refresh());
 document.querySelector("header nav").append(...Object.entries(views).filter(([area]) => !parents.has(area)).map(([area, [title]]) => link(title, area)));
 document.getElementById("theme").onclick = () => theme({ "": "dark", dark: "light", light: "" }[document.documentElement.dataset.theme]);
 theme();
 showWho();
-refresh();
+navigate();

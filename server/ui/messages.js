@@ -1,4 +1,4 @@
-/* Messages of a topic, and one of them. */
+/* One message, and the actions on messages. */
 
 /* What was published, as a user would type it. */
 const dataText = message => "message_base64" in message ? showBytes(message.message_base64) : printJson(message.message);
@@ -9,10 +9,6 @@ function preview(message) {
 }
 
 const stateTag = state => el("span", { class: "tag " + state }, state.replace("_", " "));
-const reasonOf = message => message.headers?.["rukun-reason"];
-/* The topic in which a dead letter failed, if it came here through that topic's `dead_topic`. */
-const sourceOf = message => message.state === "ready" ? message.headers?.["rukun-source"] : undefined;
-const firstLine = text => text.split("\n", 1)[0];
 
 /* The same message anew, with other data or elsewhere; then the old one goes. A second try of the
  * same finds the publish id. */
@@ -26,6 +22,7 @@ async function resend(message, topic, text) {
   else fields.push(`"data":${printJson(message.message, 0)}`);
   await post("/queue/publish", `{${fields.join(",")}}`);
   await call("/queue/delete", { id: message.message_id });
+  updateSearch([message.message_id]);
 }
 
 /* As they are, under their ids: dead letters go back to their topic, what waits for its time is
@@ -40,9 +37,10 @@ const putBack = (messages, topic) => act("requeue the messages", async () => {
     for (const message of messages) await resend(message, baseOf(topic));
   }
   for (const id of ids) viewed.selected.delete(id);
+  updateSearch(number === ids.length && messages.every(isDeadLetter) ? ids : undefined);
   return `Requeued ${counted(number, "message")}.`;
 }).then(closeMessage);
-const canGoBack = message => message.state === "dead" || message.state === "delayed" || sourceOf(message) !== undefined;
+const canGoBack = message => isDeadLetter(message) || message.state === "delayed";
 const goBackText = messages => messages.every(message => message.state === "delayed") ? "Deliver now" : "Redrive";
 
 async function edit(message, topic) {
@@ -55,7 +53,8 @@ const baseOf = topic => isDeadName(topic) ? topic.slice(0, -DEAD.length) : topic
 
 async function remove(ids) {
   if (!await ask({ title: ids.length === 1 ? "Delete this message?" : `Delete ${ids.length} messages?`, text: "This cannot be undone.", verb: "Delete", isDanger: true })) return;
-  if (await act("delete the messages", () => call("/queue/delete", { ids }), ids.length === 1 ? "Message deleted." : "Messages deleted.")) { viewed.selected.clear(); closeMessage(); }
+  if (await act("delete the messages", () => call("/queue/delete", { ids }).then(() => updateSearch(ids)),
+    ids.length === 1 ? "Message deleted." : "Messages deleted.")) { viewed.selected.clear(); closeMessage(); }
 }
 
 const closeMessage = () => { if (viewed.shown) { viewed.shown = null; refresh(); } };
@@ -74,14 +73,15 @@ const jobOf = (message, topic) => callExact("/queue/job", { id: message.message_
 const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, { text: "Delivered" }, { text: "Ended", wide: 1 }, { text: "Outcome" }],
   job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(firstLine(one.reason), { title: visibleLines(one.reason) }) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
 
-function messageDetails(message, topic, job) {
+function messageDetails(message, topic, job, canClose) {
   const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason"), isText = !("message_base64" in message);
   return el("section", { class: "message", "aria-label": "Message" },
-    el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), button("Close", closeMessage)),
+    el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), canClose && button("Close", closeMessage)),
     reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(firstLine(reasonOf(message)))),
     reasonOf(message)?.includes("\n") && el("pre", { tabindex: 0, "aria-label": "Failure details" }, el("bdi", null, visibleLines(reasonOf(message)))),
     facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
       message.tenant && ["Tenant", name(message.tenant)], message.published_at && ["Published", moment(message.published_at)], sourceOf(message) && ["Failed in", topicLink(sourceOf(message))],
+      message.failed_at && ["Failed", moment(message.failed_at)],
       message.due_at && [message.state === "delayed" ? "Due" : "Times out", moment(message.due_at)],
       job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
@@ -100,56 +100,11 @@ const exportMessages = (topic, isDead, state) => act("export the messages", asyn
     const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...state && { state }, ...after && { after } });
     rows.push(...found.messages.map(message => [message.message_id, message.state, message.attempt, message.priority ?? 0, message.group, reasonOf(message),
       "message_base64" in message ? message.message_base64 : isNumber(message.message) ? message.message : printJson(message.message, 0),
-      message.tenant, message.published_at && new Date(message.published_at).toISOString()]));
+      message.tenant, message.published_at && new Date(message.published_at).toISOString(),
+      message.failed_at && new Date(message.failed_at).toISOString()]));
     after = found.after;
     if (!after) break;
   }
-  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data", "tenant", "published_at"], rows));
+  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data", "tenant", "published_at", "failed_at"], rows));
   return `Exported ${counted(rows.length, "message")}.`;
 });
-
-const messageStates = ["ready", "delayed", "in_flight"];
-
-/* The filter is in the URL, so that the view can be shared. */
-const stateFilter = (topic, info) => el("div", { class: "bar", role: "group", "aria-label": "Filter by state" }, el("span", { class: "muted" }, "State"), ["", ...messageStates].map(state =>
-  button(state ? `${state.replace("_", " ")} (${count(info[state])})` : "all", () => {
-    history.replaceState(null, "", `#/topics/${encodeURIComponent(topic)}${state && "?state=" + state}`);
-    refresh();
-  }, { "aria-pressed": String(state === viewed.state) })));
-
-const foreignDeadLetters = (topic, info) => el("div", { class: "bar" }, el("span", { class: "muted" }, "This topic holds dead letters of other topics."),
-  button("Redrive all to their sources", () => redrive(topic, info.ready + info.dead)), button("Move all …", () => redrive(topic, info.ready + info.dead, true)));
-
-async function messagesPart(topic, isDead, info) {
-  const after = viewed.stack.at(-1), { state } = viewed;
-  let found;
-  try {
-    found = await callExact("/queue/peek", { topic, dead: isDead, limit: PAGE, ...state && { state }, ...after && { after } });
-  } catch (error) {
-    if (error.code === "not_found") return null;
-    if (error.code !== "gone") throw error;
-    viewed.stack = [""]; /* the message that the page began behind is no more */
-    return messagesPart(topic, isDead, info);
-  }
-  const all = found.messages, chosen = all.filter(message => viewed.selected.has(message.message_id));
-  const shown = viewed.shown && all.find(message => message.message_id === viewed.shown);
-  const choose = (ids, isOn) => { for (const id of ids) viewed.selected[isOn ? "add" : "delete"](id); refresh(); };
-  const check = (label, ids, isOn) => {
-    const box = el("input", { type: "checkbox", "aria-label": label, onchange: event => choose(ids, event.target.checked) });
-    box.toggleAttribute("checked", isOn);
-    return box;
-  };
-  const hasTenants = all.some(message => message.tenant), hasReasons = isDead || all.some(reasonOf);
-  const rows = all.map(message => [check("Select message", [message.message_id], viewed.selected.has(message.message_id)),
-    button(el("bdi", { class: "name" }, preview(message)), () => { viewed.shown = message.message_id; refresh(); }, { class: "plain row" }),
-    [stateTag(message.state), message.due_at && el("small", null, message.state === "delayed" ? "due " : "times out ", relative(message.due_at))], message.published_at ? moment(message.published_at) : "–",
-    ...hasTenants ? [name(message.tenant ?? "")] : [], count(message.attempt), ...hasReasons ? [name(firstLine(reasonOf(message) ?? ""))] : []]);
-  return [isUpgraded && !isDead && !isDeadName(topic) && [stateFilter(topic, info), all.some(sourceOf) && foreignDeadLetters(topic, info)],
-    shown && messageDetails(shown, topic, await jobOf(shown, topic)),
-    chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} selected`), chosen.some(canGoBack) && button(goBackText(chosen.filter(canGoBack)), () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
-      button("Delete …", () => remove(chosen.map(message => message.message_id)), { class: "danger" })),
-    table([{ text: all.length ? check("Select all", all.map(message => message.message_id), chosen.length === all.length) : "" }, { text: "Payload" }, { text: "State" }, { text: "Published" },
-      hasTenants && { text: "Tenant", wide: 1 }, { text: "Deliveries", n: 1, wide: 1 }, hasReasons && { text: "Failure reason", wide: 1 }].filter(Boolean), rows,
-      { label: "Messages", empty: found.after ? "No matches yet. Select Next to continue the search." : isDead ? "No dead letters." : state ? "No messages in this state." : "No messages." }),
-    el("div", { class: "bar" }, pager(viewed, found.after, all.length), all.length > 0 && button("Export CSV", () => exportMessages(topic, isDead, state), { title: "Download up to 100,000 messages" }))];
-}

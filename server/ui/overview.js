@@ -70,6 +70,9 @@ async function overviewView() {
   });
   const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
   const quotas = parts && (await jobCall("/quota/list", { limit: 1000 }))?.quotas;
+  const stuck = parts && failures.size === 0 && await stuckWork();
+  const allClear = stuck ? "No problems detected on the nodes." : "No problems detected.";
   const found = [...problems(health, cluster, parts?.[0], quotas), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
-  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && await figures(...parts), lastBackup(health)];
+  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, allClear),
+    el("div", null, stuck), parts && await figures(...parts), lastBackup(health)];
 }

@@ -30,11 +30,16 @@ async function deleteSchedule(schedule) {
     await act("delete the schedule", () => call("/schedule/delete", { name: schedule }), "Schedule deleted.");
 }
 
+const isBlocked = schedule => schedule.blocked && !schedule.paused;
+
 function scheduleRow(one) {
   const toggle = one.paused ? "resume" : "pause";
-  return [[name(one.name), one.paused && el("span", { class: "tag" }, "paused")],
+  return [[name(one.name), one.paused && el("span", { class: "tag" }, "paused"),
+    isBlocked(one) && el("span",
+      { class: "tag dead", title: "Its previous message is not yet acknowledged" }, "blocked")],
     one.cron ? [el("code", null, name(one.cron)), el("small", null, name(one.timezone))] : "every " + span(one.every_ms), topicLink(one.topic),
-    one.next_at && !one.paused ? moment(one.next_at) : "–", one.last_at ? moment(one.last_at) : "never", count(one.fired),
+    one.next_at && !one.paused ? moment(one.next_at) : "–", one.last_at ? moment(one.last_at) : "never",
+    [count(one.fired), one.skipped > 0 && el("small", null, `${count(one.skipped)} skipped`)],
     actions(button("Run now", () => act("run the schedule", () => call("/schedule/run", { name: one.name }), `Published a message to "${one.topic}".`)),
       button(one.paused ? "Resume" : "Pause", () => act(toggle + " the schedule", () => call("/schedule/" + toggle, { name: one.name }), `Schedule ${toggle}d.`)),
       !("data_base64" in one) && button("Edit …", () => editSchedule(one)), button("Delete …", () => deleteSchedule(one.name), { class: "danger" }))];

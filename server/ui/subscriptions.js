@@ -5,13 +5,33 @@ const topicLink = topic => link(name(topic), "topics", topic);
 
 const filterText = subscription => subscription.filter == null ? "" : printJson(subscription.filter, 0);
 
+/* With its first subscription, a topic stops storing messages for its own consumers. */
+async function confirmCutOff(topic) {
+  const [info, found] = await Promise.all([optional(call("/queue/info", { topic })),
+    jobCall("/queue/consumers", { topic })]);
+  const names = [...new Set(found?.consumers.map(one => one.consumer || "(unnamed)"))];
+  if (info?.subscriptions > 0 || !(names.length > 0 || info?.in_flight > 0)) return;
+  const isConfirmed = await ask({
+    title: "Cut off the topic's consumers?", verb: "Subscribe anyway", isDanger: true,
+    text: ['The consumers of "', name(topic), '" ',
+      names.length > 0 && ["(", name(short(names.join(", "), 200)), ") "],
+      "will get no new messages, because a topic with subscriptions stores none itself. "
+      + "To keep them working, subscribe a topic for them too, and move them to it."],
+  });
+  if (!isConfirmed) throw new Error("The subscription was not saved.");
+}
+
 function subscribe(subscription, isNew) {
   const { topic = "", to = "" } = subscription;
   return ask({ title: isNew ? "Add a subscription" : "Edit the filter", verb: isNew ? "Subscribe" : "Save",
     text: isNew ? "New messages are copied to every matching subscriber. While a topic has subscriptions, it stores no new messages itself." : `Messages of "${visible(topic)}" are copied to "${visible(to)}" if all conditions hold.`,
     fields: [isNew && { name: "topic", label: "Source topic", value: topic, required: true, max: 512 }, isNew && { name: "to", label: "Destination topic", required: true, max: 512, isFirst: topic !== "" },
       { name: "filter", label: "Header filter (JSON, empty for all messages)", rows: 5, value: filterText(subscription), check: optionalJson, placeholder: '{"region": ["eu", "uk"], "type": {"prefix": "order."}, "test": {"exists": false}}' }],
-    submit: form => post("/queue/subscribe", jsonWith({ topic: form.topic ?? topic, to: form.to ?? to }, { filter: form.filter })), success: "Subscription saved." });
+    submit: async form => {
+      if (isNew) await confirmCutOff(form.topic);
+      const fields = { topic: form.topic ?? topic, to: form.to ?? to };
+      await post("/queue/subscribe", jsonWith(fields, { filter: form.filter }));
+    }, success: "Subscription saved." });
 }
 
 async function unsubscribe({ topic, to }) {
@@ -36,8 +56,10 @@ async function routesPart(topic, info) {
 
 const subscriptionList = { search: "", stack: [""] };
 
-async function relayBacklog() {
-  const busy = (await jobCall("/queue/top", { limit: 200 }))?.topics.filter(one => one.outbox > 0).sort((a, b) => b.outbox - a.outbox) ?? [];
+const largestTopics = async () => (await jobCall("/queue/top", { limit: 1000 }))?.topics ?? [];
+
+async function relayBacklog(topics) {
+  const busy = topics.filter(one => one.outbox > 0).sort((a, b) => b.outbox - a.outbox);
   const found = await Promise.all(busy.slice(0, RELAY_TOPICS_SHOWN).map(({ topic }) => jobCall("/queue/outbox", { topic })));
   return found.flatMap(one => one?.outboxes ?? []);
 }
@@ -45,7 +67,7 @@ async function relayBacklog() {
 async function subscriptionsView() {
   const heading = el("h1", null, link("Topics", "topics"), " / Subscriptions");
   if (!await hasJobSystem()) return [heading, upgradeNotice()];
-  const [found, outboxes] = await Promise.all([ifAllowed(callExact("/queue/subscriptions", page(subscriptionList))), relayBacklog()]);
+  const [found, outboxes] = await Promise.all([ifAllowed(callExact("/queue/subscriptions", page(subscriptionList))), largestTopics().then(relayBacklog)]);
   const subscriptions = found?.subscriptions ?? [];
   return [heading, el("div", { class: "bar" }, button("Subscribe …", () => subscribe({}, true))),
     subscriptionsTable(subscriptions, true, found ? "No subscriptions. A subscription copies the messages of one topic to another." : "Your token cannot list all subscriptions. Open a topic to see its own."),

@@ -74,7 +74,7 @@ function jsonWith(fields, texts) {
 
 /* Maps of parseJson as plain objects, for what has known names; what users stored stays as it is.
  * "__proto__" stays a name. */
-const stored = new Set(["message", "value", "data", "filter"]);
+const stored = new Set(["message", "value", "data", "filter", "progress", "result"]);
 function plain(value) {
   if (value instanceof Map) {
     const object = Object.create(null);

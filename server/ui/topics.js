@@ -103,7 +103,7 @@ async function topicsView({ query }) {
       button("Publish …", () => publish("")), button("Export CSV", exportTopics, { title: "Download all matching topics" }), link("Subscriptions", "subscriptions")),
     table([{ text: "Topic", ...!found.isPlain && { sort: "name" } }, column("Ready", "ready"), column("In flight", "in_flight"), column("Delayed", "delayed", { wide: 1 }), column("Dead letters", "dead"),
       { text: "Oldest ready", n: 1, wide: 1 }, { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 }),
-      ...hasUsage ? [{ text: "In memory", n: 1, wide: 1 }, { text: "On disk", n: 1, wide: 1 }] : []], rows,
+      ...hasUsage ? [{ text: "In memory", n: 1, wide: 1 }, { text: "Only on disk", n: 1, wide: 1 }] : []], rows,
     { label: "Topics", order: topicList.sort, sortBy: sort => topicList.change({ sort }), empty: found.isHidden ? byPrefix : topicList.search ? "No topics match this search." : "No topics yet. Publishing a message creates its topic." }),
     pager(topicList, found.after, rows.length, found.matched === undefined ? "" : `${count(found.matched)} found, `)];
 }
@@ -186,7 +186,9 @@ async function topicUsage(topic) {
   return first?.topic === topic && first.disk_bytes !== undefined ? first : undefined;
 }
 
-const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)], ["On disk", bytes(usage.disk_bytes)], ["Messages on disk", count(usage.disk_messages)]];
+const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)],
+  usage.disk_messages > 0 && ["Only on disk", [bytes(usage.disk_bytes),
+    el("small", null, counted(usage.disk_messages, "message"))]]];
 
 function topicFacts(topic, info, stats, { series, consumers, oldestMs, usage }) {
   const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = deliveryLimits.filter(([key]) => info[key]);
@@ -195,6 +197,8 @@ function topicFacts(topic, info, stats, { series, consumers, oldestMs, usage }) 
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],
     rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)], ...usage ? usageFacts(usage) : []]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
+    usage && stats?.durability
+      && `Messages in memory are stored on disk too (${stats.durability}). `,
     limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
 }
 
@@ -210,8 +214,9 @@ const topicTabs = (topic, info, isDead) => el("nav", { class: "tabs", "aria-labe
 }));
 
 async function topicView({ parts: [topic, tab], query }) {
-  const isDead = tab === "dead", state = await hasJobSystem() && !isDead && messageStates.includes(query.get("state")) ? query.get("state") : "";
-  if (viewed.topic !== topic || viewed.isDead !== isDead || viewed.state !== state) Object.assign(viewed, { topic, isDead, state, stack: [""] }).selected.clear();
+  const isDead = tab === "dead", isLate = lateness();
+  await hasJobSystem();
+  if (!isLate()) selectMessages(topic, isDead, query);
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
   const [series, found, tenants, oldestMs, usage, routes, messages] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
     info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
@@ -223,6 +228,5 @@ async function topicView({ parts: [topic, tab], query }) {
     el("div", { class: "panels" }, found && consumersPart(found.consumers, info), tenants && tenantsPart(tenants, info)), el("div", null, routes),
     el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))),
     !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, isDead),
-    isDead && info.dead > 0 && el("div", { class: "bar" }, button("Redrive all", () => redrive(topic, info.dead), { class: "main", title: "Return all dead letters to the topic" }), button("Move all …", () => redrive(topic, info.dead, true)), button("Purge dead letters …", () => purge(topic, info, true), { class: "danger" })),
     messages];
 }

@@ -144,9 +144,13 @@ def test_a_token_sees_only_its_own_topics(fresh, tmp_path, monkeypatch):
 def test_the_web_ui(node):
     with Browser() as browser:
         page = browser.open(f"http://{node.http}/ui#/topics", "main table")
-        shows(page, "main table", "In memory", "On disk", "a/mail")
+        shows(page, "main table", "In memory", "Only on disk", "a/mail")
         page.run("location.hash = '#/topics/a%2Fmail'")
-        assert fact(page, "On disk").endswith(" MiB")
+        assert re.fullmatch(r"[\d.]+ MiB[\d,]+ messages", fact(page, "Only on disk"))
+        page.run("location.hash = '#/topics/small'")
+        shows(page, "h1", "small")
+        shows(page, "main", "Messages in memory are stored on disk too")
+        assert "Only on disk" not in page.text()
         page.run("location.hash = '#/nodes'")
         assert int(fact(page, "Segment files")) > 0
         assert fact(page, "Corrupt or missing (this node)") == "0"

@@ -1,0 +1,141 @@
+/* The messages on a topic's page: all of them, or the results of a search. */
+
+const messageStates = ["ready", "delayed", "in_flight"];
+
+function stateFilter(info) {
+  const choice = state => button(
+    state ? `${state.replace("_", " ")} (${count(info[state])})` : "all",
+    () => showMessages({ state }), { "aria-pressed": String(state === viewed.state) });
+  return el("div", { class: "bar", role: "group", "aria-label": "Filter by state" },
+    el("span", { class: "muted" }, "State"), ["", ...messageStates].map(choice));
+}
+
+function deadLetterActions(topic, isDead, info, messages) {
+  const total = isDead ? info.dead : info.ready + info.dead;
+  const moveAll = button("Move all …", () => redrive(topic, total, true));
+  if (isDead) {
+    return total > 0 && el("div", { class: "bar" },
+      button("Redrive all", () => redrive(topic, total),
+        { class: "main", title: "Return all dead letters to the topic" }),
+      moveAll,
+      button("Purge dead letters …", () => purge(topic, info, true), { class: "danger" }));
+  }
+  return messages.some(sourceOf) && el("div", { class: "bar" },
+    el("span", { class: "muted" }, "This topic holds dead letters of other topics."),
+    button("Redrive all to their sources", () => redrive(topic, total)), moveAll);
+}
+
+function selectionBox(label, ids) {
+  const onchange = event => {
+    for (const id of ids) viewed.selected[event.target.checked ? "add" : "delete"](id);
+    refresh();
+  };
+  const checked = ids.every(id => viewed.selected.has(id));
+  return el("input", { type: "checkbox", "aria-label": label, checked, onchange });
+}
+
+/* It sticks to the bottom of the window, so it is visible next to any row. */
+function selectionBar(topic, messages) {
+  const chosen = messages.filter(message => viewed.selected.has(message.message_id));
+  const returnable = chosen.filter(canGoBack), ids = chosen.map(message => message.message_id);
+  return chosen.length > 0 && el("div", { class: "bar selection" },
+    el("span", null, `${chosen.length} selected`),
+    returnable.length > 0 && button(goBackText(returnable), () => putBack(returnable, topic)),
+    button("Move …", () => sendSelected(chosen)),
+    button("Delete …", () => remove(ids), { class: "danger" }));
+}
+
+function payloadButton(message) {
+  const isOpen = viewed.shown === message.message_id;
+  const toggle = () => {
+    viewed.shown = isOpen ? null : message.message_id;
+    if (!isOpen) reveal("tr.details", "nearest");
+    refresh();
+  };
+  return button(el("bdi", { class: "name" }, preview(message)), toggle,
+    { class: "plain row", "aria-expanded": String(isOpen) });
+}
+
+const stateCell = message => [stateTag(message.state), message.due_at && el("small", null,
+  message.state === "delayed" ? "due " : "times out ", relative(message.due_at))];
+
+function messageColumns(messages) {
+  const ids = messages.map(message => message.message_id);
+  const hasFailed = messages.length ? messages.some(message => message.failed_at) : viewed.isDead;
+  const timeOf = key => message => message[key] ? moment(message[key]) : "–";
+  return [
+    { text: ids.length ? selectionBox("Select all", ids) : "",
+      cell: message => selectionBox("Select message", [message.message_id]) },
+    { text: "Payload", cell: message => [payloadButton(message), reasonOf(message)
+      && el("small", { class: "narrow" }, name(firstLine(reasonOf(message))))] },
+    { text: "State", wide: hasFailed, cell: stateCell },
+    hasFailed ? { text: "Failed", cell: timeOf("failed_at") }
+      : { text: "Published", cell: timeOf("published_at") },
+    messages.some(message => message.tenant)
+      && { text: "Tenant", wide: 1, cell: message => name(message.tenant ?? "") },
+    { text: "Deliveries", n: 1, wide: 1, cell: message => count(message.attempt) },
+    (viewed.isDead || messages.some(reasonOf)) && { text: "Failure reason", wide: 1,
+      cell: message => name(firstLine(reasonOf(message) ?? "")) },
+  ].filter(Boolean);
+}
+
+async function messagesTable(topic, messages, empty) {
+  const columns = messageColumns(messages);
+  const rows = messages.map(message => columns.map(column => column.cell(message)));
+  const row = messages.findIndex(message => message.message_id === viewed.shown);
+  const job = row >= 0 && await jobOf(messages[row], topic);
+  const details = row >= 0 && { row, content: messageDetails(messages[row], topic, job, true) };
+  return el("div", null, table(columns, rows, { label: "Messages", empty, details }),
+    selectionBar(topic, messages));
+}
+
+async function peekPage(topic, isDead) {
+  const after = viewed.stack.at(-1), { state } = viewed;
+  const request = { topic, dead: isDead, limit: PAGE, ...state && { state } };
+  return unless("gone", callExact("/queue/peek", { ...request, ...after && { after } }), () => {
+    viewed.stack = [""]; /* the message before this page was removed */
+    return callExact("/queue/peek", request);
+  });
+}
+
+async function allMessages(topic, isDead, info) {
+  const { state } = viewed;
+  const { messages, after } = await unless("not_found", peekPage(topic, isDead),
+    () => ({ messages: [] }));
+  const none = isDead ? "No dead letters." : state ? "No messages in this state." : "No messages.";
+  const empty = after ? "No matches yet. Select Next to continue the search." : none;
+  const exportButton = button("Export CSV", () => exportMessages(topic, isDead, state),
+    { title: "Download up to 100,000 messages" });
+  return [searchForm(isDead || messages.some(isDeadLetter) || messages.some(reasonOf)),
+    el("div", null, deadLetterActions(topic, isDead, info, messages)),
+    await messagesTable(topic, messages, empty),
+    el("div", { class: "bar" }, pager(viewed, after, messages.length),
+      messages.length > 0 && exportButton)];
+}
+
+async function matchingMessages(topic, scan) {
+  const { items, after } = localPage(scan.messages);
+  const isCut = scan.matches.size > scan.messages.length;
+  return [await messagesTable(topic, items, noMatches(scan)), pager(viewed, after, items.length,
+    isCut ? `first ${count(scan.messages.length)} matches, ` : "")];
+}
+
+async function searchResults(topic, isDead, info, scan) {
+  search.total = isDead ? info.dead : viewed.state ? info[viewed.state] : backlogOf(info);
+  const results = viewed.isGrouped ? groupsPart(scan) : await matchingMessages(topic, scan);
+  return [searchForm(true),
+    el("div", null, viewed.reason && el("p", null, "Failure reason: ", name(viewed.reason)),
+      search.scan && progressBar(), matchActions(scan)),
+    results];
+}
+
+async function messagesPart(topic, isDead, info) {
+  const { scan } = search;
+  const elsewhere = isDead && info.dead_topic && el("p", null,
+    "New dead letters go to another topic. ",
+    el("a", { href: messagesAddress({ topic: info.dead_topic, isDead: false }) },
+      "Look for them in ", name(info.dead_topic)), ".");
+  return el("section", { id: "messages" },
+    el("div", null, isUpgraded && !isDead && !isDeadName(topic) && stateFilter(info), elsewhere),
+    scan ? await searchResults(topic, isDead, info, scan) : await allMessages(topic, isDead, info));
+}
