@@ -36,6 +36,7 @@ RULES = {
     "lint": lint.check_lint,
     "go": lint_sdks.check_go,
     "typescript": lint_sdks.check_typescript,
+    "javascript": lint_sdks.check_javascript,
 }
 
 

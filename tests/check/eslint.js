@@ -8,6 +8,7 @@ const fs = require("node:fs");
 const { SourceMap } = require("node:module");
 const { CLIEngine } = require("eslint");
 const ts = require("typescript");
+const rules = require("./eslint_rules.js");
 
 const engine = new CLIEngine({
   useEslintrc: false,
@@ -15,21 +16,10 @@ const engine = new CLIEngine({
     extends: "eslint:recommended",
     parserOptions: { ecmaVersion: 2022, sourceType: "module" },
     rules: {
-      "array-callback-return": "error",
-      "eqeqeq": ["error", "always", { null: "ignore" }],
-      "no-constant-condition": ["error", { checkLoops: false }],
-      "no-eval": "error",
-      "no-new-wrappers": "error",
-      "no-self-compare": "error",
-      "no-template-curly-in-string": "error",
-      "no-throw-literal": "error",
-      "prefer-const": ["error", { destructuring: "all", ignoreReadBeforeAssign: true }],
-      "prefer-promise-reject-errors": "error",
+      ...rules,
       // tsc checks these, and also sees the uses in types.
       "no-undef": "off",
       "no-unused-vars": "off",
-      // In this version of ESLint, it reports most assignments that follow an await.
-      "require-atomic-updates": "off",
     },
   },
 });

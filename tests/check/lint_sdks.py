@@ -1,4 +1,4 @@
-"""The linters for Go and TypeScript. They cover every go.mod and tsconfig.json in the tree."""
+"""The linters for Go, TypeScript and JavaScript. They cover every such file in the tree."""
 
 import os
 import pathlib
@@ -18,6 +18,13 @@ PACKAGES = {"go": "golang-go", "gofmt": "golang-go", "go-staticcheck": "go-stati
 LINE = re.compile(r"^(?:vet: )?(?P<path>[^:(\s]+)[:(](?P<line>\d+)(?:[:,]\d+\)?)?: (?P<text>.*)$")
 # Node finds Debian's modules by itself only if it is Debian's build.
 ENVIRONMENT = {"NODE_PATH": "/usr/share/nodejs", "GOPROXY": "off", "GOFLAGS": "-buildvcs=false"}
+PAGE = "server/ui/"
+COLUMNS_MAX = 100
+# These scripts predate the limit on columns. Do not add to them.
+WIDE_SCRIPTS = {"tests/page/test.js", "tests/released/2f6f8116/names.js", *(
+    f"{PAGE}{name}.js" for name in (
+        "api audit caches charts consumers dom limits locks main messages nodes overview "
+        "schedules series subscriptions text topics waits").split())}
 
 
 def missing(*programs: str) -> list[Finding]:
@@ -66,3 +73,17 @@ def check_typescript(tree: Tree) -> Iterator[Finding]:
     if projects:  # Several projects can include a file, and then each reports its errors.
         yield from set(run(tree, "tsc", [str(BUILD_TYPESCRIPT), *projects]))
     yield from run(tree, "eslint", ["node", str(HERE / "eslint.js"), *sources])
+
+
+def check_javascript(tree: Tree) -> Iterator[Finding]:
+    if absent := missing("eslint"):
+        yield from absent
+        return
+    sources = tree.select(".js")
+    for path in set(sources) - WIDE_SCRIPTS:
+        for number, line in enumerate(tree.text(path).split("\n"), 1):
+            if len(line) > COLUMNS_MAX:
+                yield Finding(path, number, f"{len(line)} columns, more than {COLUMNS_MAX}")
+    programs = [path for path in sources if not path.startswith(PAGE)]
+    yield from run(tree, "eslint", ["node", str(HERE / "eslint_scripts.js"), *programs,
+                                    "--page", *tree.select(".js", under=(PAGE,))])

@@ -1,4 +1,4 @@
-"""Each linter for Go and TypeScript reports a planted mistake at its file and line."""
+"""Each linter for Go, TypeScript and JavaScript reports a planted mistake at its line."""
 
 import json
 import pathlib
@@ -44,3 +44,15 @@ def test_typescript(tmp_path: pathlib.Path) -> None:
             for found in sorted(lint_sdks.check_typescript(tree))] == [
         ("sdk/loose.ts", 5, "eslint"), ("sdk/strict.ts", 2, "tsc"),
         ("stray.ts", 1, "no tsconfig.json covers this file")]
+
+
+def test_javascript(tmp_path: pathlib.Path) -> None:
+    tree = write(tmp_path, {
+        "server/ui/first.js": "const shared = () => document?.title ?? later;\nconst unused = 1;\n",
+        "server/ui/second.js": f"const later = 1;\nshared(misspelled);\n// {'x' * 98}\n",
+        "tool.js": 'require("node:fs");\nshared();\n',
+    })
+    assert [(found.path, found.line, found.text.split()[-1])
+            for found in sorted(lint_sdks.check_javascript(tree))] == [
+        ("server/ui/first.js", 2, "(no-unused-vars)"), ("server/ui/second.js", 2, "(no-undef)"),
+        ("server/ui/second.js", 3, "100"), ("tool.js", 2, "(no-undef)")]
