@@ -221,6 +221,8 @@ def test_the_limits_of_waits_and_call_headers(api):
         if "wait_ms" in schema["properties"]:
             for value, is_in in limits(schema["properties"]["wait_ms"], None):
                 request = Sample(api, operation).request(forms(schema)[0]) | {"wait_ms": value}
+                if operation == "queue.job":
+                    api.do("queue.ack", id=request["id"])
                 assert api.call(operation, request).status == (200 if is_in else 422), request
     for parameter in api.routes["raw.put"][2]["parameters"]:
         name, schema = parameter["name"], parameter["schema"]
@@ -413,6 +415,16 @@ def consume_with_details(api):
         api.do("queue.consume", topic=topic, details=True, **form)
 
 
+def time_out_a_job(api):
+    for form in {}, {"max": 1}:
+        topic = next(api.names)
+        api.do("queue.configure", topic=topic, deliveries_max=2, visibility_ms=100)
+        api.do("queue.publish", topic=topic, data=1)
+        for _ in range(2):
+            api.do("queue.consume", topic=topic, wait_ms=20000, **form)
+    wait_until(lambda: api.do("queue.peek", topic=topic, dead=True)["messages"], what="the letter")
+
+
 def list_consumers(api):
     topic = next(api.names)
     api.do("queue.consume", topic=topic)
@@ -460,7 +472,7 @@ def use_tls(api, folder):
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
                 use_raw_routes, use_other_routes, search_many_topics, list_consumers,
-                consume_with_details, consume_without_json_form, change_members):
+                consume_with_details, time_out_a_job, consume_without_json_form, change_members):
         use(api)
     if ENGINE == "embedded":
         lose_the_quorum(api)
