@@ -43,7 +43,7 @@ def test_cache(folder, environment, scenario):
 
 @pytest.mark.parametrize("scenario", ["results", "order", "graceful_stop", "lost_workers",
                                       "unknown_task", "lost_or_full_results", "wrong_options",
-                                      "child_processes", "embedded_worker"])
+                                      "child_processes", "embedded_worker", "suspects"])
 def test_tasks_with_the_backport(folder, environment, scenario):
     run(folder / "environment/bin/python", environment, "task_scenarios.py", scenario)
 

@@ -12,7 +12,8 @@ CACHES = {"default": {"BACKEND": "django_rukun.RukunCache",
 TASKS = {"default": {
     "BACKEND": "django_rukun.tasks.RukunBackend",
     "QUEUES": ["default", "default/dead", "mail"],
-    "OPTIONS": {"namespace": os.environ["NAMESPACE"], "max_attempts": 2,
+    "OPTIONS": {"namespace": os.environ["NAMESPACE"],
+                "max_attempts": int(os.environ.get("MAX_ATTEMPTS", 2)),
                 "deadline": int(os.environ.get("DEADLINE", 60)),
                 "visibility": int(os.environ.get("VISIBILITY", 30))},
 }}

@@ -164,6 +164,34 @@ def lost_workers():
         until(lambda: default_queue.peek(dead=True))
 
 
+def suspects():
+    """Tasks whose deliveries keep timing out run alone, and requeueing uses no attempt."""
+    first, second = jobs.wait_for.enqueue("first"), jobs.wait_for.enqueue("second")
+    for _ in range(2):
+        default_queue.take(max=2, visibility=0.1)
+        until(lambda: default_queue.info()["ready"] == 2)
+    hidden = default_queue.take(max=2, visibility=600)
+    running = jobs.wait_for.using(queue_name="mail").enqueue("running")
+
+    def started(*results):
+        time.sleep(0.5)
+        return [backend.get_result(result.id).status != "READY" for result in results]
+
+    with worker("--concurrency", "4", MAX_ATTEMPTS="3"):
+        until(lambda: "waiting 1" in jobs.notes())
+        for job in hidden:
+            job.release()
+        until(lambda: default_queue.job(hidden[0].message_id)["attempts"] > hidden[0].attempt)
+        assert started(first, second) == [False, False]
+        jobs.write("running")
+        until(lambda: any(started(first, second)))
+        later = jobs.echo.using(queue_name="mail").enqueue()
+        assert sorted(started(first, second)) == [False, True] and started(later) == [False]
+        jobs.write("first\nsecond")
+        for result in running, first, second, later:
+            assert finished(result).status == "SUCCESSFUL"
+
+
 def unknown_task():
     result = jobs.added_later.enqueue()
     with worker(OLD_RELEASE="1"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import json
 import threading
@@ -76,7 +77,11 @@ class Attempt:
         left = self._backend.max_attempts - self._job.attempt
         if left > 0 or self._job.attempt == 1:
             return left
-        return left + (self._backend.records.get(record.id) or record).attempts_before_redrive
+        left += (self._backend.records.get(record.id) or record).attempts_before_redrive
+        with contextlib.suppress(rukun.Error):  # the number also counts requeued deliveries
+            status = self._backend.client.queue(self._job.topic).job(self._job.message_id)
+            left = max(left, self._backend.max_attempts - 1 - status["failures"])
+        return left
 
     def _start(self, stored: Record) -> Record | None:
         if stored.finished_at is not None and not stored.is_dead:

@@ -12,6 +12,7 @@ import uuid
 import rukun
 import rukun.aio
 from django.db import close_old_connections, reset_queries  # type: ignore[import]
+from rukun.handling import crashes
 
 from . import stop_signals
 from .attempt import Attempt, Verdict
@@ -36,6 +37,9 @@ class Worker:
         self._is_burst = is_burst
         self._pool = Pool(concurrency)
         self._free_threads = asyncio.Semaphore(concurrency)
+        self._concurrency = concurrency
+        self._may_take = asyncio.Event()  # clear while one consumer deals with a suspect
+        self._may_take.set()
         self._stopping = threading.Event()
         self._consumers: list[asyncio.Task[None]] = []
         self._running: set[asyncio.Task[None]] = set()
@@ -74,6 +78,7 @@ class Worker:
 
     async def _consume(self, queue: rukun.aio.Queue) -> None:
         while True:
+            await self._may_take.wait()
             try:
                 if await self._start_ready(queue):
                     continue
@@ -87,27 +92,75 @@ class Worker:
                 await asyncio.sleep(_RETRY_SECONDS)
 
     async def _start_ready(self, queue: rukun.aio.Queue) -> bool:
-        """Waits for a free thread, and starts a task if the queue has one."""
+        """Waits for a free thread, and starts a task. Returns False if the queue has none."""
         await self._free_threads.acquire()
-        job = None
+        job, is_started = None, False
         try:
-            job = await self._take(queue, 0)
+            if self._may_take.is_set():
+                job = await self._take(queue, 0)
+            if not self._may_take.is_set():
+                if job is not None:
+                    await job.release()
+                return True
+            if job is not None and not job.alone:
+                self._start(job)
+                is_started = True
         finally:
-            if job is None:
+            if not is_started:
                 self._free_threads.release()
-        if job is not None:
-            self._start(job)
+        if job is not None and job.alone:
+            await self._isolate(queue, job)
         return job is not None
 
     async def _start_next(self, queue: rukun.aio.Queue) -> None:
         """Waits for a task, without reserving a thread."""
         while (job := await self._take(queue, _POLL_SECONDS)) is None:
-            pass
-        if self._free_threads.locked():
+            if not self._may_take.is_set():
+                return
+        if self._free_threads.locked() or not self._may_take.is_set():
             await job.release()
+        elif job.alone:
+            await self._isolate(queue, job)
         else:
             await self._free_threads.acquire()
             self._start(job)
+
+    async def _isolate(self, queue: rukun.aio.Queue, job: rukun.aio.Job | None) -> None:
+        """Runs the queue's suspects one at a time while all other queues pause."""
+        self._may_take.clear()
+        try:
+            while job is not None and job.alone:
+                # max_attempts usually ends a task before the topic's own limit does.
+                job.last_attempt |= job.attempt >= self._backend.max_attempts
+                held, returned = crashes.split([job], bool(self._running))
+                if returned:
+                    await job.release()
+                await self._start_when_idle(held)
+                await self._wait_until_idle()
+                job = await self._take(queue, 0)
+            if job is not None:
+                await self._start_when_idle([job])
+        finally:
+            self._may_take.set()
+
+    async def _start_when_idle(self, jobs: list[rukun.aio.Job]) -> None:
+        for job in jobs:
+            try:
+                await self._wait_until_idle()
+                await self._free_threads.acquire()
+            except asyncio.CancelledError:
+                with contextlib.suppress(rukun.Error):
+                    await job.release()
+                raise
+            if job.is_lost:
+                self._free_threads.release()
+            else:
+                self._start(job)
+
+    async def _wait_until_idle(self) -> None:
+        async with contextlib.AsyncExitStack() as threads:
+            for _ in range(self._concurrency):
+                await threads.enter_async_context(self._free_threads)
 
     async def _take(self, queue: rukun.aio.Queue, wait: float) -> rukun.aio.Job | None:
         jobs = await queue.take(visibility=self._backend.visibility, wait=wait, keepalive=True)
