@@ -9130,7 +9130,7 @@ components:
         published_at:
           type: "integer"
           format: "int64"
-          description: "Publish time in Unix milliseconds."
+          description: "Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery."
         consumer:
           type: "string"
           description: "Name or client ID of the latest consumer, if recorded."

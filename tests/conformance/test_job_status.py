@@ -56,6 +56,17 @@ def test_a_wait_ends_with_the_job(sdk: Sdk, state: str) -> None:
     assert (status["state"], status.get("result")) == (state, [1, "a"] if state == "done" else None)
 
 
+def test_a_job_that_is_cancelled_before_its_delivery_is_removed(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), sdk.topic(keep_ms=LONG_MS)
+    client = sdk.connect(proxy)
+    message = client.publish(topic, 1, delay_ms=LONG_MS)
+    waiting = client.start("queue.wait", topic=topic, message_id=message)
+    sdk.wait(lambda: proxy.exchanges("queue.job"), "the wait")
+    sdk.admin("queue.delete", id=message)
+    for status in waiting.result(), client.do("queue.status", topic=topic, message_id=message):
+        assert (status["state"], status["attempts"]) == ("removed", 0)
+
+
 def test_a_wait_returns_the_current_status_when_its_time_is_up(sdk: Sdk) -> None:
     client, topic = sdk.connect(), sdk.topic(keep_ms=LONG_MS)
     message = client.publish(topic, 1)

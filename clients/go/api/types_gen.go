@@ -1883,7 +1883,7 @@ type QueueJobResponse struct {
 	Attempts int64 `msgpack:"attempts"`
 	// Number of deliveries that were nacked or timed out.
 	Failures int64 `msgpack:"failures"`
-	// Publish time in Unix milliseconds.
+	// Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery.
 	PublishedAt int64 `msgpack:"published_at"`
 	// Name or client ID of the latest consumer, if recorded.
 	Consumer string `msgpack:"consumer,omitempty"`

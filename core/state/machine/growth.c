@@ -234,6 +234,11 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         const struct rk_ref ref = find_message(machine, ids->items[i]);
         if (ref.run != NULL) growth->bytes += rk_ref_cost(ref) + OBJECT_BYTES;
     }
+    for (uint32_t i = 0; request->op == RK_OP_QUEUE_DELETE && i < ids->count; i++) {
+        const struct rk_ref ref = find_message(machine, ids->items[i]);
+        if (rk_ref_exists(ref) && rk_ref_topic(ref)->settings.keep_ms != 0)
+            growth->bytes += RK_JOB_BYTES + rk_ref_topic(ref)->name_size + 16;
+    }
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
         growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
     if (request->reason.size != 0) growth->purpose = RK_FOR_REASONS;

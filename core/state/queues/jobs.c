@@ -142,26 +142,38 @@ enum rk_status rk_jobs_retire(struct rk_machine *machine)
 
 /* --- its life */
 
+/* The touched job of a message, which is new if need be. NULL: its topic keeps none. */
+static enum rk_status job_open(struct rk_job **out, struct rk_machine *machine,
+                               const struct rk_topic *topic, uint64_t number)
+{
+    struct rk_job *job = *out = job_find(machine, number);
+    if (job != NULL && !rk_job_is_dropped(job))
+        return rk_object_touch(machine, &job->object);
+    *out = NULL;
+    /* The message of a dropped job was redriven elsewhere. */
+    enum rk_status status = job != NULL ? rk_job_remove(machine, job) : RK_OK;
+    if (status != RK_OK || topic->settings.keep_ms == 0 || topic->is_dead) return status;
+    status = job_enter(machine, number, 0, out);
+    if (status != RK_OK) return status;
+    (*out)->keep_ms = topic->settings.keep_ms;
+    return text_set(machine, *out, RK_JOB_TOPIC, rk_topic_name(topic));
+}
+
+enum rk_status rk_job_cancelled(struct rk_machine *machine, const struct rk_topic *topic,
+                                uint64_t number)
+{
+    struct rk_job *job;
+    if (machine->version < RK_WORKERS_VERSION) return RK_OK;
+    return job_open(&job, machine, topic, number);
+}
+
 enum rk_status rk_job_taken(struct rk_machine *machine, struct rk_apply *apply,
                             const struct rk_message *message)
 {
     uint64_t keep_ms = message->topic->settings.keep_ms;
-    struct rk_job *job = job_find(machine, message->object.id);
-    enum rk_status status = RK_OK;
-    if (job != NULL && rk_job_is_dropped(job)) { /* its message was redriven elsewhere */
-        status = rk_job_remove(machine, job);
-        if (status != RK_OK) return status;
-        job = NULL;
-    }
-    if (job == NULL && (keep_ms == 0 || message->topic->is_dead)) return RK_OK;
-    if (job == NULL) {
-        status = job_enter(machine, message->object.id, 0, &job);
-        if (status == RK_OK)
-            status = text_set(machine, job, RK_JOB_TOPIC, rk_topic_name(message->topic));
-    } else {
-        status = rk_object_touch(machine, &job->object);
-    }
-    if (status != RK_OK) return status;
+    struct rk_job *job;
+    enum rk_status status = job_open(&job, machine, message->topic, message->object.id);
+    if (status != RK_OK || job == NULL) return status;
     if (keep_ms != 0) job->keep_ms = keep_ms;
     job->published_ms = message->published_ms;
     job->attempts = message->attempt;

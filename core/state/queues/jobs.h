@@ -2,7 +2,8 @@
  *
  * A job exists from the first delivery of its message on, while the message does and for
  * the topic's keep_ms after it. All of it since machine version 4. From version 13 on, a
- * topic without keep_ms has records too, for late acks: see api/dead_letter.h. */
+ * topic without keep_ms has records too, for late acks: see api/dead_letter.h. With
+ * keep_ms, a delete before the first delivery then leaves a record as well. */
 #ifndef RK_STATE_JOBS_H
 #define RK_STATE_JOBS_H
 
@@ -53,7 +54,11 @@ struct rk_job {
 RK_MUST_CHECK enum rk_status rk_job_taken(struct rk_machine *machine,
                                           struct rk_apply *apply,
                                           const struct rk_message *message);
-/* It ended without an ack. */
+/* queue.delete is about to remove the message. A new record holds nothing of the message
+ * itself, because a delete reads no page. */
+RK_MUST_CHECK enum rk_status
+rk_job_cancelled(struct rk_machine *machine, const struct rk_topic *topic, uint64_t number);
+/* A delivery ended without an ack. */
 RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
                                            struct rk_apply *apply,
                                            const struct rk_message *message,

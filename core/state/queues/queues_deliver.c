@@ -413,7 +413,10 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
         results[i].deleted = named.status == RK_OK;
         apply->reply->deleted = apply->reply->deleted && results[i].deleted;
         if (named.status != RK_OK) continue;
-        enum rk_status status = rk_object_touch(machine, &rk_ref_topic(named.ref)->object);
+        struct rk_topic *topic = rk_ref_topic(named.ref);
+        enum rk_status status = rk_object_touch(machine, &topic->object);
+        if (status == RK_OK)
+            status = rk_job_cancelled(machine, topic, rk_ref_number(named.ref));
         if (status == RK_OK) status = rk_ref_remove(machine, apply, named.ref);
         if (status != RK_OK) return status;
     }

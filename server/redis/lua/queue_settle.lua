@@ -95,6 +95,17 @@ function settle.extend(topic, m)
     flight_renew(topic, m, now + ms)
 end
 
+-- A message that has no job yet gets one, as in rk_job_cancelled.
+function settle.delete(topic, m)
+    if has_worker_forms and topic.keep_ms ~= 0 and not topic.is_dead and not job_of(topic, m) then
+        local home = job_home(topic, m)
+        if home.jobs == 0 then set(home, 'jobs', 1) end
+        call('HSET', job_key(home, m.id), 'topic', topic.name, 'keep_ms', text(topic.keep_ms))
+        job_end(home, m.id, 'removed', now)
+    end
+    remove(topic, m)
+end
+
 function settle.progress(topic, m)
     local key = job_of(topic, m)
     if key then call('HSET', key, 'progress', ARGV[RK_SETTLE_VALUE]) end
@@ -239,7 +250,7 @@ local function main()
         forget(true)
         return answer
     end
-    local one = operation == 'delete' and remove or settle[operation]
+    local one = settle[operation]
     local statuses = {}
     if operation == 'ack' then find_displaced(home) end
     for at = IDS, LAST, RK_RECEIPT_END do
@@ -251,8 +262,8 @@ local function main()
         if m and status == RK_OK then one(topic, m) end
         statuses[#statuses + 1] = status
     end
-    if is_full and operation == 'ack' then
-        -- Twice what the ack can have added, so that draining lowers the used memory.
+    if is_full and (operation == 'ack' or operation == 'delete') then
+        -- Twice what the call can have added, so that draining lowers the used memory.
         jobs_evict(home, 2 * id_count * (JOB_BYTES + #ARGV[RK_SETTLE_VALUE]), SMALL_BYTES)
     end
     return remember(answer_of(unpack(statuses)))

@@ -2002,7 +2002,9 @@ export interface QueueJobResponse {
   attempts: number;
   /** Number of deliveries that were nacked or timed out. */
   failures: number;
-  /** Publish time in Unix milliseconds. */
+  /**
+   * Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery.
+   */
   published_at: number;
   /** Name or client ID of the latest consumer, if recorded. */
   consumer?: string;

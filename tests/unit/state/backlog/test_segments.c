@@ -133,6 +133,38 @@ static void test_only_bodies_need_pages(void **state)
     assert_true(cold->store.segments[0].is_removed);
 }
 
+static void test_deleted_messages_leave_job_records_without_pages(void **state)
+{
+    enum { COUNT = 10 };
+    struct cold_bench *cold = *state;
+    struct bench *bench = cold->bench;
+    id_text ids[COUNT];
+    (void)q_json(bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'t','keep_ms':1000}");
+    cold_publish(cold, (struct load){.count = COUNT, .body_size = 64, .ids = ids});
+    cold_spill_all(cold, MIB);
+    assert_int_equal(cold_totals(cold).all.cold_count, COUNT);
+    assert_true(q_json(bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", ids[0])->deleted);
+    assert_int_equal(cold->store.read_count, 0);
+    cold_restore(cold);
+    const struct rk_reply *reply = q_json(bench, RK_OP_QUEUE_JOB, "{'id':'%s'}", ids[0]);
+    assert_int_equal(reply->status, RK_OK);
+    assert_true(is_text(reply->job->state, "removed"));
+    bench_pass(bench, 1000);
+    reply = q_json(bench, RK_OP_QUEUE_JOB, "{'id':'%s'}", ids[0]);
+    assert_int_equal(reply->status, RK_ENOENT);
+}
+
+static void test_an_older_machine_version_keeps_no_deleted_job(void **state)
+{
+    struct bench *bench = *state;
+    id_text id;
+    bench_raise(bench, RK_WORKERS_VERSION - 1);
+    (void)q_json(bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'t','keep_ms':1000}");
+    q_keep(id, q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','data':1}")->id);
+    assert_true(q_json(bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", id)->deleted);
+    assert_int_equal(q_json(bench, RK_OP_QUEUE_JOB, "{'id':'%s'}", id)->status, RK_ENOENT);
+}
+
 static void test_a_drain_is_in_order_and_prefetches(void **state)
 {
     enum { COUNT = 10000 };
@@ -339,6 +371,8 @@ int main(void)
         COLD_TEST(test_pages_cover_the_segment),
         COLD_TEST(test_a_snapshot_names_its_segments),
         COLD_TEST(test_only_bodies_need_pages),
+        COLD_TEST(test_deleted_messages_leave_job_records_without_pages),
+        QUEUE_TEST(test_an_older_machine_version_keeps_no_deleted_job),
         COLD_TEST(test_a_drain_is_in_order_and_prefetches),
         COLD_TEST(test_reading_ahead_passes_hot_messages),
         COLD_TEST(test_cold_unique_keys_reject_only_their_own_duplicates),
