@@ -82,6 +82,9 @@ func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	if err != nil {
 		return j.record(err)
 	}
+	if j.runner != nil && len(request.Publish) > 0 {
+		defer j.runner.watchAck(j)()
+	}
 	return j.settle(ctx, request.Method(), func(timeout time.Duration) error {
 		return j.client.send(ctx, &request, nil, callOptions{timeout: timeout})
 	})

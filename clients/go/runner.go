@@ -23,19 +23,21 @@ type runner struct {
 	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
 	started   bool                        // A poll has succeeded.
 	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
-	busy      atomic.Int64                // The slots in use. Only the polling goroutine adds to it.
-	freed     chan struct{}               // Signals that busy has fallen.
+	busy      atomic.Int64                // The started jobs. Only the polling goroutine adds to it.
+	freed     chan struct{}               // Signals that busy has fallen or heldBack has changed.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
 	mu sync.Mutex
 	// running has the jobs whose handlers have not returned. Whoever removes a job settles it.
 	running map[*Job]struct{}
+	// heldBack has those of them that wait for an ack. See watchAck.
+	heldBack map[*Job]struct{}
 }
 
 func newRunner(consumer *Consumer, routeOf func(*Job) *route, options WorkerOptions) *runner {
 	return &runner{consumer: consumer, routeOf: routeOf, options: options,
-		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}}
+		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
 
 func (r *runner) run(ctx context.Context) error {
@@ -119,17 +121,24 @@ func isMisconfiguration(err error) bool {
 }
 
 func (r *runner) pollOnce(ctx, detached context.Context) error {
-	if err := r.awaitBusy(ctx, r.options.Concurrency-1); err != nil {
-		return err
+	if r.probe != nil {
+		r.probe = r.unsaturated(r.probe)
 	}
-	consumer, options := r.consumer, TakeOptions{Visibility: r.options.Visibility, Keepalive: true}
+	free := r.options.Concurrency - r.slotsInUse()
+	consumer := r.unsaturated(r.consumer)
+	if free <= 0 || consumer == nil {
+		return r.awaitChange(ctx)
+	}
+	options := TakeOptions{Visibility: r.options.Visibility, Keepalive: true}
 	if r.probe != nil {
 		consumer = r.probe
 	} else {
-		if options.Max = r.options.Concurrency - int(r.busy.Load()); options.Max > batchMax {
+		if options.Max = free; free > batchMax {
 			options.Max = batchMax
 		}
-		if r.started {
+		if consumer != r.consumer {
+			options.Wait = partialPollWait
+		} else if r.started {
 			options.Wait = pollWait
 		}
 	}
@@ -151,18 +160,23 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 	return nil
 }
 
-// awaitBusy waits until at most this many slots are in use.
-func (r *runner) awaitBusy(ctx context.Context, slots int) error {
-	for r.busy.Load() > int64(slots) {
-		select {
-		case <-r.freed:
-		case <-ctx.Done():
-			return contextError(ctx)
-		case <-r.consumer.client.closing:
-			return closedError()
-		}
+// awaitChange waits for the next wake.
+func (r *runner) awaitChange(ctx context.Context) error {
+	select {
+	case <-r.freed:
+		return nil
+	case <-ctx.Done():
+		return contextError(ctx)
+	case <-r.consumer.client.closing:
+		return closedError()
 	}
-	return nil
+}
+
+func (r *runner) wake() {
+	select {
+	case r.freed <- struct{}{}:
+	default:
+	}
 }
 
 // start gives each job a slot, or requeues the jobs if the worker is stopping.
@@ -185,16 +199,14 @@ func (r *runner) process(detached context.Context, job *Job) {
 	defer func() {
 		job.keepalive.cancel()
 		r.busy.Add(-1)
-		select {
-		case r.freed <- struct{}{}:
-		default:
-		}
+		r.wake()
 		r.active.Done()
 	}()
 	result := r.routeOf(job).run(job)
 	r.mu.Lock()
 	_, isOurs := r.running[job]
 	delete(r.running, job)
+	delete(r.heldBack, job)
 	r.mu.Unlock()
 	if isOurs {
 		r.settle(detached, job, result)

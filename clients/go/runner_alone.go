@@ -14,7 +14,7 @@ import (
 func (r *runner) isolate(ctx, detached context.Context, suspect *Job, batch []*Job) error {
 	r.probe = r.consumer.client.Queues([]string{suspect.Topic}, r.consumer.options)
 	// A running job that kills the process would turn a held last attempt into a dead letter.
-	mayHold := !suspect.lastAttempt || r.busy.Load() == 0
+	mayHold := !suspect.lastAttempt || r.slotsInUse() == 0
 	var returning sync.WaitGroup
 	for _, job := range batch {
 		if job != suspect || !mayHold {
@@ -35,7 +35,7 @@ func (r *runner) isolate(ctx, detached context.Context, suspect *Job, batch []*J
 		}
 	}
 	for i, job := range held {
-		if err := r.awaitBusy(ctx, 0); err != nil {
+		if err := r.awaitIdle(ctx); err != nil {
 			r.requeue(detached, held[i:])
 			return err
 		}
@@ -43,7 +43,16 @@ func (r *runner) isolate(ctx, detached context.Context, suspect *Job, batch []*J
 			r.start(ctx, detached, job)
 		}
 	}
-	return r.awaitBusy(ctx, 0)
+	return r.awaitIdle(ctx)
+}
+
+func (r *runner) awaitIdle(ctx context.Context) error {
+	for r.slotsInUse() > 0 {
+		if err := r.awaitChange(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // giveBack returns a job that has not started. If that fails, the job stays alive and can run.

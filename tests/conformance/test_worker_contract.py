@@ -45,6 +45,45 @@ def test_a_worker_repeats_an_ack_and_extends_under_backpressure(sdk: Sdk, code: 
     sdk.wait_for_stats(topic, acked=1)
 
 
+@pytest.mark.full
+@needs("worker_concurrency")
+@pytest.mark.parametrize("code, has_suspect", [("full", False), ("busy", True)])
+def test_a_worker_drains_the_topic_that_holds_back_its_acks(sdk: Sdk, code: str,
+                                                            has_suspect: bool) -> None:
+    """The held-back acks take all slots, or a job that must run alone waits for them."""
+    proxy, parts, concurrency = sdk.proxy(), sdk.topic("parts"), 2
+    count = 1 if has_suspect else 3 * concurrency
+    topic = publish(sdk, count)
+    sdk.admin("queue.publish", topic=parts, data="first")
+    for _ in range(2 if has_suspect else 0):
+        sdk.admin("queue.consume", topic=parts, visibility_ms=100)
+        sdk.wait_for_stats(parts, ready=1)
+    backpressure = Reject(code, times=float("inf"))
+    backpressure.when = lambda fields: fields.get("publish")
+    proxy.script("queue.ack", backpressure)
+    sdk.admin("queue.pause", topic=parts)
+    worker = sdk.connect(proxy).start("queue.run", topics=[topic, parts], concurrency=concurrency)
+    job, held = worker.event(), 0
+    sdk.admin("queue.resume", topic=parts)
+    while job["topic"] == topic:
+        worker.control("resume", job=job["id"], publish=follow_ups(parts, 1))
+        job, held = worker.event(), held + 1
+    assert held <= 2 * concurrency
+    # The ack of a job that runs alone can be held back too.
+    worker.control("resume", job=job["id"], publish=follow_ups(parts, 1))
+    sdk.admin("queue.publish", topic=parts, data="second")
+    worker.control("resume", job=worker.event()["id"])
+    sdk.wait_for_stats(parts, acked=1, in_flight=1)
+    sdk.wait_for_stats(topic, acked=0, in_flight=held)
+
+    backpressure.times = 0
+    for _ in range(count + 1):  # The other jobs of the topic, and the follow-ups.
+        worker.control("resume", job=worker.event()["id"])
+    stop(worker)
+    sdk.wait_for_stats(topic, acked=count, failed=0)
+    sdk.wait_for_stats(parts, acked=held + 3)
+
+
 def test_a_worker_stops_repeating_an_ack_once_the_job_is_gone(sdk: Sdk) -> None:
     proxy, topic = sdk.proxy(), publish(sdk, 2)
     backpressure = Reject("busy", times=float("inf"))

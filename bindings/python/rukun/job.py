@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
+import time
 import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
@@ -71,6 +73,7 @@ class BaseJob:
         self._settler: Settler | None = None  # of the worker that runs the job
         self._may_ack = True  # False once the application has tried anything but a plain ack
         self._is_settling = False
+        self._publishing_since = math.inf  # while an ack with follow-ups is in flight
         self._settling_error = SETTLING_FAILED
         self._timeout: str | None = None  # the reason, once the worker has given up on the handler
         self._on_timeout: Callable[[], object] | None = None
@@ -164,10 +167,12 @@ class BaseJob:
         return "queue_snooze", (self.id, values.milliseconds(delay, "delay"))
 
     @contextlib.contextmanager
-    def _settling(self) -> Iterator[None]:
+    def _settling(self, request: Request) -> Iterator[None]:
         """Surrounds a request of the application that settles the job."""
         self._check_timeout()
         self._is_settling = True
+        if request[0] == "queue_ack_publish":
+            self._publishing_since = time.monotonic()
         try:
             yield
             self.is_settled = True
@@ -176,6 +181,7 @@ class BaseJob:
             raise
         finally:
             self._is_settling = False
+            self._publishing_since = math.inf
 
     def _enter(self: J) -> J:
         self._process = process.current()
@@ -232,7 +238,7 @@ class Job(BaseJob):
         self._settle(self._ack(result, publish))
 
     def _settle(self, request: Request) -> None:
-        with self._settling():
+        with self._settling(request):
             self._send(request)
 
     def _send(self, request: Request) -> None:

@@ -58,6 +58,10 @@ class Consumer:
         """The same consumer for one of its topics."""
         return self
 
+    def _without(self, topics: set[str]) -> Consumer | None:
+        """The same consumer without some of its topics, or None if none is left."""
+        return None if topics else self
+
     def take(self, *, visibility: Duration | None = None, max: int = 1,
              wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
         """Up to `max` jobs; none if there are none within the wait. Whoever takes them

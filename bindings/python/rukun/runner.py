@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, notices, termination, values
-from .handling import crashes, follow_ups
+from .handling import backpressure, crashes, follow_ups
 from .handling.limits import Limits
 from .job import BaseJob, Job
 from .limiter import Decision, Limiter
@@ -90,7 +90,8 @@ class Runner:
         self._threads: set[threading.Thread] = set()  # without the abandoned ones
         self._running: set[Job] = set()
         self._timed: set[Job] = set()  # whose handlers run and can still time out
-        self._changed = threading.Condition()  # guards these three and _concurrency
+        self._held_back: set[Job] = set()  # running jobs that were held back at the last tick
+        self._changed = threading.Condition()  # guards these four and _concurrency
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
@@ -102,6 +103,7 @@ class Runner:
             try:
                 poller.start()
                 while poller.is_alive() and not self._is_terminated and not self._stop.wait(0.2):
+                    self._find_held_back()
                     self._on_tick()
             finally:
                 self._finish(poller)
@@ -146,11 +148,14 @@ class Runner:
 
     def _poll(self) -> None:
         try:
-            while free := self._wait_for_slots():
-                jobs = self._take(self._source, free, POLL_SECONDS)
+            while (source := self._wait_for_source()) is not None:
+                is_partial = source is not self._source
+                jobs = self._take(source, max(self._concurrency - self._slots_in_use(), 1),
+                                  backpressure.PARTIAL_POLL_SECONDS if is_partial else POLL_SECONDS)
                 while (topic := crashes.suspect_topic(jobs)) is not None:
                     self._run_alone(jobs)
-                    jobs = self._take(self._source._only(topic), 1, 0)
+                    jobs = [] if topic in self._saturated() else \
+                        self._take(self._source._only(topic), 1, 0)
                 self._start_all(jobs)
         except (errors.Cancelled, errors.Closed):
             pass
@@ -161,7 +166,7 @@ class Runner:
                 self._jobs.put(None)
 
     def _run_alone(self, jobs: list[Job]) -> None:
-        held, others = crashes.split(jobs, bool(self._running))
+        held, others = crashes.split(jobs, self._slots_in_use() > 0)
         for job in others:
             job._give_back()
         self._wait_until_idle()
@@ -170,14 +175,31 @@ class Runner:
 
     def _wait_until_idle(self) -> None:
         with self._changed:
-            self._changed.wait_for(lambda: self._is_stopping or not self._running)
+            self._changed.wait_for(lambda: self._is_stopping or self._slots_in_use() == 0)
 
-    def _wait_for_slots(self) -> int:
-        """Returns the number of free slots, or 0 at the end."""
+    def _wait_for_source(self) -> Consumer | None:
+        """Waits for a free slot, and returns the topics to poll, or None at the end."""
         with self._changed:
-            self._changed.wait_for(
-                lambda: self._is_stopping or len(self._running) < self._concurrency)
-            return 0 if self._is_stopping else self._concurrency - len(self._running)
+            while not self._is_stopping:
+                source = self._source._without(self._saturated())
+                if source is not None and self._slots_in_use() < self._concurrency:
+                    return source
+                self._changed.wait()
+        return None
+
+    def _find_held_back(self) -> None:
+        with self._changed:
+            if (held := backpressure.held_back(self._running)) != self._held_back:
+                self._held_back = held
+                self._changed.notify_all()
+
+    def _slots_in_use(self) -> int:
+        with self._changed:
+            return len(self._running) - len(backpressure.held_back(self._held_back & self._running))
+
+    def _saturated(self) -> set[str]:
+        with self._changed:
+            return backpressure.saturated(self._held_back & self._running, self._concurrency)
 
     def _take(self, source: Consumer, count: int, wait: float) -> list[Job]:
         pause = 0.0

@@ -55,7 +55,7 @@ class Job(BaseJob):
 
     async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
                       request: Request) -> None:
-        with self._settling():
+        with self._settling(request):
             await self._send(outside_worker, request)
 
     async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request) -> None:
@@ -156,6 +156,11 @@ class Consumer:
 
     def _only(self, topic: str) -> Consumer:
         return type(self)(self._inner._only(topic), self._calls)
+
+    def _without(self, topics: set[str]) -> Consumer | None:
+        if (inner := self._inner._without(topics)) is self._inner:
+            return self
+        return None if inner is None else type(self)(inner, self._calls)
 
     async def take(self, *, visibility: Duration | None = None, max: int = 1,
                    wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:

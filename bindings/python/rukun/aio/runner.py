@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import errors, runner, termination
-from ..handling import crashes, follow_ups
+from ..handling import backpressure, crashes, follow_ups
 from ..handling.limits import Limits
 from ..job import log
 from ..limiter import Decision
@@ -24,6 +24,7 @@ T = TypeVar("T")
 #: would go to one that is cancelled as well, and cost the message a delivery each time.
 _TOGETHER_SECONDS = 0.01
 _SIGNAL_SECONDS = 0.5
+_HELD_BACK_CHECK_SECONDS = 0.5
 
 #: Handlers that ignore their cancellation. An event loop has only weak references to tasks.
 _abandoned: set[asyncio.Future[Any]] = set()
@@ -49,7 +50,10 @@ class Runner:
         self._is_stopping = False
         self._is_cancelling = False  # this runner cancels its handlers
         self._idle: set[asyncio.Task[Any] | None] = set()  # slots whose wait can be interrupted
-        self._running_count = 0
+        self._slots: set[asyncio.Task[Any]] = set()
+        self._running: dict[Job, asyncio.Task[Any] | None] = {}  # with their slots
+        self._replaced: dict[asyncio.Task[Any] | None, Job] = {}  # slots that end with their job
+        self._isolating: asyncio.Task[Any] | None = None  # the slot that has cleared _may_poll
         self._active_count = 0  # slots that poll, requeue or run a job
         self._may_poll = asyncio.Event()  # clear while one slot deals with a suspect
         self._may_poll.set()
@@ -62,18 +66,45 @@ class Runner:
                 # An error, such as a missing permission, reaches the caller.
                 with errors.ignoring_outage():
                     await self._queue._visibility()
-            slots = [asyncio.ensure_future(self._work()) for _ in range(self._concurrency)]
-            tasks = [asyncio.ensure_future(self._watch_stop()), *slots]
+            self._slots = {asyncio.create_task(self._work()) for _ in range(self._concurrency)}
+            watcher = asyncio.create_task(self._watch_stop())
             try:
-                done, _ = await asyncio.wait(slots, return_when=asyncio.FIRST_EXCEPTION)
-                await asyncio.gather(*done)
+                await self._supervise()
             finally:
                 self._is_stopping = self._is_cancelling = True
+                tasks = [watcher, *self._slots]
                 for task in tasks:
                     task.cancel()
                 for task in tasks:
                     await until_over(task)
                 self._settler.close()
+
+    async def _supervise(self) -> None:
+        """Waits until all slots have ended or one has failed."""
+        while True:
+            done, pending = await asyncio.wait(self._slots, timeout=_HELD_BACK_CHECK_SECONDS,
+                                               return_when=asyncio.FIRST_EXCEPTION)
+            if not pending or any(not slot.cancelled() and slot.exception() for slot in done):
+                await asyncio.gather(*done)
+                return
+            for job in backpressure.held_back(self._running):
+                self._replace(job)
+
+    def _replace(self, job: Job) -> None:
+        """A new slot takes over from the one whose job is held back."""
+        if (slot := self._running[job]) not in self._replaced:
+            self._replaced[slot] = job
+            self._slots.add(asyncio.create_task(self._work()))
+            self._end_isolation(slot)
+        self._has_paused.set()
+
+    def _end_isolation(self, slot: asyncio.Task[Any] | None) -> None:
+        if self._isolating is slot:
+            self._isolating = None
+            self._may_poll.set()
+
+    def _held_back(self) -> set[Job]:
+        return backpressure.held_back(self._replaced.values())
 
     def _terminate(self) -> None:
         self._is_stopping = True
@@ -111,14 +142,22 @@ class Runner:
             self._idle.discard(slot)
 
     async def _work(self) -> None:
+        slot = asyncio.current_task()
+        assert slot is not None
         while not self._is_stopping:
             if not self._may_poll.is_set():
                 await self._unless_interrupted(self._may_poll.wait())
                 continue
+            source = self._queue._without(
+                backpressure.saturated(self._replaced.values(), self._concurrency))
+            wait = runner.POLL_SECONDS if source is self._queue else \
+                backpressure.PARTIAL_POLL_SECONDS
+            if source is None:
+                await self._unless_interrupted(asyncio.sleep(wait))
+                continue
             self._active_count += 1
             try:
-                jobs = await self._unless_interrupted(
-                    self._take(self._queue, runner.POLL_SECONDS)) or []
+                jobs = await self._unless_interrupted(self._take(source, wait)) or []
                 if not self._may_poll.is_set():
                     await self._queue._give_back(jobs)
                 else:
@@ -128,6 +167,9 @@ class Runner:
             finally:
                 self._active_count -= 1
                 self._has_paused.set()
+            if self._replaced.pop(slot, None) is not None:
+                self._slots.remove(slot)
+                return
 
     async def _take(self, source: Consumer, wait: float) -> list[Job]:
         pause = 0.0
@@ -146,17 +188,20 @@ class Runner:
         if crashes.suspect_topic(jobs) is None:
             return jobs
         self._may_poll.clear()
+        slot = self._isolating = asyncio.current_task()
         try:
             while (topic := crashes.suspect_topic(jobs)) is not None:
                 await self._run_alone(jobs)
+                if slot in self._replaced:
+                    return []
                 jobs = await self._unless_interrupted(self._take(self._queue._only(topic), 0)) or []
         finally:
-            self._may_poll.set()
+            self._end_isolation(slot)
         return jobs
 
     async def _run_alone(self, jobs: list[Job]) -> None:
-        held, others = crashes.split(jobs, self._running_count > 0)
-        has_polls = self._active_count > 1 + self._running_count
+        held, others = crashes.split(jobs, len(self._running) > len(self._held_back()))
+        has_polls = self._active_count > 1 + len(self._running)
         self._interrupt()
         try:
             await self._queue._give_back(others)
@@ -172,7 +217,7 @@ class Runner:
         for job in held * 2:
             with contextlib.suppress(errors.Error):
                 await job.extend(self._visibility or await self._queue._visibility())
-        while self._active_count > 1 and not self._is_stopping:
+        while self._active_count > 1 + len(self._held_back()) and not self._is_stopping:
             self._has_paused.clear()
             await self._has_paused.wait()
 
@@ -180,12 +225,12 @@ class Runner:
         if self._is_stopping:
             await self._queue._give_back(jobs)
             return
-        self._running_count += 1
-        try:
-            for job in jobs:
+        for job in jobs:
+            self._running[job] = asyncio.current_task()
+            try:
                 await self._process(job)
-        finally:
-            self._running_count -= 1
+            finally:
+                del self._running[job]
 
     async def _process(self, job: Job) -> None:
         job._settler = self._settler

@@ -132,8 +132,9 @@ export class Job<T = unknown> {
       const { result } = options;
       const value = result === undefined ? undefined : encodeValue(result, "result");
       const publish = followUpFields(options.publish);
-      return this.send("queue.ack", options,
+      const ack = this.send("queue.ack", options,
         (attempt) => this.core.request("queue.ack", { id: this.id, value, publish }, attempt));
+      return publish?.length && this.worker ? this.worker.watchAck(this, ack) : ack;
     });
   }
 

@@ -13,6 +13,13 @@ import { Settler } from "./settling";
 import { BATCH_MAX, Source } from "./source";
 
 const POLL_MS = 20_000;
+/** While topics are skipped, so that they are resumed soon. */
+const PARTIAL_POLL_MS = 1000;
+/**
+ * The time after which an ack with follow-ups counts as held back. A call retries `busy` by itself,
+ * so the rejection would be known only at the deadline.
+ */
+const HOLD_BACK_MS = 1000;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5000;
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -33,6 +40,8 @@ export interface RunnerSettings<T> {
 export class Runner<T> implements Settler {
   stoppedAt = Infinity;
   private readonly running = new Set<Job<T>>();
+  /** The running jobs that take no slot. See `watchAck`. */
+  private readonly heldBack = new Set<Job<T>>();
   private readonly stopping = new AbortController();
   /** Resolves the promise that `changed` returned last. */
   private wake = ignore;
@@ -62,6 +71,36 @@ export class Runner<T> implements Settler {
     }
   }
 
+  /**
+   * Frees the job's slot while its ack is held back, because this worker may be the only one that
+   * can drain the topic of the follow-ups.
+   */
+  watchAck(job: Job<T>, ack: Promise<unknown>): Promise<unknown> {
+    const timer = setTimeout(() => {
+      if (this.running.has(job)) this.heldBack.add(job);
+      this.wake();
+    }, HOLD_BACK_MS);
+    return ack.finally(() => {
+      clearTimeout(timer);
+      if (this.heldBack.delete(job)) this.wake();
+    });
+  }
+
+  private get slotsInUse(): number {
+    return this.running.size - this.heldBack.size;
+  }
+
+  /**
+   * Leaves out the topics that have more than `concurrency` held-back acks. That limits a topic's
+   * jobs in this worker to twice the concurrency.
+   */
+  private unsaturated(source: Source<T>): Source<T> | undefined {
+    const { concurrency } = this.settings;
+    if (this.heldBack.size <= concurrency) return source;
+    const held = [...this.heldBack];
+    return source.filter((name) => held.filter((job) => job.topic === name).length <= concurrency);
+  }
+
   private stop(): void {
     this.stoppedAt = Math.min(this.stoppedAt, now());
     this.stopping.abort();
@@ -73,16 +112,16 @@ export class Runner<T> implements Settler {
     this.stop();
   }
 
-  /** Resolves when a handler ends or the worker stops. */
+  /** Resolves when a handler ends, `heldBack` changes or the worker stops. */
   private changed(): Promise<void> {
     return new Promise((resolve) => {
       this.wake = resolve;
     });
   }
 
-  /** Waits until at most this many jobs are running, or the worker stops. */
-  private async untilRunning(count: number): Promise<void> {
-    while (this.running.size > count && !this.stopping.signal.aborted) await this.changed();
+  /** Waits until no slot is in use, or the worker stops. */
+  private async untilIdle(): Promise<void> {
+    while (this.slotsInUse > 0 && !this.stopping.signal.aborted) await this.changed();
   }
 
   private async poll(): Promise<void> {
@@ -125,16 +164,20 @@ export class Runner<T> implements Settler {
 
   private async receive(): Promise<void> {
     const { concurrency, visibilityMs, deadlineMs, signal: stop } = this.settings;
-    const { probe, stopping: { signal } } = this;
-    if (this.running.size >= concurrency) return this.untilRunning(concurrency - 1);
-    const max = probe ? 1 : Math.min(concurrency - this.running.size, BATCH_MAX);
-    const waitMs = this.hasPolled && !probe ? POLL_MS : 0;
-    const jobs = await (probe ?? this.source).take(
+    const { signal } = this.stopping;
+    const probe = this.probe && this.unsaturated(this.probe);
+    const source = probe ?? this.unsaturated(this.source);
+    const free = concurrency - this.slotsInUse;
+    if (free <= 0 || !source) return this.changed();
+    const max = probe ? 1 : Math.min(free, BATCH_MAX);
+    const pollMs = source === this.source ? POLL_MS : PARTIAL_POLL_MS;
+    const waitMs = this.hasPolled && !probe ? pollMs : 0;
+    const jobs = await source.take(
       { max, waitMs, visibilityMs, keepalive: true, stop }, { signal, deadlineMs });
     this.hasPolled = true;
     for (const job of jobs) job.worker = this;
     const suspect = jobs.find((job) => job.mustRunAlone);
-    this.probe = suspect && this.source.only(suspect.topic);
+    this.probe = suspect && this.source.filter((topic) => topic === suspect.topic);
     await (suspect ? this.isolate(suspect, jobs) : this.start(jobs, nextIteration));
   }
 
@@ -145,11 +188,11 @@ export class Runner<T> implements Settler {
    */
   private async isolate(suspect: Job<T>, batch: Job<T>[]): Promise<void> {
     // A running job that kills the process would turn a held last attempt into a dead letter.
-    const mayHold = !suspect.isLastAttempt || this.running.size === 0;
+    const mayHold = !suspect.isLastAttempt || this.slotsInUse === 0;
     await Promise.all(batch.filter((job) => job !== suspect || !mayHold)
       .map((job) => job.giveBack(this.stopping.signal)));
     // Jobs remain besides the suspect if the worker is stopping, or may not return them.
-    const idle = (): Promise<void> => this.untilRunning(0);
+    const idle = (): Promise<void> => this.untilIdle();
     await idle();
     await this.start(batch.filter((job) => job.isOpen), idle);
     await idle();
@@ -184,6 +227,7 @@ export class Runner<T> implements Settler {
       if (!this.isFinished && !job.isStopError(error)) await report(error);
     }
     this.running.delete(job);
+    this.heldBack.delete(job);
     this.wake();
   }
 

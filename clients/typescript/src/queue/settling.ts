@@ -16,6 +16,8 @@ export type SendOptions = Omit<RequestOptions<unknown>, "undo">;
 export interface Settler {
   /** When the worker began to stop. Infinity while it runs. */
   readonly stoppedAt: number;
+  /** Passes on the outcome of the job's ack with follow-ups. */
+  watchAck(job: { readonly topic: string }, ack: Promise<unknown>): Promise<unknown>;
 }
 
 /** Whether the failure of an ack or nack says nothing about the job, and may pass. */

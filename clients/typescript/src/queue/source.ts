@@ -58,10 +58,11 @@ export class Source<T> {
     return this.knownVisibilityMs;
   }
 
-  /** The same consumer, for one of its topics. */
-  only(topic: string): Source<T> {
-    if (this.topics.length === 1) return this;
-    return new Source(this.core, [topic], undefined, this.consumer);
+  /** The same consumer, for those of its topics that pass the test, if any do. */
+  filter(test: (topic: string) => boolean): Source<T> | undefined {
+    const topics = this.topics.filter(test);
+    if (topics.length === this.topics.length) return this;
+    return topics.length > 0 ? new Source(this.core, topics, this.order, this.consumer) : undefined;
   }
 
   forgetVisibility(): void {

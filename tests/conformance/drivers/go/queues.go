@@ -84,16 +84,12 @@ var queueHandlers = map[string]handler{
 }
 
 func take(ctx context.Context, c *command) (fields, error) {
-	consumer := &c.queue().Consumer
-	if c.Topics != nil {
-		consumer = c.client().Queues(c.Topics)
-	}
 	options := rukun.TakeOptions{
 		Wait: rukun.Forever, Max: c.Max, Visibility: c.VisibilityMs.duration(), Keepalive: c.Keepalive}
 	if c.WaitMs != nil {
 		options.Wait = c.WaitMs.duration()
 	}
-	batch, err := consumer.Take(ctx, options)
+	batch, err := c.consumer().Take(ctx, options)
 	var taken []fields
 	for _, job := range batch {
 		taken = append(taken, keep(job))
@@ -121,7 +117,7 @@ func run(ctx context.Context, c *command) (fields, error) {
 		rate.Client = c.Client
 		options.Limiter = rate.limiter()
 	}
-	return nil, c.queue().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
+	return nil, c.consumer().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
 		waiting := ctx
 		if c.TimeoutMs != 0 {
 			waiting = context.Background()
@@ -160,6 +156,13 @@ func keep(job *rukun.Job) fields {
 
 func (c *command) queue() *rukun.Queue { return c.client().Queue(c.Topic) }
 func (c *command) job() *rukun.Job     { return jobs.get(c.Job) }
+
+func (c *command) consumer() *rukun.Consumer {
+	if c.Topics != nil {
+		return c.client().Queues(c.Topics)
+	}
+	return &c.queue().Consumer
+}
 
 func (c *command) reason() error {
 	if c.Reason == "" {

@@ -53,7 +53,8 @@ export const queueHandlers: Handlers = {
 
   async "queue.run"(c, task) {
     const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
-    await task.client.queue(c.topic).run(async (job) => {
+    const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
+    await consumer.run(async (job) => {
       const { snooze_ms: snoozeMs, publish, lazy } = await task.untilResumed(keep(job), job.id);
       if (snoozeMs !== undefined) await job.snooze(snoozeMs);
       if (publish === undefined) return;

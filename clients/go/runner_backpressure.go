@@ -1,0 +1,67 @@
+package rukun
+
+import "time"
+
+const (
+	// holdBackAfter is the time after which an ack with follow-ups counts as held back. A call
+	// retries ErrBusy by itself, so the rejection would be known only at the deadline.
+	holdBackAfter = time.Second
+	// partialPollWait replaces pollWait while topics are skipped, so that they are resumed soon.
+	partialPollWait = time.Second
+)
+
+// watchAck frees the job's slot while its ack with follow-ups is held back, because this worker may
+// be the only one that can drain their topic. The caller calls end after the ack.
+func (r *runner) watchAck(job *Job) (end func()) {
+	hasEnded := false // Guarded by r.mu.
+	timer := time.AfterFunc(holdBackAfter, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if _, isRunning := r.running[job]; isRunning && !hasEnded {
+			r.heldBack[job] = struct{}{}
+			r.wake()
+		}
+	})
+	return func() {
+		timer.Stop()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		hasEnded = true
+		delete(r.heldBack, job)
+		r.wake()
+	}
+}
+
+// slotsInUse does not count the jobs that are held back.
+func (r *runner) slotsInUse() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int(r.busy.Load()) - len(r.heldBack)
+}
+
+// unsaturated returns the consumer without the topics that have more than Concurrency held-back
+// acks, or nil if none is left. That limits a topic's jobs in this worker to twice Concurrency.
+func (r *runner) unsaturated(consumer *Consumer) *Consumer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.heldBack) <= r.options.Concurrency {
+		return consumer
+	}
+	counts := map[string]int{}
+	for job := range r.heldBack {
+		counts[job.Topic]++
+	}
+	var topics []string
+	for _, topic := range consumer.topics {
+		if counts[topic] <= r.options.Concurrency {
+			topics = append(topics, topic)
+		}
+	}
+	switch len(topics) {
+	case 0:
+		return nil
+	case len(consumer.topics):
+		return consumer
+	}
+	return consumer.client.Queues(topics, consumer.options)
+}
