@@ -212,20 +212,23 @@ func TestAnAckOutlastsBackpressureAndKeepsItsJobAlive(t *testing.T) {
 		acked <- ackWithFollowUp(ctx, job)
 		return nil
 	})
-	rejections, extensions := 0, 0
+	var accepted *fakeRequest
+	extensions, overtaking := 0, 0
 	must(t, respondUntil(f, acked, func(request *fakeRequest) {
 		switch {
-		case request.method == "queue.extend" && rejections == 0:
+		case request.method == "queue.extend" && accepted == nil:
 			request.respond(fields{"results": []any{fields{"id": "d1", "ok": true}}})
+			extensions++
 		case request.method == "queue.extend":
 			// An extension can overtake the response to the ack that has ended the delivery.
 			request.respond(fields{"results": []any{fields{"id": "d1", "code": "gone"}}})
-			extensions++
+			if overtaking++; overtaking == 2 {
+				accepted.respond(fields{})
+			}
 		case extensions < 2:
-			rejections++
 			request.reject(rukun.ErrFull)
 		default:
-			request.respond(fields{})
+			accepted = request
 		}
 	}))
 }
