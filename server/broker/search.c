@@ -5,13 +5,17 @@
  * messages, and `after` continues the search even if nothing has matched yet. */
 #include "broker/held.h"
 
+#include "api/encoding/in.h"
+#include "api/encoding/out.h"
+
 enum {
     LIMIT_DEFAULT = 100,
-    STEP_COUNT_MAX = 64,    /* messages in one page of the engine */
-    STEP_SIZE = 16 << 10,   /* bytes of payloads and headers that such a page aims at */
-    EXAMINED_MAX = 10000,   /* messages for one response */
-    SEARCHED_MAX = 8 << 20, /* bytes after which no further page is read */
-    FOUND_MAX = 1 << 20,    /* likewise, of the matches */
+    STEP_COUNT_MAX = 64,      /* messages in one page of the engine */
+    STEP_SIZE = 16 << 10,     /* bytes of payloads and headers that such a page aims at */
+    EXAMINED_MAX = 10000,     /* messages for one response */
+    SEARCHED_MAX = 8 << 20,   /* bytes after which no further page is read */
+    CONVERTED_MAX = 64 << 10, /* a larger msgpack payload is not searched as JSON text */
+    FOUND_MAX = 1 << 20,      /* likewise, of the matches */
 };
 
 struct search {
@@ -33,6 +37,7 @@ struct pattern {
     uint8_t bytes[RK_NAME_MAX];
     uint16_t fallback[RK_NAME_MAX];
     size_t size;
+    bool is_number, has_point;
 };
 
 static size_t advance(const struct pattern *pattern, size_t matched, uint8_t byte)
@@ -46,7 +51,10 @@ static void pattern_init(struct pattern *out, struct rk_slice text)
 {
     RK_ASSERT(text.size > 0 && text.size <= RK_NAME_MAX);
     out->size = text.size;
+    out->is_number = true;
+    out->has_point = memchr(text.data, '.', text.size) != NULL;
     for (size_t i = 0; i < text.size; i++) {
+        out->is_number &= strchr("0123456789-.", text.data[i]) != NULL;
         out->bytes[i] = lower(text.data[i]);
         out->fallback[i] =
             i == 0 ? 0 : (uint16_t)advance(out, out->fallback[i - 1], out->bytes[i]);
@@ -61,14 +69,51 @@ static bool contains(struct rk_slice bytes, const struct pattern *pattern)
     return matched == pattern->size;
 }
 
+static bool integer_contains(uint64_t magnitude, bool is_negative,
+                             const struct pattern *pattern)
+{
+    uint8_t text[21], *end = text + sizeof(text), *at = end;
+    do
+        *--at = (uint8_t)('0' + magnitude % 10);
+    while ((magnitude /= 10) != 0);
+    if (is_negative) *--at = '-';
+    return contains(rk_slice_of(at, (size_t)(end - at)), pattern);
+}
+
+/* Printing a fraction is slow, so a search for digits alone sees only the integer part. */
+static bool number_contains(const struct rk_in *item, const struct pattern *pattern)
+{
+    char text[RK_REAL_SIZE];
+    if (item->type == RK_IN_UINT) return integer_contains(item->number, false, pattern);
+    if (item->type == RK_IN_NEGATIVE) return integer_contains(-item->number, true, pattern);
+    double magnitude = item->real < 0 ? -item->real : item->real;
+    if (item->type != RK_IN_REAL || !(magnitude < 0x1p63)) return false;
+    if (!pattern->has_point)
+        return integer_contains((uint64_t)magnitude, item->real < 0, pattern);
+    return contains(rk_slice_of(text, rk_real_print(text, item->real)), pattern);
+}
+
+/* This also works for a payload that has no JSON form. */
+static bool has_number(struct rk_slice msgpack, const struct pattern *pattern)
+{
+    struct rk_in item = {0};
+    for (size_t at = 0; at < msgpack.size &&
+                        rk_in_head(&item, msgpack.data + at, msgpack.size - at) == RK_OK;
+         at += item.type >= RK_IN_ARRAY ? item.head_size : item.raw.size)
+        if (number_contains(&item, pattern)) return true;
+    return false;
+}
+
 /* msgpack stores numbers in binary, and JSON may escape any character of a string. The
  * other encoding shows them as a user types them. */
 static bool payload_contains(struct rk_value value, const struct pattern *pattern)
 {
     if (contains(value.bytes, pattern)) return true;
+    bool is_msgpack = value.encoding == RK_ENCODING_MSGPACK;
+    if (pattern->is_number) return is_msgpack && has_number(value.bytes, pattern);
     bool has_escapes = value.encoding == RK_ENCODING_JSON &&
                        memchr(value.bytes.data, '\\', value.bytes.size) != NULL;
-    if (!has_escapes && value.encoding != RK_ENCODING_MSGPACK) return false;
+    if (!has_escapes && (!is_msgpack || value.bytes.size > CONVERTED_MAX)) return false;
     struct rk_value other;
     struct rk_arena arena;
     rk_arena_init(&arena);

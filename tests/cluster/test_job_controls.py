@@ -133,6 +133,13 @@ def test_search_finds_text_as_a_user_types_it(cluster, rpc):
     assert b"40412" not in msgpack.packb(bodies[0])
 
 
+def test_search_finds_numbers_in_any_msgpack(rpc):
+    bodies = [{"order": 77777, "pdf": b"\xff"}, [[-4242]], [31337.0], {"price": 19.95}]
+    topic, _ = new_topic(rpc, *bodies)
+    for text, body in [("7777", 0), ("-4242", 1), ("31337", 2), ("9.95", 3), ('"price":19', 3)]:
+        assert search(rpc, topic, text) == [[bodies[body]]]
+
+
 def test_search_matches_the_reason_of_dead_letters(rpc):
     topic, _ = new_topic(rpc, 1, 2, 3)
     for reason in ("SMTP timeout", "bad address", "smtp rejected"):

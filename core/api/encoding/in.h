@@ -1,7 +1,7 @@
 /* in.h - one way to read a parsed body, whether it was JSON or msgpack.
  *
  * Both are read where they lie; a user's value is kept as the bytes that came. Private to
- * core/api and librukun. */
+ * core/api, the broker's search and librukun. */
 #ifndef RK_API_IN_H
 #define RK_API_IN_H
 
