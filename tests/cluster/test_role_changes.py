@@ -83,6 +83,24 @@ def test_a_change_ends_only_the_waits_that_it_forbids(cluster, pool, protocol):
     assert taken["attempt"] == 1
 
 
+def test_a_wait_for_a_job_follows_the_topic_of_the_job(cluster, pool):
+    tenant = Tenant(cluster, "queue.job job-own", door="rpc")
+    ids = {}
+    for topic in "job-own", "job-own-lost", "job-foreign":
+        admin(cluster, "queue.configure", topic=topic, keep_ms=WAIT_MS)
+        ids[topic] = admin(cluster, "queue.publish", topic=topic, data=1)["id"]
+    own, lost, foreign = (send(tenant, pool, "queue.job", id=id, wait_ms=600_000)
+                          for id in ids.values())
+    assert foreign() == "forbidden"  # at once, and not when the job ends
+    admin(cluster, "role.set", name=tenant.name, rules=["queue.job job-own", "cache.stats"])
+    wait_until(lambda: "code" not in tenant.node.post(
+        "/cache/stats", {}, headers=bearer(tenant.token)).data, what="the new rule")
+    admin(cluster, "queue.delete", id=ids["job-own"])
+    assert own()["state"] == "removed"
+    admin(cluster, "role.set", name=tenant.name, rules=["cache.stats"])
+    assert lost() == "forbidden"
+
+
 def test_every_name_of_a_request_is_checked(cluster, pool):
     tenant = Tenant(cluster, "* many-", door="rpc")
     admin(cluster, "lock.acquire", resource="many-a", owner="holder", lease_ms=WAIT_MS)

@@ -47,7 +47,7 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
     /* These two can fail with a cycle, whose topics the error names only within the scope.
      */
     bool has_route = op == RK_OP_QUEUE_SUBSCRIBE || op == RK_OP_QUEUE_CONFIGURE;
-    if ((is_by_ids || has_route || op == RK_OP_QUEUE_FIND) &&
+    if ((is_by_ids || has_route || op == RK_OP_QUEUE_FIND || op == RK_OP_QUEUE_JOB) &&
         rk_rights_scope(&request->scope, &who->rights, op, arena) != RK_OK)
         return refuse_memory(reply, op);
     if (is_by_ids) return rk_access_allows_ids(access, call->login, request, reply);
