@@ -369,11 +369,50 @@ static void test_a_dead_topic_allows_late_acks_for_an_hour(void **state)
     free(model);
 }
 
+/* Delays a message past its TTL, with a publish, a snooze or a nack. */
+static void check_expiry(enum rk_op op, struct rk_message_in in, bool spills)
+{
+    struct cold_bench cold;
+    id_text id;
+    cold_init(&cold);
+    in.ttl_ms = 600;
+    in.group = text_slice("g");
+    assert_int_equal(q_publish(cold.bench, "t", "1", in)->status, RK_OK);
+    in = (struct rk_message_in){.group = in.group};
+    assert_int_equal(q_publish(cold.bench, "t", "2", in)->status, RK_OK);
+    if (op != RK_OP_QUEUE_PUBLISH) {
+        q_take(cold.bench, "t", "1", id);
+        assert_true(q_json(cold.bench, op, "{'id':'%s','delay_ms':3600000}", id)->ok);
+    }
+    if (spills) (void)cold_spill(&cold, 1 << 20);
+    bench_pass(cold.bench, 599);
+    assert_int_equal(q_info(cold.bench, "t")->delayed, 1);
+    bench_pass(cold.bench, 1);
+    assert_int_equal(q_info(cold.bench, "t")->delayed, 0);
+    assert_int_equal(q_info(cold.bench, "t")->expired, 1);
+    q_take(cold.bench, "t", "2", id);
+    cold_fini(&cold);
+}
+
+static void test_a_delay_ends_with_the_ttl(void **state)
+{
+    const struct rk_message_in plain = {0}, delayed = {.delay_ms = 3600000},
+                               scheduled = {.deliver_at = UINT64_C(4000000000000)};
+    (void)state;
+    for (int spills = 0; spills <= (bench_twin() == NULL); spills++) {
+        check_expiry(RK_OP_QUEUE_RETURN, plain, spills);
+        check_expiry(RK_OP_QUEUE_NACK, plain, spills);
+        check_expiry(RK_OP_QUEUE_PUBLISH, delayed, spills);
+        check_expiry(RK_OP_QUEUE_PUBLISH, scheduled, spills);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_with_the_dead_letter_queue_of_the_topic),
         cmocka_unit_test(test_with_a_dead_topic),
+        cmocka_unit_test(test_a_delay_ends_with_the_ttl),
         cmocka_unit_test(test_a_dead_topic_allows_late_acks_for_an_hour)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -288,6 +288,11 @@ static enum rk_status requeue(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_message *message, uint64_t delay_ms)
 {
     if (delay_ms == 0) return rk_message_make_ready(machine, apply, message);
+    if (machine->version >= RK_WORKERS_VERSION && message->expires_at != 0) {
+        uint64_t left_ms =
+            message->expires_at > apply->now ? message->expires_at - apply->now : 0;
+        if (delay_ms > left_ms) delay_ms = left_ms;
+    }
     rk_timer_start_delay(machine, &message->object, apply->now, delay_ms);
     return rk_message_move(apply, message, RK_MESSAGE_DELAYED);
 }

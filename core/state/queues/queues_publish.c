@@ -39,10 +39,21 @@ static uint64_t repeated(const struct rk_machine *machine, const struct target *
     return number;
 }
 
+static bool expires_while_delayed(const struct rk_machine *machine, uint64_t now,
+                                  const struct rk_message_in *in, uint64_t expires_at)
+{
+    if (machine->version < RK_WORKERS_VERSION || expires_at == 0) return false;
+    return in->deliver_at != 0 ? in->deliver_at > rk_calendar_time(machine, expires_at)
+                               : in->delay_ms > expires_at - now;
+}
+
 static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
                         const struct rk_message_in *in, struct rk_message *message)
 {
-    if (in->deliver_at > rk_calendar_time(machine, apply->now)) {
+    if (expires_while_delayed(machine, apply->now, in, message->expires_at)) {
+        message->state = RK_MESSAGE_DELAYED;
+        rk_timer_start_at(machine, &message->object, message->expires_at);
+    } else if (in->deliver_at > rk_calendar_time(machine, apply->now)) {
         /* The relay passes a delay as the time of its end, but it stays a duration. */
         bool is_delay = apply->request->op == RK_OP_DELIVER && in->delay_ms != 0;
         message->state = RK_MESSAGE_DELAYED;

@@ -42,10 +42,10 @@ local function enter(topic, input)
     end
     if input.deliver_at > now then
         m.state = 'D'
-        timer_set(topic, m, input.deliver_at)
+        delay_set(topic, m, input.deliver_at)
     elseif input.deliver_at == 0 and input.delay_ms ~= 0 then
         m.state = 'D'
-        timer_set(topic, m, now + input.delay_ms)
+        delay_set(topic, m, now + input.delay_ms)
     elseif m.expires_at ~= 0 then
         timer_set(topic, m, m.expires_at)
     end

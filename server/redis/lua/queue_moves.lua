@@ -93,6 +93,14 @@ local function make_ready(topic, m, at)
     move(topic, m, 'R')
 end
 
+-- Sets the timer of a delayed message. The delay ends no later than the TTL.
+local function delay_set(topic, m, at)
+    if has_worker_forms and m.expires_at ~= 0 then
+        at = math.min(at, math.max(m.expires_at, now))
+    end
+    timer_set(topic, m, at)
+end
+
 -- --- failures
 
 local due_move

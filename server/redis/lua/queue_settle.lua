@@ -70,7 +70,7 @@ end
 
 local function requeue(topic, m, delay_ms)
     if delay_ms == 0 then return make_ready(topic, m) end
-    timer_set(topic, m, now + delay_ms)
+    delay_set(topic, m, now + delay_ms)
     move(topic, m, 'D')
 end
 
