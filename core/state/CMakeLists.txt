@@ -22,7 +22,8 @@ rk_library(rk_state
         queues/outbox_queue.c queues/outbox_reads.c
         queues/flow.c queues/flow_read.c queues/flow_tenants.c
         queues/queues_ready.c queues/queues_redrive.c queues/queues_routes.c
-        queues/jobs.c queues/jobs_topics.c queues/letters.c queues/queues.c queues/queues_admin.c
+        queues/jobs.c queues/jobs_read.c queues/jobs_topics.c queues/letters.c
+        queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
         queues/queues_publish.c queues/queues_read.c queues/queues_search.c
         queues/queues_stats.c queues/queues_topic.c

@@ -55,6 +55,22 @@ def test_a_late_snooze_still_postpones_the_job(rpc):
     assert rpc.call("queue.job", id=message)["state"] == "delayed"
 
 
+@pytest.mark.parametrize("is_nacked", [True, False])
+def test_a_delete_removes_the_dead_letter_from_a_dead_topic(rpc, is_nacked):
+    failed, _ = new_topic(rpc)
+    topic, [message] = new_topic(rpc, "job", deliveries_max=1, keep_ms=HOUR_MS, dead_topic=failed)
+    job = take(rpc, topic, visibility_ms=HOUR_MS if is_nacked else 100)
+    if is_nacked:
+        rpc.call("queue.nack", id=job["id"])
+    wait_until(lambda: rpc.call("queue.peek", topic=failed)["messages"])
+    assert rpc.call("queue.job", id=message)["state"] == "dead"
+    assert rpc.call("queue.delete", id=message)["deleted"]
+    assert rpc.call("queue.job", id=message)["state"] == "removed"
+    wait_until(lambda: not rpc.call("queue.peek", topic=failed)["messages"])
+    with pytest.raises(RpcError, match="gone"):
+        rpc.call("queue.ack", id=job["id"])
+
+
 def flags(job):
     return [name for name in ("alone", "last_attempt") if job.get(name)]
 

@@ -28,7 +28,8 @@ struct model {
     struct bench *bench; /* that of `cold` */
     struct rk_random random;
     const char *dead;
-    uint32_t deliveries_max, departures, late_acks;
+    uint32_t deliveries_max, departures, late_acks, keep_ms;
+    uint32_t deletes; /* of nacked jobs */
     struct job jobs[STEPS];
     uint32_t job_count;
     struct job *in_topic[STEPS]; /* oldest first */
@@ -172,6 +173,34 @@ static struct job *do_ack(struct model *model)
     return job;
 }
 
+static bool is_reported_as(struct model *model, const struct job *job, const char *state)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_JOB);
+    request.id = text_slice(job->delivery);
+    RK_SET(&request, ID);
+    const struct rk_reply *reply = bench_query(model->bench, &request);
+    return reply->status == RK_OK && is_text(reply->job->state, state);
+}
+
+/* Deletes a job that has left the topic, by its original ID. */
+static void do_delete(struct model *model)
+{
+    uint32_t recent = model->job_count < 16 ? model->job_count : 16;
+    if (recent == 0) return;
+    struct job *job = &model->jobs[model->job_count - 1 - pick(model, recent)];
+    if (job->is_in_topic) return;
+    bool is_dead = is_reported_as(model, job, "dead");
+    const struct rk_reply *reply =
+        q_json(model->bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", job->delivery);
+    assert_int_equal(reply->status, is_dead || job->is_open ? RK_OK : RK_EGONE);
+    if (reply->status != RK_OK) return;
+    if (is_dead && model->keep_ms != 0) assert_true(is_reported_as(model, job, "removed"));
+    model->deletes += !job->is_open;
+    job->is_done = true;
+    job->is_open = false;
+}
+
 /* Extends, snoozes or nacks a delivery in flight. */
 static struct job *do_settle(struct model *model)
 {
@@ -259,7 +288,7 @@ static void set_up(struct model *model)
     struct rk_buf routes;
     assert_true(q_json(model->bench, RK_OP_QUEUE_CONFIGURE,
                        "{'topic':'t','deliveries_max':%u,'keep_ms':%u}",
-                       model->deliveries_max, pick(model, 2) * 1000)
+                       model->deliveries_max, model->keep_ms)
                     ->ok);
     assert_true(
         q_json(model->bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'%s'}", model->dead)->ok);
@@ -280,7 +309,7 @@ static void set_up(struct model *model)
 static void step(struct model *model)
 {
     const struct job *settled = NULL;
-    uint32_t what = pick(model, 104);
+    uint32_t what = pick(model, 110);
     if (what < 18)
         do_publish(model);
     else if (what < 38)
@@ -300,6 +329,8 @@ static void step(struct model *model)
         (void)relay(model, model->dead, "t");
     else if (what < 99)
         check_dead_letters(model);
+    else if (what >= 104)
+        do_delete(model);
     else if (bench_twin() == NULL && what == 99)
         cold_restore(&model->cold);
     else if (bench_twin() == NULL)
@@ -309,7 +340,7 @@ static void step(struct model *model)
 
 static void run(const char *dead)
 {
-    uint32_t late_acks = 0;
+    uint32_t late_acks = 0, deletes = 0;
     for (uint32_t seed = 1; seed <= (bench_twin() != NULL ? TWIN_SEEDS : SEEDS); seed++) {
         struct model *model = calloc(1, sizeof(*model));
         assert_non_null(model);
@@ -317,16 +348,19 @@ static void run(const char *dead)
         model->bench = model->cold.bench;
         model->dead = dead;
         model->deliveries_max = 1 + seed % 4;
+        model->keep_ms = seed % 3 == 0 ? 0 : seed % 3 == 1 ? 60000 : 1000;
         rk_random_init(&model->random, seed);
         set_up(model);
         for (int i = 0; i < STEPS; i++)
             step(model);
         check_dead_letters(model);
         late_acks += model->late_acks;
+        deletes += model->deletes;
         cold_fini(&model->cold);
         free(model);
     }
     assert_true(late_acks >= 5);
+    assert_int_not_equal(deletes, 0);
 }
 
 static void test_with_the_dead_letter_queue_of_the_topic(void **state)

@@ -187,7 +187,7 @@ static struct rk_ref find_message(const struct rk_machine *machine, struct rk_sl
                                                     : (struct rk_ref){0};
 }
 
-/* The topic of a job that went to a dead_topic and can still be acked, or NULL. */
+/* The topic of a job that went to a dead_topic and can be acked or deleted, or NULL. */
 static const struct rk_topic *late_topic(const struct rk_machine *machine,
                                          struct rk_slice text)
 {
@@ -228,7 +228,8 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         if (topic != NULL) growth->name = rk_topic_name(topic);
         if (topic != NULL && has_follow_ups) add_follow_ups(growth, machine, request);
     }
-    for (uint32_t i = 0; request->op == RK_OP_QUEUE_ACK && i < ids->count; i++)
+    bool may_retract = request->op == RK_OP_QUEUE_ACK || request->op == RK_OP_QUEUE_DELETE;
+    for (uint32_t i = 0; may_retract && i < ids->count; i++)
         if (late_topic(machine, ids->items[i]) != NULL) growth->bytes += BURIAL_BYTES;
     for (uint32_t i = 0; machine->queues->cold.segment_count != 0 && i < ids->count; i++) {
         const struct rk_ref ref = find_message(machine, ids->items[i]);

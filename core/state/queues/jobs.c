@@ -2,13 +2,12 @@
 
 #include "base/alloc.h"
 #include "base/blob.h"
-#include "base/slot.h"
 #include "api/delivery_id.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/queues/cold.h"
 
-static struct rk_job *job_find(const struct rk_machine *machine, uint64_t number)
+struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 {
     uint8_t key[8];
     if (machine->queues->jobs.count == 0) return NULL;
@@ -18,14 +17,15 @@ static struct rk_job *job_find(const struct rk_machine *machine, uint64_t number
     return node != NULL ? RK_CONTAINER(node, struct rk_job, node) : NULL;
 }
 
-static struct rk_slice text_of(const struct rk_job *job, enum rk_job_text which)
-{
-    return rk_slice_of(job->texts[which].data, job->texts[which].size);
-}
-
 static bool has_route(const struct rk_job *job)
 {
     return job->texts[RK_JOB_ROUTE].size != 0;
+}
+
+static bool is_nacked(const struct rk_job *job)
+{
+    const struct rk_slice route = rk_job_text(job, RK_JOB_ROUTE);
+    return route.size != 0 && route.data[route.size - 1] == 0;
 }
 
 /* --- one job */
@@ -146,7 +146,7 @@ enum rk_status rk_jobs_retire(struct rk_machine *machine)
 static enum rk_status job_open(struct rk_job **out, struct rk_machine *machine,
                                const struct rk_topic *topic, uint64_t number)
 {
-    struct rk_job *job = *out = job_find(machine, number);
+    struct rk_job *job = *out = rk_job_find(machine, number);
     if (job != NULL && !rk_job_is_dropped(job))
         return rk_object_touch(machine, &job->object);
     *out = NULL;
@@ -189,7 +189,7 @@ static enum rk_status try_add(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_job *job, enum rk_try_end end,
                               struct rk_slice reason)
 {
-    struct rk_slice old = text_of(job, RK_JOB_TRIED);
+    struct rk_slice old = rk_job_text(job, RK_JOB_TRIED);
     struct rk_buf all;
     struct rk_reader reader;
     uint32_t count = 0;
@@ -209,7 +209,7 @@ static enum rk_status try_add(struct rk_machine *machine, struct rk_apply *apply
     rk_buf_varint(&all, job->taken_ms);
     rk_buf_varint(&all, apply->now);
     rk_buf_u8(&all, (uint8_t)end);
-    rk_buf_blob(&all, text_of(job, RK_JOB_CONSUMER));
+    rk_buf_blob(&all, rk_job_text(job, RK_JOB_CONSUMER));
     rk_buf_blob(&all, reason);
     enum rk_status status = rk_buf_check(&all);
     if (status == RK_OK) status = text_set(machine, job, RK_JOB_TRIED, rk_buf_slice(&all));
@@ -220,7 +220,7 @@ static enum rk_status try_add(struct rk_machine *machine, struct rk_apply *apply
 enum rk_status rk_job_failed(struct rk_machine *machine, struct rk_apply *apply,
                              const struct rk_message *message, enum rk_try_end end)
 {
-    struct rk_job *job = job_find(machine, message->object.id);
+    struct rk_job *job = rk_job_find(machine, message->object.id);
     if (job == NULL) return RK_OK;
     struct rk_slice reason = end == RK_TRY_FAILED ? apply->request->reason : RK_SLICE_EMPTY;
     enum rk_status status = rk_object_touch(machine, &job->object);
@@ -266,12 +266,13 @@ static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply
     job->ended_ms = apply->now;
     rk_list_remove(&job->ended);
     ended_insert(queues, job);
-    bool is_short = has_route(job) && job->keep_ms < RK_LATE_ACK_MS;
+    bool is_short = has_route(job) && job->keep_ms < RK_LATE_ACK_MS &&
+                    (state != RK_JOB_DEAD || !is_nacked(job));
     rk_timer_start_at(machine, &job->object,
                       apply->now + (is_short ? RK_LATE_ACK_MS : job->keep_ms));
 
     /* A topic with many jobs displaces its own, and not those of other topics. */
-    struct rk_slice topic = text_of(job, RK_JOB_TOPIC);
+    struct rk_slice topic = rk_job_text(job, RK_JOB_TOPIC);
     if (machine->version >= RK_RESOURCES_VERSION && queues->ended_bytes > RK_JOBS_ENDED &&
         rk_job_topic_bytes(machine, topic) > RK_JOBS_ENDED / 16) {
         enum rk_status status =
@@ -294,14 +295,14 @@ enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
 enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
                            const struct rk_message *message)
 {
-    struct rk_job *job = job_find(machine, message->object.id);
+    struct rk_job *job = rk_job_find(machine, message->object.id);
     return job != NULL ? rk_job_ack(machine, apply, job) : RK_OK;
 }
 
 enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *apply,
                                    uint64_t number)
 {
-    struct rk_job *job = job_find(machine, number);
+    struct rk_job *job = rk_job_find(machine, number);
     if (job == NULL || job->state != RK_JOB_LIVE) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &job->object);
     return status == RK_OK ? job_end(machine, apply, job, RK_JOB_REMOVED) : status;
@@ -310,7 +311,7 @@ enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message)
 {
-    struct rk_job *job = job_find(machine, message->object.id);
+    struct rk_job *job = rk_job_find(machine, message->object.id);
     if (job == NULL) return RK_OK; /* its topic keeps nothing */
     enum rk_status status = rk_object_touch(machine, &job->object);
     return status == RK_OK ? value_set(machine, apply, job, RK_JOB_PROGRESS) : status;
@@ -319,29 +320,37 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
 /* --- jobs in a dead_topic */
 
 enum rk_status rk_job_buried(struct rk_machine *machine, struct rk_apply *apply,
-                             const struct rk_message *message, struct rk_slice to)
+                             const struct rk_message *message, struct rk_slice to,
+                             bool *has_job)
 {
     const struct rk_slice topic = rk_topic_name(message->topic);
-    struct rk_job *job = job_find(machine, message->object.id);
-    if (job == NULL && message->is_settled) return RK_OK;
+    struct rk_job *job = rk_job_find(machine, message->object.id);
+    *has_job = job != NULL || !message->is_settled;
+    if (!*has_job) return RK_OK;
     bool is_new = job == NULL;
     enum rk_status status = is_new ? job_enter(machine, message->object.id, 0, &job)
                                    : rk_object_touch(machine, &job->object);
     if (status == RK_OK && is_new) status = text_set(machine, job, RK_JOB_TOPIC, topic);
-    if (status == RK_OK && !message->is_settled) {
-        struct rk_buf *route = &machine->scratch;
-        rk_buf_reset(route);
-        rk_buf_append_slice(route, topic);
-        rk_buf_u8(route, 0);
-        rk_buf_append_slice(route, to);
-        job->attempts = message->attempt;
-        status = rk_buf_check(route);
-        if (status == RK_OK)
-            status = text_set(machine, job, RK_JOB_ROUTE, rk_buf_slice(route));
-        if (status == RK_OK)
-            status = text_set(machine, job, RK_JOB_REASON, RK_REASON_TIMEOUT);
-    }
+    if (status != RK_OK) return status;
+    struct rk_buf *route = &machine->scratch;
+    rk_buf_reset(route);
+    rk_buf_append_slice(route, topic);
+    rk_buf_u8(route, 0);
+    rk_buf_append_slice(route, to);
+    if (message->is_settled) rk_buf_u8(route, 0);
+    job->attempts = message->attempt;
+    status = rk_buf_check(route);
+    if (status == RK_OK) status = text_set(machine, job, RK_JOB_ROUTE, rk_buf_slice(route));
+    if (status == RK_OK && !message->is_settled)
+        status = text_set(machine, job, RK_JOB_REASON, RK_REASON_TIMEOUT);
     return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DEAD) : status;
+}
+
+enum rk_status rk_job_retract(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_job *job)
+{
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_RETRACTED) : status;
 }
 
 struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
@@ -349,16 +358,17 @@ struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
 {
     const struct rk_late_job none = {0};
     if (machine->queues->late_count == 0 || id->history != machine->history) return none;
-    struct rk_job *job = job_find(machine, id->message);
+    struct rk_job *job = rk_job_find(machine, id->message);
     if (job == NULL || !has_route(job) || job->state == RK_JOB_DONE ||
-        rk_job_is_dropped(job))
+        job->state == RK_JOB_RETRACTED || rk_job_is_dropped(job))
         return none;
-    const struct rk_slice route = text_of(job, RK_JOB_ROUTE);
+    struct rk_slice route = rk_job_text(job, RK_JOB_ROUTE);
+    route.size -= is_nacked(job);
     size_t size = strnlen((const char *)route.data, route.size);
     struct rk_topic *topic = rk_topic_find(machine, rk_slice_of(route.data, size));
     if (topic == NULL || topic->slot != id->slot || size + 1 >= route.size) return none;
-    return (struct rk_late_job){job, topic,
-                                rk_slice_of(route.data + size + 1, route.size - size - 1)};
+    const struct rk_slice to = rk_slice_of(route.data + size + 1, route.size - size - 1);
+    return (struct rk_late_job){job, topic, to, is_nacked(job)};
 }
 
 enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
@@ -367,10 +377,11 @@ enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
     struct rk_delivery_id parsed;
     struct rk_job *job =
         rk_delivery_id_parse(&parsed, id) == RK_OK && parsed.history == machine->history
-            ? job_find(machine, parsed.message)
+            ? rk_job_find(machine, parsed.message)
             : NULL;
     if (job == NULL || rk_job_is_dropped(job)) return RK_OK;
-    *is_done = job->state == RK_JOB_DONE && has_route(job);
+    *is_done =
+        job->state == RK_JOB_RETRACTED || (job->state == RK_JOB_DONE && has_route(job));
     if (job->state != RK_JOB_DEAD) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &job->object);
     if (status == RK_OK) job->state = RK_JOB_REMOVED; /* it goes on under a new ID */
@@ -392,10 +403,10 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, job->attempts);
     rk_buf_varint(out, job->failures);
     for (int i = 0; i < RK_JOB_RESULT; i++)
-        rk_buf_blob(out, text_of(job, (enum rk_job_text)i));
-    rk_record_value(machine, out, text_of(job, RK_JOB_RESULT),
+        rk_buf_blob(out, rk_job_text(job, (enum rk_job_text)i));
+    rk_record_value(machine, out, rk_job_text(job, RK_JOB_RESULT),
                     job->texts[RK_JOB_RESULT].data);
-    if (has_route(job)) rk_buf_blob(out, text_of(job, RK_JOB_ROUTE));
+    if (has_route(job)) rk_buf_blob(out, rk_job_text(job, RK_JOB_ROUTE));
 }
 
 static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
@@ -427,7 +438,7 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     texts[RK_JOB_ROUTE] = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
-    if (fields.state > RK_JOB_DEAD || texts[RK_JOB_TOPIC].size == 0 ||
+    if (fields.state > RK_JOB_RETRACTED || texts[RK_JOB_TOPIC].size == 0 ||
         (has_more && (texts[RK_JOB_ROUTE].size == 0 || fields.state == RK_JOB_LIVE)))
         return RK_EPROTO;
     for (int i = RK_JOB_PROGRESS; i <= RK_JOB_RESULT; i++)
@@ -476,115 +487,3 @@ const struct rk_object_class rk_job_classes[] = {
      .restored = jobs_restored},
     {0},
 };
-
-/* --- queue.job */
-
-static struct rk_value value_of(const struct rk_job *job, enum rk_job_text which)
-{
-    struct rk_slice text = text_of(job, which);
-    if (text.size == 0) return (struct rk_value){.encoding = RK_ENCODING_NONE};
-    return (struct rk_value){rk_slice_of(text.data + 1, text.size - 1), text.data[0]};
-}
-
-static enum rk_status tries_show(const struct rk_job *job, struct rk_arena *arena,
-                                 struct rk_reply *reply)
-{
-    struct rk_reader reader;
-    rk_reader_init(&reader, text_of(job, RK_JOB_TRIED));
-    reply->tries = rk_arena_calloc(arena, RK_JOB_TRIES, sizeof(*reply->tries));
-    if (reply->tries == NULL) return RK_ENOMEM;
-    while (rk_reader_left(&reader) != 0 && reply->try_count < RK_JOB_TRIES) {
-        struct rk_try_out *line = &reply->tries[reply->try_count++];
-        line->taken_at = rk_read_varint(&reader);
-        line->ended_at = rk_read_varint(&reader);
-        line->end = rk_read_u8(&reader) == RK_TRY_FAILED ? RK_SLICE_LITERAL("failed")
-                                                         : RK_SLICE_LITERAL("timed_out");
-        line->consumer = rk_read_blob(&reader);
-        line->reason = rk_read_blob(&reader);
-    }
-    return RK_OK;
-}
-
-/* What the message itself knows; the last reason stands among its headers. */
-static enum rk_status message_fill(const struct rk_machine *machine, struct rk_ref ref,
-                                   struct rk_arena *arena, struct rk_job_out *out)
-{
-    struct rk_delivery_out line;
-    const struct rk_message *message;
-    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
-    if (status == RK_OK) status = rk_message_show(machine, message, false, arena, &line);
-    if (status != RK_OK) return status;
-    out->topic = rk_topic_name(message->topic);
-    out->state = line.state;
-    out->attempts = message->attempt;
-    out->failures = message->failures;
-    out->published_at = message->published_ms;
-    for (uint32_t i = 0; i < line.headers.count; i++)
-        if (rk_slice_is_equal(line.headers.items[i].name, RK_HEADER_REASON))
-            out->reason = line.headers.items[i].value;
-    return RK_OK;
-}
-
-static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_out *out)
-{
-    if (!has_message) {
-        out->topic = text_of(job, RK_JOB_TOPIC);
-        out->state = job->state == RK_JOB_DONE   ? RK_SLICE_LITERAL("done")
-                     : job->state == RK_JOB_DEAD ? RK_SLICE_LITERAL("dead")
-                                                 : RK_SLICE_LITERAL("removed");
-        out->attempts = job->attempts;
-        out->failures = job->failures;
-        out->published_at = job->published_ms;
-        out->reason = text_of(job, RK_JOB_REASON);
-    }
-    out->consumer = text_of(job, RK_JOB_CONSUMER);
-    out->taken_at = job->taken_ms;
-    out->ended_at = job->ended_ms;
-    out->progress = value_of(job, RK_JOB_PROGRESS);
-    out->result = value_of(job, RK_JOB_RESULT);
-}
-
-static void show_calendar_times(const struct rk_machine *machine, struct rk_job_out *job,
-                                struct rk_reply *reply)
-{
-    job->published_at = rk_calendar_timestamp(machine, job->published_at);
-    job->taken_at = rk_calendar_timestamp(machine, job->taken_at);
-    job->ended_at = rk_calendar_timestamp(machine, job->ended_at);
-    for (uint32_t i = 0; i < reply->try_count; i++) {
-        struct rk_try_out *line = &reply->tries[i];
-        line->taken_at = rk_calendar_timestamp(machine, line->taken_at);
-        line->ended_at = rk_calendar_timestamp(machine, line->ended_at);
-    }
-}
-
-enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
-                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
-{
-    struct rk_delivery_id id;
-    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
-        return rk_refuse(reply, RK_ERROR(BAD_ID));
-    const struct rk_job *job = job_find(machine, id.message);
-    if (job != NULL && rk_job_is_dropped(job)) job = NULL;
-    /* After keep_ms, the record is only there for a late ack. */
-    if (job != NULL && has_route(job) &&
-        (job->keep_ms == 0 || now >= job->ended_ms + job->keep_ms))
-        job = NULL;
-    const struct rk_ref ref = rk_message_find(machine, &id);
-    bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
-    if (id.history != machine->history || (job == NULL && !has_message))
-        return rk_refuse(reply, RK_ERROR(NO_JOB));
-    struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
-    if (out == NULL) return RK_ENOMEM;
-    enum rk_status status = has_message ? message_fill(machine, ref, arena, out) : RK_OK;
-    if (status == RK_OK && job != NULL) {
-        job_fill(job, has_message, out);
-        status = tries_show(job, arena, reply);
-    }
-    /* Whoever may ask about some topics only has to name one, and hears of no other. */
-    if (status == RK_OK && request->topic.size != 0 &&
-        !rk_slice_is_equal(rk_topic_base(out->topic), rk_topic_base(request->topic)))
-        return rk_refuse(reply, RK_ERROR(JOB_TOPIC));
-    show_calendar_times(machine, out, reply);
-    reply->job = out;
-    return status;
-}

@@ -18,7 +18,13 @@ enum {
 };
 
 /* Stand in records. */
-enum rk_job_state { RK_JOB_LIVE = 0, RK_JOB_DONE = 1, RK_JOB_REMOVED = 2, RK_JOB_DEAD = 3 };
+enum rk_job_state {
+    RK_JOB_LIVE = 0,
+    RK_JOB_DONE = 1,
+    RK_JOB_REMOVED = 2,
+    RK_JOB_DEAD = 3,
+    RK_JOB_RETRACTED = 4, /* deleted while in a dead_topic; shown as removed */
+};
 enum rk_try_end { RK_TRY_FAILED = 0, RK_TRY_TIMED_OUT = 1 };
 
 enum rk_job_text {
@@ -28,7 +34,8 @@ enum rk_job_text {
     RK_JOB_REASON,   /* of the last failure */
     RK_JOB_PROGRESS, /* encoding, then the value */
     RK_JOB_RESULT,   /* likewise */
-    RK_JOB_ROUTE, /* if a timeout sent it to a dead_topic: its topic, a NUL, and that one */
+    /* If it went to a dead_topic: its topic, a NUL, that one, and a NUL after a nack. */
+    RK_JOB_ROUTE,
     RK_JOB_TEXTS
 };
 
@@ -50,6 +57,14 @@ struct rk_job {
     } texts[RK_JOB_TEXTS];
 };
 
+static inline struct rk_slice rk_job_text(const struct rk_job *job, enum rk_job_text which)
+{
+    return rk_slice_of(job->texts[which].data, job->texts[which].size);
+}
+
+/* The record of the message with that number, or NULL. */
+struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number);
+
 /* A delivery begins; the message's own counters are up to date. RK_ENOMEM, as all here. */
 RK_MUST_CHECK enum rk_status rk_job_taken(struct rk_machine *machine,
                                           struct rk_apply *apply,
@@ -66,25 +81,30 @@ RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
 /* The message is acknowledged, with the request's value as its result. */
 RK_MUST_CHECK enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
                                          const struct rk_message *message);
-/* The message moves to the dead_topic `to`. */
+/* The message moves to the dead_topic `to`. *has_job: a record keeps track of it. */
 RK_MUST_CHECK enum rk_status rk_job_buried(struct rk_machine *machine,
                                            struct rk_apply *apply,
                                            const struct rk_message *message,
-                                           struct rk_slice to);
+                                           struct rk_slice to, bool *has_job);
 
-/* A job that a timeout has sent from `topic` to the dead_topic `to`, and that nobody has
- * acked. It is RK_JOB_DEAD, or RK_JOB_REMOVED after its return. */
+/* A job that went from `topic` to the dead_topic `to`, and that nobody has acked or
+ * deleted. It is RK_JOB_DEAD, or RK_JOB_REMOVED after its return. */
 struct rk_late_job {
     struct rk_job *job; /* NULL: the ID names no such job */
     struct rk_topic *topic;
     struct rk_slice to;
+    bool is_nacked;
 };
 struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
                                     const struct rk_delivery_id *id);
 /* rk_job_done for such a job. It may free the job. */
 RK_MUST_CHECK enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
                                         struct rk_job *job);
-/* The dead letter of the message with that ID returns. *is_done: it was acked meanwhile. */
+/* Ends such a job as deleted. It may free the job. */
+RK_MUST_CHECK enum rk_status rk_job_retract(struct rk_machine *machine,
+                                            struct rk_apply *apply, struct rk_job *job);
+/* The dead letter of the message with that ID returns. *is_done: it was acked or deleted
+ * meanwhile. */
 RK_MUST_CHECK enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
                                              bool *is_done);
 /* The message goes; without an ack before, it was removed. */

@@ -104,12 +104,12 @@ static enum rk_status send_to_dead_topic(struct rk_machine *machine, struct rk_a
     put_last(headers, RK_HEADER_ORIGIN, origin);
     put_last(headers, RK_HEADER_LETTER, rk_message_header(message, RK_HEADER_LETTER));
     uint8_t key[1 + RK_DELIVERY_ID_SIZE];
-    if (machine->version >= RK_WORKERS_VERSION) {
-        if (!message->is_settled) {
-            copy.unique_key = hidden_key(key, id);
-            copy.unique_scope = RK_UNIQUE_ACKED;
-        }
-        status = rk_job_buried(machine, apply, message, to);
+    bool has_job = false;
+    if (machine->version >= RK_WORKERS_VERSION)
+        status = rk_job_buried(machine, apply, message, to, &has_job);
+    if (has_job) {
+        copy.unique_key = hidden_key(key, id);
+        copy.unique_scope = RK_UNIQUE_ACKED;
     }
     if (status == RK_OK)
         status = rk_topic_send(machine, message->topic, to, &copy, message);
@@ -194,12 +194,12 @@ enum rk_status rk_letter_time_out(struct rk_machine *machine, struct rk_apply *a
     return rk_message_move(apply, message, RK_MESSAGE_DELAYED);
 }
 
-/* --- late acks */
+/* --- late acks and deletes */
 
-static enum rk_status ack_late(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_late_job late)
+/* Touches the job's topic, and sends a retraction after its dead letter. */
+static enum rk_status retract(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_late_job late)
 {
-    const struct rk_request *request = apply->request;
     uint8_t key[1 + RK_DELIVERY_ID_SIZE];
     struct rk_slice id =
         rk_message_id_text(machine, late.topic, late.job->number, 0, apply->arena);
@@ -209,10 +209,17 @@ static enum rk_status ack_late(struct rk_machine *machine, struct rk_apply *appl
                                              .headers = {&header, 1}};
     enum rk_status status = rk_object_touch(machine, &late.topic->object);
     if (status != RK_OK) return status;
+    return rk_topic_send(machine, late.topic, late.to, &retraction, NULL);
+}
+
+static enum rk_status ack_late(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_late_job late)
+{
+    const struct rk_request *request = apply->request;
+    enum rk_status status = retract(machine, apply, late);
+    if (status != RK_OK) return status;
     late.topic->acked++;
-    status = rk_topic_send(machine, late.topic, late.to, &retraction, NULL);
-    if (status == RK_OK && request->ids.count == 1)
-        status = rk_topic_send_all(machine, late.topic, request);
+    if (request->ids.count == 1) status = rk_topic_send_all(machine, late.topic, request);
     return status == RK_OK ? rk_job_ack(machine, apply, late.job) : status;
 }
 
@@ -223,7 +230,7 @@ enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *app
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, result->id) != RK_OK) return RK_OK;
     const struct rk_late_job late = rk_job_find_late(machine, &id);
-    if (late.job == NULL || id.attempt > late.job->attempts) return RK_OK;
+    if (late.job == NULL || late.is_nacked || id.attempt > late.job->attempts) return RK_OK;
     bool is_ack = request->op == RK_OP_QUEUE_ACK && !request->if_in_flight;
     bool is_open = id.attempt == late.job->attempts && late.job->state == RK_JOB_DEAD;
     result->status = is_ack && is_open ? RK_OK : RK_ESTALE;
@@ -232,6 +239,18 @@ enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *app
         if (apply->topic.size == 0) return RK_ENOMEM;
     }
     return result->status == RK_OK ? ack_late(machine, apply, late) : RK_OK;
+}
+
+enum rk_status rk_letter_delete(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_result *result)
+{
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, result->id) != RK_OK) return RK_OK;
+    const struct rk_late_job late = rk_job_find_late(machine, &id);
+    if (late.job == NULL || late.job->state != RK_JOB_DEAD) return RK_OK;
+    result->status = RK_OK;
+    enum rk_status status = retract(machine, apply, late);
+    return status == RK_OK ? rk_job_retract(machine, apply, late.job) : status;
 }
 
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,

@@ -20,6 +20,10 @@ RK_MUST_CHECK enum rk_status rk_letter_time_out(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_letter_settle(struct rk_machine *machine,
                                               struct rk_apply *apply,
                                               struct rk_result *result);
+/* The same for queue.delete, which also works after a nack. */
+RK_MUST_CHECK enum rk_status rk_letter_delete(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              struct rk_result *result);
 /* Acts on the hidden header of an outbox entry that arrives in a touched topic. *is_void:
  * there is nothing to store. */
 RK_MUST_CHECK enum rk_status

@@ -415,11 +415,15 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
         struct named named = message_find(machine, request->ids.items[i], false);
         results[i] =
             (struct rk_result){.id = request->ids.items[i], .status = named.status};
-        results[i].deleted = named.status == RK_OK;
+        enum rk_status status = named.status == RK_EGONE
+                                    ? rk_letter_delete(machine, apply, &results[i])
+                                    : RK_OK;
+        if (status != RK_OK) return status;
+        results[i].deleted = results[i].status == RK_OK;
         apply->reply->deleted = apply->reply->deleted && results[i].deleted;
         if (named.status != RK_OK) continue;
         struct rk_topic *topic = rk_ref_topic(named.ref);
-        enum rk_status status = rk_object_touch(machine, &topic->object);
+        status = rk_object_touch(machine, &topic->object);
         if (status == RK_OK)
             status = rk_job_cancelled(machine, topic, rk_ref_number(named.ref));
         if (status == RK_OK) status = rk_ref_remove(machine, apply, named.ref);

@@ -37,24 +37,27 @@ function letters()
             text(m.first_at))
     end
 
-    -- After a timeout, the record has what a late ack needs. `:home:<id>` leads a returning dead
-    -- letter to the record, if another topic keeps that.
+    -- The record has what a late ack or a delete needs. `:home:<id>` leads a returning dead letter
+    -- to the record, if another topic keeps that. False: there is no record.
     local function job_buried(topic, m, at)
         local home, is_late = job_home(topic, m), m.settled ~= 's'
         local key = job_key(home, m.id)
-        if not is_late and not job_of(topic, m) then return end
+        if not is_late and not job_of(topic, m) then return false end
+        extend(home)
         if is_late then
-            extend(home)
             if home.jobs == 0 then set(home, 'jobs', 1) end
             call('HSETNX', key, 'topic', topic.name)
-            call('HSET', key, 'attempts', text(m.attempt), 'reason', REASON_TIMEOUT, 'source',
-                topic.base, 'to', topic.dead_topic)
+            call('HSET', key, 'reason', REASON_TIMEOUT)
+        else
+            call('HSET', key, 'nacked', 1)
         end
-        job_end(home, m.id, 'dead', at, is_late and LATE_ACK_MS or nil)
+        call('HSET', key, 'attempts', text(m.attempt), 'source', topic.base, 'to', topic.dead_topic)
+        job_end(home, m.id, 'dead', at, is_late and LATE_ACK_MS or 0)
         if home ~= topic then
             call('SET', topic.base .. ':home:' .. m.id, home.base, 'PX',
                 keep_ms(math.max(call('PTTL', key), 0) + LATE_ACK_MS))
         end
+        return true
     end
 
     local function send_to_dead_topic(topic, m, at, body, headers, note)
@@ -66,8 +69,7 @@ function letters()
         headers[#headers + 1] = note
         local copy = copy_of(m, with_headers(body, headers))
         copy.is_dead = true
-        if note and m.settled ~= 's' then copy.scope, copy.unique = ACKED, '\0' .. m.id end
-        if note then job_buried(topic, m, at) end
+        if note and job_buried(topic, m, at) then copy.scope, copy.unique = ACKED, '\0' .. m.id end
         outboxes().append(topic, copy, {topic.dead_topic}, at)
         outboxes().flush(topic)
         remove(topic, m, at)
@@ -119,30 +121,41 @@ function letters()
         move(topic, m, 'D')
     end
 
-    -- --- late acks
+    -- --- late acks and deletes
 
-    -- A job that a timeout has sent to a dead_topic, and that nobody has acked; or nil.
+    -- A job that went to a dead_topic, and that nobody has acked or deleted; or nil.
     function letter.find_late(home, id)
-        local source, to, state, attempts, line = unpack(call('HMGET', job_key(home, id), 'source',
-            'to', 'state', 'attempts', 'line'))
-        if not line or state == 'done' then return nil end
+        local source, to, state, attempts, line, nacked, retracted = unpack(call('HMGET',
+            job_key(home, id), 'source', 'to', 'state', 'attempts', 'line', 'nacked', 'retracted'))
+        if not line or state == 'done' or retracted then return nil end
         if now >= tonumber(call('ZSCORE', home.base .. ':ended', line) or 0) then return nil end
         return {id = id, home = home, topic = topic_open(source, false), to = to, line = line,
-            attempt = attempts + 0, is_dead = state == 'dead'}
+            attempt = attempts + 0, is_dead = state == 'dead', is_nacked = nacked}
+    end
+
+    -- Sends a retraction after the dead letter, and ends the job again.
+    local function retract(late, how)
+        local home, body = late.home, with_headers('\3\0', {{RETRACT, '\0' .. late.id}})
+        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.to})
+        call('ZREM', home.base .. ':ended', late.line)
+        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.line:match('%d+$'), 0))
+        job_end(home, late.id, how, now, LATE_ACK_MS)
     end
 
     -- The caller flushes the outboxes of late.topic.
     function letter.ack_late(late, result)
-        local home, key = late.home, job_key(late.home, late.id)
-        local body = with_headers('\3\0', {{RETRACT, '\0' .. late.id}})
+        local key = job_key(late.home, late.id)
         add(late.topic, 'acked', 1)
-        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.to})
         if result ~= '' and call('HEXISTS', key, 'keep_ms') == 1 then
             call('HSET', key, 'result', result)
         end
-        call('ZREM', home.base .. ':ended', late.line)
-        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.line:match('%d+$'), 0))
-        job_end(home, late.id, 'done', now, LATE_ACK_MS)
+        retract(late, 'done')
+    end
+
+    function letter.delete(late)
+        call('HSET', job_key(late.home, late.id), 'retracted', 1)
+        retract(late, 'removed')
+        outboxes().flush(late.topic)
     end
 
     -- Acts on the hidden header of an outbox entry, and removes it. True: nothing is to be stored.
@@ -156,11 +169,11 @@ function letters()
         end
         local id = values[RETURN]
         local key = (call('GET', topic.base .. ':home:' .. id) or topic.base) .. ':job:' .. id
-        local state, to = unpack(call('HMGET', key, 'state', 'to'))
+        local state, to, retracted = unpack(call('HMGET', key, 'state', 'to', 'retracted'))
         if state == 'dead' then call('HSET', key, 'state', 'removed') end
         input.body = with_headers(input.body, {{RETURN}})
         input.cost = cost_of(input, input.body)
-        return state == 'done' and to
+        return retracted or state == 'done' and to
     end
 
     -- --- returning

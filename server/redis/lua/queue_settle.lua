@@ -45,10 +45,15 @@ local function find_late(home, id)
     return home.is_extended and home.jobs ~= 0 and letters().find_late(home, id) or nil
 end
 
--- For a message that is gone. Of one that went to a dead_topic, only the ack is still of use.
+-- For a message that is gone. One that went to a dead_topic can still be acked or deleted.
 local function settle_late(home, id, attempt)
-    local late = operation ~= 'delete' and find_late(home, id)
-    if not late or attempt > late.attempt then return RK_EGONE end
+    local late = find_late(home, id)
+    if late and operation == 'delete' then
+        if not late.is_dead then return RK_EGONE end
+        letters().delete(late)
+        return RK_OK
+    end
+    if not late or late.is_nacked or attempt > late.attempt then return RK_EGONE end
     if operation ~= 'ack' or ARGV[RK_SETTLE_IF_IN_FLIGHT] == '1' or attempt < late.attempt or
         not late.is_dead then
         return RK_ESTALE
@@ -190,7 +195,8 @@ end
 
 -- Follow-ups, retractions and dead letters go to an outbox. An extend restarts a timer that can.
 local function unwatched(home)
-    for at = IDS, operation == 'ack' and home.is_extended and LAST or 0, RK_RECEIPT_END do
+    local may_retract = operation == 'ack' or operation == 'delete'
+    for at = IDS, may_retract and home.is_extended and LAST or 0, RK_RECEIPT_END do
         local late = find_late(home, ARGV[at + RK_RECEIPT_ID])
         local answer = late and outboxes().unwatched(late.topic)
         if answer then return answer end

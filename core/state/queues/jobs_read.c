@@ -1,0 +1,114 @@
+/* queue.job: the state of a job, from its record and its message. */
+#include "base/slot.h"
+#include "state/queues/cold.h"
+#include "state/queues/jobs.h"
+
+static struct rk_value value_of(const struct rk_job *job, enum rk_job_text which)
+{
+    struct rk_slice text = rk_job_text(job, which);
+    if (text.size == 0) return (struct rk_value){.encoding = RK_ENCODING_NONE};
+    return (struct rk_value){rk_slice_of(text.data + 1, text.size - 1), text.data[0]};
+}
+
+static enum rk_status tries_show(const struct rk_job *job, struct rk_arena *arena,
+                                 struct rk_reply *reply)
+{
+    struct rk_reader reader;
+    rk_reader_init(&reader, rk_job_text(job, RK_JOB_TRIED));
+    reply->tries = rk_arena_calloc(arena, RK_JOB_TRIES, sizeof(*reply->tries));
+    if (reply->tries == NULL) return RK_ENOMEM;
+    while (rk_reader_left(&reader) != 0 && reply->try_count < RK_JOB_TRIES) {
+        struct rk_try_out *line = &reply->tries[reply->try_count++];
+        line->taken_at = rk_read_varint(&reader);
+        line->ended_at = rk_read_varint(&reader);
+        line->end = rk_read_u8(&reader) == RK_TRY_FAILED ? RK_SLICE_LITERAL("failed")
+                                                         : RK_SLICE_LITERAL("timed_out");
+        line->consumer = rk_read_blob(&reader);
+        line->reason = rk_read_blob(&reader);
+    }
+    return RK_OK;
+}
+
+/* What the message itself knows; the last reason stands among its headers. */
+static enum rk_status message_fill(const struct rk_machine *machine, struct rk_ref ref,
+                                   struct rk_arena *arena, struct rk_job_out *out)
+{
+    struct rk_delivery_out line;
+    const struct rk_message *message;
+    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
+    if (status == RK_OK) status = rk_message_show(machine, message, false, arena, &line);
+    if (status != RK_OK) return status;
+    out->topic = rk_topic_name(message->topic);
+    out->state = line.state;
+    out->attempts = message->attempt;
+    out->failures = message->failures;
+    out->published_at = message->published_ms;
+    for (uint32_t i = 0; i < line.headers.count; i++)
+        if (rk_slice_is_equal(line.headers.items[i].name, RK_HEADER_REASON))
+            out->reason = line.headers.items[i].value;
+    return RK_OK;
+}
+
+static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_out *out)
+{
+    if (!has_message) {
+        out->topic = rk_job_text(job, RK_JOB_TOPIC);
+        out->state = job->state == RK_JOB_DONE   ? RK_SLICE_LITERAL("done")
+                     : job->state == RK_JOB_DEAD ? RK_SLICE_LITERAL("dead")
+                                                 : RK_SLICE_LITERAL("removed");
+        out->attempts = job->attempts;
+        out->failures = job->failures;
+        out->published_at = job->published_ms;
+        out->reason = rk_job_text(job, RK_JOB_REASON);
+    }
+    out->consumer = rk_job_text(job, RK_JOB_CONSUMER);
+    out->taken_at = job->taken_ms;
+    out->ended_at = job->ended_ms;
+    out->progress = value_of(job, RK_JOB_PROGRESS);
+    out->result = value_of(job, RK_JOB_RESULT);
+}
+
+static void show_calendar_times(const struct rk_machine *machine, struct rk_job_out *job,
+                                struct rk_reply *reply)
+{
+    job->published_at = rk_calendar_timestamp(machine, job->published_at);
+    job->taken_at = rk_calendar_timestamp(machine, job->taken_at);
+    job->ended_at = rk_calendar_timestamp(machine, job->ended_at);
+    for (uint32_t i = 0; i < reply->try_count; i++) {
+        struct rk_try_out *line = &reply->tries[i];
+        line->taken_at = rk_calendar_timestamp(machine, line->taken_at);
+        line->ended_at = rk_calendar_timestamp(machine, line->ended_at);
+    }
+}
+
+enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
+        return rk_refuse(reply, RK_ERROR(BAD_ID));
+    const struct rk_job *job = rk_job_find(machine, id.message);
+    if (job != NULL && rk_job_is_dropped(job)) job = NULL;
+    /* After keep_ms, the record is only there for a late ack. */
+    if (job != NULL && job->texts[RK_JOB_ROUTE].size != 0 &&
+        (job->keep_ms == 0 || now >= job->ended_ms + job->keep_ms))
+        job = NULL;
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
+    if (id.history != machine->history || (job == NULL && !has_message))
+        return rk_refuse(reply, RK_ERROR(NO_JOB));
+    struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
+    if (out == NULL) return RK_ENOMEM;
+    enum rk_status status = has_message ? message_fill(machine, ref, arena, out) : RK_OK;
+    if (status == RK_OK && job != NULL) {
+        job_fill(job, has_message, out);
+        status = tries_show(job, arena, reply);
+    }
+    /* Whoever may ask about some topics only has to name one, and hears of no other. */
+    if (status == RK_OK && request->topic.size != 0 &&
+        !rk_slice_is_equal(rk_topic_base(out->topic), rk_topic_base(request->topic)))
+        return rk_refuse(reply, RK_ERROR(JOB_TOPIC));
+    show_calendar_times(machine, out, reply);
+    reply->job = out;
+    return status;
+}
