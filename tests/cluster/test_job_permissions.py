@@ -60,6 +60,16 @@ def test_a_rule_without_a_prefix_does_not_replace_publish(cluster):
     assert team("queue.consume", topic="d/next", wait_ms=10000)["message"] == 2
 
 
+def test_deleting_a_job_in_a_dead_topic_needs_its_source(cluster):
+    admin(cluster, "queue.configure", topic="source/work", keep_ms=3_600_000, dead_topic="b/lost")
+    owner = caller(cluster, "deleter", "queue.* source/")
+    stranger = caller(cluster, "bystander", "queue.* elsewhere/")
+    message = owner("queue.publish", topic="source/work", data=1)["id"]
+    owner("queue.nack", id=owner("queue.consume", topic="source/work")["id"], dead=True)
+    assert stranger("queue.delete", id=message).status == 403
+    assert owner("queue.delete", id=message)["deleted"] is True
+
+
 def test_every_topic_of_a_consume_is_checked(cluster):
     team = caller(cluster, "consumer", "queue.* e/")
     assert team("queue.consume", topics=["e/1", "e/2"]).status == 200
