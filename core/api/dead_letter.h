@@ -7,7 +7,8 @@
  * A late ack must work although a dead_topic is in another group or slot. When a timeout
  * sends a message there, its job record therefore stays for RK_LATE_ACK_MS, and the dead
  * letter gets a hidden unique key: a NUL and the original message ID. A late ack ends the
- * job, and appends a retraction to the outbox that carried the dead letter.
+ * job, and appends a retraction to the outbox that carried the dead letter. queue.delete
+ * does the same for any job whose record says that it is dead.
  *
  * A message that times out for the last time behind an older one of its group is overdue.
  * It stays delayed until it is the oldest, and then becomes a dead letter. */
@@ -44,7 +45,7 @@ struct rk_letter {
 /* The result borrows from the value of RK_HEADER_LETTER. It is zeroed if that is empty. */
 static inline struct rk_letter rk_letter_parse(struct rk_slice value)
 {
-    struct rk_letter letter = {0};
+    struct rk_letter letter = {0, {NULL, 0}};
     size_t at = 0;
     for (; at < value.size && value.data[at] != ' '; at++)
         letter.failed_at = letter.failed_at * 10 + (uint8_t)(value.data[at] - '0');
