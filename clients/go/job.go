@@ -150,8 +150,17 @@ func (j *Job) sendReturn(ctx context.Context, delay time.Duration) func(time.Dur
 		request.DelayMs = api.Ptr(millis(delay))
 	}
 	return func(timeout time.Duration) error {
-		return j.client.send(ctx, &request, nil, callOptions{timeout: timeout})
+		options := callOptions{timeout: timeout}
+		if j.runner != nil {
+			options.final = isSnoozeTooNew
+		}
+		return j.client.send(ctx, &request, nil, options)
 	}
+}
+
+// isSnoozeTooNew recognizes a rejection that lasts until all nodes are upgraded.
+func isSnoozeTooNew(err *Error) bool {
+	return err.Code == ErrUnavailable && strings.HasPrefix(err.Detail, api.QueueReturnRequest{}.Method()+": ")
 }
 
 // Release requeues the message immediately, without counting a failure. If ctx has ended, Release

@@ -18,7 +18,7 @@ const (
 // runner is one run of a worker. One long poll asks for as many jobs as there are free slots.
 type runner struct {
 	consumer  *Consumer
-	routeOf   func(*Job) *route
+	routeOf   func(topic string) *route
 	options   WorkerOptions
 	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
 	started   bool                        // A poll has succeeded.
@@ -35,7 +35,7 @@ type runner struct {
 	heldBack map[*Job]struct{}
 }
 
-func newRunner(consumer *Consumer, routeOf func(*Job) *route, options WorkerOptions) *runner {
+func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
 	return &runner{consumer: consumer, routeOf: routeOf, options: options,
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
@@ -122,22 +122,26 @@ func isMisconfiguration(err error) bool {
 
 func (r *runner) pollOnce(ctx, detached context.Context) error {
 	if r.probe != nil {
-		r.probe = r.unsaturated(r.probe)
+		r.probe, _, _ = r.unthrottled(r.unsaturated(r.probe))
 	}
 	free := r.options.Concurrency - r.slotsInUse()
-	consumer := r.unsaturated(r.consumer)
-	if free <= 0 || consumer == nil {
+	consumer, most, wait := r.unthrottled(r.unsaturated(r.consumer))
+	if free <= 0 {
+		return r.awaitChange(ctx)
+	}
+	if consumer == nil {
+		defer time.AfterFunc(wait, r.wake).Stop()
 		return r.awaitChange(ctx)
 	}
 	options := TakeOptions{Visibility: r.options.Visibility, Keepalive: true}
 	if r.probe != nil {
 		consumer = r.probe
 	} else {
-		if options.Max = free; free > batchMax {
-			options.Max = batchMax
+		if options.Max = free; free > most {
+			options.Max = most
 		}
 		if consumer != r.consumer {
-			options.Wait = partialPollWait
+			options.Wait = wait
 		} else if r.started {
 			options.Wait = pollWait
 		}
@@ -191,24 +195,32 @@ func (r *runner) start(ctx, detached context.Context, jobs ...*Job) {
 		r.mu.Unlock()
 		r.busy.Add(1)
 		r.active.Add(1)
-		go r.process(detached, job)
+		route := r.routeOf(job.Topic)
+		if route.pace != nil {
+			route.pace.reserve()
+		}
+		go r.process(ctx, detached, job, route)
 	}
 }
 
-func (r *runner) process(detached context.Context, job *Job) {
+func (r *runner) process(ctx, detached context.Context, job *Job, route *route) {
 	defer func() {
 		job.keepalive.cancel()
 		r.busy.Add(-1)
 		r.wake()
 		r.active.Done()
 	}()
-	result := r.routeOf(job).run(job)
+	var result error
+	isAdmitted := route.limiter == nil || r.admit(ctx, detached, job, route)
+	if isAdmitted {
+		result = route.run(job)
+	}
 	r.mu.Lock()
 	_, isOurs := r.running[job]
 	delete(r.running, job)
 	delete(r.heldBack, job)
 	r.mu.Unlock()
-	if isOurs {
+	if isOurs && isAdmitted {
 		r.settle(detached, job, result)
 	}
 }

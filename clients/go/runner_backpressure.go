@@ -51,17 +51,22 @@ func (r *runner) unsaturated(consumer *Consumer) *Consumer {
 	for job := range r.heldBack {
 		counts[job.Topic]++
 	}
+	return consumer.filter(func(topic string) bool { return counts[topic] <= r.options.Concurrency })
+}
+
+// filter returns the consumer with the topics that pass the test, or nil if none does.
+func (c *Consumer) filter(test func(topic string) bool) *Consumer {
 	var topics []string
-	for _, topic := range consumer.topics {
-		if counts[topic] <= r.options.Concurrency {
+	for _, topic := range c.topics {
+		if test(topic) {
 			topics = append(topics, topic)
 		}
 	}
 	switch len(topics) {
 	case 0:
 		return nil
-	case len(consumer.topics):
-		return consumer
+	case len(c.topics):
+		return c
 	}
-	return consumer.client.Queues(topics, consumer.options)
+	return c.client.Queues(topics, c.options)
 }

@@ -1,8 +1,10 @@
 package rukun
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"sync"
@@ -12,10 +14,10 @@ import (
 const (
 	// timeoutRecheck is the pause while an expired handler is still in an ack or nack.
 	timeoutRecheck = 50 * time.Millisecond
-	// limiterErrorDelay is the snooze of a job whose limiter cannot be asked.
+	// limiterErrorDelay is the delay of a job whose limiter cannot be asked.
 	limiterErrorDelay = time.Second
-	// spreadMax is the longest time over which the jobs that a limiter denies are spread.
-	spreadMax = 5 * time.Minute
+	// limiterRecheck is the longest pause of a job that waits for a token in its slot.
+	limiterRecheck = time.Second
 )
 
 // route is a handler with its timeout and rate limit.
@@ -23,28 +25,25 @@ type route struct {
 	handler Handler
 	timeout time.Duration
 	limiter *Limiter
-	onError func(*Job, error)
-
-	mu         sync.Mutex
-	nextWakeUp time.Time // For the next job that the limiter denies.
+	pace    *pace // Nil without a limiter.
 }
 
 func newRoute(handler Handler, own HandlerOptions, defaults WorkerOptions) *route {
-	r := &route{handler: handler, timeout: own.Timeout, limiter: own.Limiter, onError: defaults.OnError}
+	r := &route{handler: handler, timeout: own.Timeout, limiter: own.Limiter}
 	if r.timeout == 0 {
 		r.timeout = defaults.Timeout
 	}
 	if r.limiter == nil {
 		r.limiter = defaults.Limiter
 	}
+	if r.limiter != nil {
+		r.pace = newPace(r.limiter.limit)
+	}
 	return r
 }
 
 // run returns the handler's result. At the timeout, it leaves the handler behind.
 func (r *route) run(job *Job) error {
-	if err := r.admit(job); err != nil {
-		return err
-	}
 	result := make(chan error, 1)
 	go callHandler(r.handler, job, result)
 	if r.timeout == 0 {
@@ -67,37 +66,104 @@ func (r *route) run(job *Job) error {
 	}
 }
 
-// admit takes a token from the limiter, or returns a snooze.
-func (r *route) admit(job *Job) error {
-	if r.limiter == nil {
-		return nil
-	}
-	decision, err := r.limiter.Take(job.Context(), 1)
-	switch {
-	case err != nil: // That is not the job's failure.
-		r.onError(job, fmt.Errorf("cannot check the rate limit, snoozing: %w", err))
-		return Snooze(limiterErrorDelay)
-	case decision.Allowed:
-		return nil
-	}
-	return Snooze(r.spread(minDuration(decision.RetryAfter, visibilityMax)))
+// pace estimates a limiter's tokens, so that a worker fetches only jobs that can start. The others
+// keep their place in the topic.
+type pace struct {
+	rate, burst float64 // The rate is per second.
+
+	mu     sync.Mutex
+	tokens float64 // Negative if the next token is further away than usual.
+	at     time.Time
 }
 
-// spread lengthens a snooze so that a backlog wakes up at twice the limiter's rate. Otherwise, all
-// of its jobs would be delivered and snoozed again for each token.
-func (r *route) spread(retryAfter time.Duration) time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now, limit := time.Now(), r.limiter.limit
-	delay := r.nextWakeUp.Sub(now)
-	if delay < retryAfter || delay > retryAfter+spreadMax {
-		delay = retryAfter
-	}
-	if limit.Per == 0 {
+func newPace(limit Limit) *pace {
+	if limit.Per <= 0 {
 		limit.Per = time.Second
 	}
-	r.nextWakeUp = now.Add(delay + limit.Per/time.Duration(limit.Rate)/2)
-	return delay
+	if limit.Burst == 0 {
+		limit.Burst = limit.Rate
+	}
+	burst := math.Max(float64(limit.Burst), 1)
+	return &pace{rate: math.Max(float64(limit.Rate), 1) / limit.Per.Seconds(), burst: burst,
+		tokens: burst, at: time.Now()}
+}
+
+// update replaces the current estimate with the result of change, and returns it.
+func (p *pace) update(change func(tokens float64) float64) float64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	p.tokens, p.at = change(math.Min(p.tokens+now.Sub(p.at).Seconds()*p.rate, p.burst)), now
+	return p.tokens
+}
+
+func (p *pace) reserve() { p.update(func(tokens float64) float64 { return tokens - 1 }) }
+
+func (p *pace) record(decision Decision) {
+	p.update(func(tokens float64) float64 {
+		if decision.Allowed {
+			return math.Min(tokens, float64(decision.Remaining))
+		}
+		return 1 - decision.RetryAfter.Seconds()*p.rate
+	})
+}
+
+// unthrottled returns the consumer without the topics whose limiters have no token, or nil if none
+// is left. It also returns how many jobs can start, and how soon to look at skipped topics again.
+func (r *runner) unthrottled(consumer *Consumer) (_ *Consumer, most int, wait time.Duration) {
+	most, wait = batchMax, partialPollWait
+	if consumer == nil {
+		return nil, most, wait
+	}
+	return consumer.filter(func(topic string) bool {
+		p := r.routeOf(topic).pace
+		if p == nil {
+			return true
+		}
+		tokens := p.update(func(tokens float64) float64 { return tokens })
+		if tokens < 1 {
+			wait = time.Duration(math.Min((1-tokens)/p.rate, wait.Seconds()) * float64(time.Second))
+			return false
+		}
+		most = int(math.Min(tokens, float64(most)))
+		return true
+	}), most, wait
+}
+
+// admit reports whether the job can start. Otherwise it is snoozed, requeued or lost. It never
+// fails: if the snooze is rejected, the job waits for its token in its slot.
+func (r *runner) admit(ctx, detached context.Context, job *Job, route *route) bool {
+	decision := r.takeToken(job, route)
+	if decision.Allowed {
+		return true
+	}
+	err := r.persist(detached, job, time.Now(), job.sendReturn(detached, decision.RetryAfter))
+	if err == nil || isLoss(err) || errors.Is(err, ErrClosed) {
+		job.settled.Store(true)
+		job.StopKeepalive()
+		return false
+	}
+	r.options.OnError(job, fmt.Errorf("cannot snooze, waiting for the rate limit instead: %w", err))
+	for ; !decision.Allowed; decision = r.takeToken(job, route) {
+		route.pace.reserve()
+		if job.client.sleep(ctx, minDuration(decision.RetryAfter, limiterRecheck)) != nil || job.Err() != nil {
+			r.requeue(detached, []*Job{job})
+			return false
+		}
+	}
+	return true
+}
+
+// takeToken treats an error as a denial, because it is not the job's failure.
+func (r *runner) takeToken(job *Job, route *route) Decision {
+	decision, err := route.limiter.Take(job.Context(), 1)
+	if err != nil {
+		r.options.OnError(job, fmt.Errorf("cannot check the rate limit, postponing: %w", err))
+		decision = Decision{RetryAfter: limiterErrorDelay}
+	}
+	decision.RetryAfter = minDuration(decision.RetryAfter, visibilityMax)
+	route.pace.record(decision)
+	return decision
 }
 
 func callHandler(handler Handler, job *Job, result chan<- error) {

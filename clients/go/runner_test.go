@@ -3,7 +3,6 @@ package rukun_test
 import (
 	"context"
 	"fmt"
-	"sort"
 	"strings"
 	"testing"
 	"time"
@@ -35,13 +34,8 @@ func TestHandlerOptionsReplaceTheTimeoutAndLimiterOfTheWorker(t *testing.T) {
 	wantError(t, receive(t, interrupted), rukun.ErrHandlerTimeout)
 	eventually(t, "all jobs are settled", func() bool {
 		stats := ok(limited.Stats(ctx))
-		return stats.Acked == 1 && stats.Delayed == 3 && ok(hung.Stats(ctx)).Dead == 1
+		return stats.Acked == 1 && stats.Ready == 3 && ok(hung.Stats(ctx)).Dead == 1
 	})
-	snoozed := ok(limited.Peek(ctx))
-	sort.Slice(snoozed, func(i, j int) bool { return snoozed[i].DueAt < snoozed[j].DueAt })
-	if spread := snoozed[2].DueAt - snoozed[0].DueAt; spread < 90_000 {
-		t.Errorf("the snoozed jobs wake up within %d ms", spread)
-	}
 	cancel()
 	must(t, receive(t, result))
 }

@@ -116,7 +116,7 @@ func (c *Consumer) Run(ctx context.Context, handler Handler, options ...WorkerOp
 		return newError(ErrInvalid, "handler is nil; pass a function")
 	}
 	single := newRoute(handler, HandlerOptions{}, o)
-	return newRunner(c, func(*Job) *route { return single }, o).run(ctx)
+	return newRunner(c, func(string) *route { return single }, o).run(ctx)
 }
 
 // HandlerOptions modify Worker.Handle. Except for Timeout and Limiter, they become settings of the
@@ -192,7 +192,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	case consumer.err != nil:
 		return consumer.err
 	}
-	r := newRunner(consumer, func(job *Job) *route { return w.handlers[job.Topic].route }, w.options)
+	r := newRunner(consumer, func(topic string) *route { return w.handlers[topic].route }, w.options)
 	r.declare = w.declareAll
 	return r.run(ctx)
 }

@@ -12,7 +12,6 @@ import rukun
 import rukun.aio
 from fake_node import Problem
 from harness.rukun_cluster import Cluster, wait_until
-from rukun.handling.limits import Limits
 from rukun.worker import Worker
 from test_python_worker import running
 
@@ -216,21 +215,14 @@ def test_a_worker_snoozes_jobs_that_its_limiter_denies(client, topic):
     app, queue = Worker(client), client.queue(topic)
     app.handler(topic, retries=0, limit=app.aio.limiter(topic, rate=1, per=3600))(lambda job: None)
     queue.publish_many(range(3))
+    assert client.limiter(topic, rate=1, per=3600).take()
+    other = client.queue(topic + "-other")
+    app.handler(other.topic)(lambda job: None)
     with running(app):
-        wait_until(lambda: queue.info()["delayed"] == 2 and queue.stats()["acked"] == 1)
-
-
-def test_denied_jobs_get_successive_turns(client):
-    limits, delays = Limits(limit=client.limiter("l", rate=1, per=20)), []
-    for _ in range(6):
-        with pytest.raises(rukun.Snooze) as raised:
-            limits.admit(rukun.Decision(False, 0, 5.0))
-        delays.append(raised.value.delay)
-    assert delays[:3] == pytest.approx([5, 25, 45], abs=4) and 35 <= delays[5] <= 65
-    with pytest.raises(rukun.Snooze):
-        limits.admit(rukun.Unavailable())
-    with pytest.raises(rukun.Forbidden):
-        limits.admit(rukun.Forbidden())
+        wait_until(lambda: queue.info()["delayed"] == 1)
+        other.publish_many(range(3))
+        wait_until(lambda: other.stats()["acked"] == 3)
+    assert queue.info()["ready"] == 2
 
 
 @pytest.mark.parametrize("options", [{"timeout": 0}, {"timeout": "1"}, {"limit": 10}])

@@ -2,7 +2,7 @@
 
 import pytest
 from harness.conformance.drivers import Command, encode
-from harness.conformance.proxy import Reject
+from harness.conformance.proxy import Proxy, Reject
 from harness.conformance.sdk import LONG_MS, Job, Sdk, scaled
 
 needs = pytest.mark.needs
@@ -130,15 +130,97 @@ def test_a_handler_snoozes_without_using_an_attempt(sdk: Sdk) -> None:
     sdk.wait_for_stats(topic, delayed=1, acked=0, failed=0, dead=0)
 
 
-@needs("handler_limit")
-def test_a_rate_limited_handler_snoozes_instead_of_holding_a_slot(sdk: Sdk) -> None:
-    topic = publish(sdk, 3, deliveries_max=1)
-    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1,
-                                 limit={"name": sdk.name("limit"), "rate": 1, "per_ms": LONG_MS})
-    worker.control("resume", job=worker.event()["id"])
-    sdk.wait_for_stats(topic, acked=1, delayed=2, in_flight=0, failed=0)
+def reject_snoozes(proxy: Proxy, code: str) -> Reject:
+    """As a role without `queue.return`, an older node, or a cluster in mid-upgrade does."""
+    rejection = Reject(code, times=float("inf"), detail={
+        "invalid": "delay_ms: unknown field",
+        "unavailable": "queue.return: this request is not supported until all nodes are upgraded",
+    }.get(code, ""))
+    proxy.script("queue.return", rejection)
+    return rejection
+
+
+def empty_limiter(sdk: Sdk, per_ms: int) -> dict[str, object]:
+    limit: dict[str, object] = {"name": sdk.name("limit"), "rate": 1, "per_ms": per_ms}
+    assert sdk.admin("limit.take", **limit)["allowed"]
+    return limit
+
+
+@needs("job_controls")
+def test_a_snooze_that_needs_an_upgrade_fails_the_attempt_with_its_cause(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), publish(sdk, 1)
+    reject_snoozes(proxy, "unavailable")
+    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1)
+    job = worker.event()
+    worker.control("resume", job=job["id"], snooze_ms=LONG_MS)
+    sdk.wait_for_stats(topic, failed=1)
+    assert "upgraded" in sdk.admin("queue.job", id=job["message_id"])["reason"]
     stop(worker)
-    assert not worker.take_events()
+
+
+@needs("handler_limit")
+def test_a_rate_limited_handler_leaves_its_backlog_in_the_topic(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), publish(sdk, 20, deliveries_max=1)
+    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1,
+                                      limit=empty_limiter(sdk, LONG_MS))
+    sdk.wait(lambda: any(it.response is not None for it in proxy.exchanges("queue.return")),
+             "the denied job is returned")
+    sdk.wait_for_stats(topic, in_flight=0, failed=0)
+    stop(worker)
+    assert not worker.take_events() and sdk.admin("queue.stats", topic=topic)["ready"] >= 19
+
+
+@needs("handler_limit")
+def test_rate_limited_jobs_keep_their_order_and_priority(sdk: Sdk) -> None:
+    topic = publish(sdk, 200, deliveries_max=1)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1,
+                                 limit={"name": sdk.name("limit"), "rate": 1, "per_ms": 100})
+    started = []
+    for turn in range(8):
+        job = Job(sdk.process, worker.event())
+        started.append(job.data)
+        if turn == 3:
+            sdk.admin("queue.publish", topic=topic, data=-1, priority=9)
+        if turn == 7:
+            sdk.admin("queue.pause", topic=topic)
+        worker.control("resume", job=job.id)
+    stop(worker)
+    # A job that is denied can be overtaken during its snooze.
+    assert -1 in started and max(started) < 10, started
+    assert sdk.admin("queue.stats", topic=topic)["delayed"] <= 1
+
+
+@needs("handler_limit")
+@pytest.mark.parametrize("code", ["forbidden", "invalid", "unavailable"])
+def test_a_job_waits_for_its_token_if_it_cannot_be_snoozed(sdk: Sdk, code: str) -> None:
+    proxy, topic = sdk.proxy(), publish(sdk, 1, deliveries_max=1)
+    rejection = reject_snoozes(proxy, code)
+    limit = empty_limiter(sdk, LONG_MS)
+    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1, limit=limit,
+                                      visibility_ms=VISIBILITY_MS)
+    rejection.wait()
+    seen = len(proxy.exchanges("queue.extend"))
+    sdk.wait(lambda: len(proxy.exchanges("queue.extend")) >= seen + 2, "the job is kept alive")
+    rejection.times = 0
+    stop(worker)
+    sdk.wait_for_stats(topic, ready=1, failed=0, dead=0)
+    assert not worker.take_events() and not proxy.exchanges("queue.nack")
+
+
+@needs("handler_limit")
+@pytest.mark.full
+@pytest.mark.parametrize("can_snooze", [True, False])
+def test_a_failing_limiter_postpones_a_job(sdk: Sdk, can_snooze: bool) -> None:
+    proxy, topic = sdk.proxy(), publish(sdk, 1, deliveries_max=1)
+    proxy.script("limit.take", Reject("forbidden"))
+    if not can_snooze:
+        reject_snoozes(proxy, "forbidden")
+    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1,
+                                      limit={"name": sdk.name("limit"), "rate": 1, "per_ms": 100})
+    worker.control("resume", job=worker.event()["id"])
+    stop(worker)
+    sdk.wait_for_stats(topic, acked=1, failed=0)
+    assert len(proxy.exchanges("limit.take")) >= 2
 
 
 @needs("handler_limit")

@@ -2,12 +2,11 @@
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
-local shared = require "rukun.jobs"
 local values = require "rukun.values"
 
 local HOOK_INSTRUCTIONS = 10000 -- between two checks of the clock
-local OUTAGE_SNOOZE_SECONDS = 1
-local SPREAD_SECONDS_MAX = 60 -- over which denied jobs are spread
+local ERROR_SECONDS = 1 -- the delay of a job whose limiter cannot be asked
+local TASK_PAUSE_SECONDS = 0.01
 
 local handlers = {}
 
@@ -46,46 +45,85 @@ local function call_with_timeout(handle, job, timeout)
     return ok, result, reason
 end
 
--- Returns a function that takes a token. It returns the seconds to snooze, or false if the job may
--- run, or nil and a message. Each denied job gets a later turn, because with the same delay for
--- all, a backlog would return for every single token.
-local function admission(limiter)
-    local interval, next_turn = (limiter.fields.per_ms or 1000) / limiter.fields.rate / 1000, 0
-    return function()
-        local allowed, details, code = limiter:take()
-        if allowed then return false end
-        if shared.outages[code] or code == "busy" then return OUTAGE_SNOOZE_SECONDS end
-        if allowed == nil then return nil, details end
-        local earliest = core.clock_now() + details.retry_after
-        local ahead = math.max(next_turn - earliest, 0)
-        if ahead > SPREAD_SECONDS_MAX then
-            return details.retry_after + SPREAD_SECONDS_MAX * (1 + math.random()) / 2
-        end
-        next_turn = earliest + ahead + interval
-        return details.retry_after + ahead
-    end
+-- Lua has no timers, so this blocks. In a task it is short, because it delays the other tasks.
+local function pause_after_error()
+    local seconds = core.loops[coroutine.running()] and TASK_PAUSE_SECONDS or ERROR_SECONDS
+    local idle = core.completions_new()
+    if idle then core.completions_wait(idle, values.milliseconds(seconds, "pause")) end
 end
 
---- Returns a function of a job, with the results of failures.call. options: timeout, limit.
+local ends_the_run = { cancelled = true, closed = true }
+
+--- Applies a rate limit, which never fails a job. A denied job is returned, and keeps its place.
+--- The worker then waits for a token, and spends it on the job that is first at that time.
+local Admission = {}
+Admission.__index = Admission
+
+function Admission:report(what, message, job)
+    if self.on_error then self.on_error(what .. ": " .. message, job) end
+end
+
+--- Call this before each poll. Returns whether there is a token for the next job; or nil,
+--- message, code if the run must end.
+function Admission:prepare()
+    if not self.must_wait then return false end
+    self.must_wait = false
+    local allowed, message, code = self.limiter:take({ wait = math.huge })
+    if ends_the_run[code] then return nil, message, code end
+    return allowed == true
+end
+
+-- The job waits in the worker, because the cluster has rejected its snooze.
+function Admission:keep(job)
+    while job:check() do
+        local allowed, message, code = self.limiter:take({ wait = math.huge })
+        if allowed then return job:check() == true end
+        if ends_the_run[code] then
+            job:release()
+            job:stop_keepalive()
+            return nil, message, code
+        end
+        if allowed == nil then self:report("cannot check the rate limit", message, job) end
+        pause_after_error()
+    end
+    return false
+end
+
+--- Returns whether the job can start; or nil, message, code if the run must end.
+function Admission:admit(job)
+    local allowed, message, code = self.limiter:take()
+    if allowed then return true end
+    local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
+    local is_returned, rejection, rejection_code =
+        core.queue_snooze(job.client.handle, job.id, allowed == nil and ERROR_SECONDS * 1000 or 0)
+    core.retry_use(before)
+    if ends_the_run[code] then
+        job:stop_keepalive()
+        return nil, message, code
+    end
+    if allowed == nil then self:report("cannot check the rate limit", message, job) end
+    if is_returned or rejection_code == "stale_delivery" or rejection_code == "gone" then
+        job:stop_keepalive()
+        self.must_wait = allowed == false
+        if allowed == nil then pause_after_error() end
+        return false
+    end
+    self:report("cannot snooze, so the job waits for the rate limit", rejection, job)
+    return self:keep(job)
+end
+
+--- Returns a function of a job, with the results of failures.call, and an Admission if there is a
+--- limit. options: timeout, limit, on_error.
 function handlers.new(handle, options)
     local timeout, limiter = options.timeout, options.limit
     if values.milliseconds(timeout, "timeout", 2) == 0 then error("timeout: must be above 0", 3) end
     if limiter ~= nil and (getmetatable(limiter) or {}).__name ~= "rukun.Limiter" then
         error("limit: expected client:limiter(...), got " .. type(limiter), 3)
     end
-    local admit = limiter and admission(limiter)
     return function(job)
-        if admit then
-            local delay, message = admit()
-            if delay == nil then return false, message, message end
-            if delay then
-                job:snooze(delay)
-                return true
-            end
-        end
         if timeout then return call_with_timeout(handle, job, timeout) end
         return failures.call(handle, job)
-    end
+    end, limiter and setmetatable({ limiter = limiter, on_error = options.on_error }, Admission)
 end
 
 return handlers

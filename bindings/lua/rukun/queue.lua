@@ -310,20 +310,27 @@ end
 --- error in handle gives the message back with backoff; options.on_error(message, job) hears.
 --- The error and its traceback become the job's failure reason. The job's visibility is extended
 --- while handle runs. options.timeout (seconds) fails a longer attempt. options.limit is a rate
---- limiter: each job takes a token, or is snoozed if there is none.
+--- limiter: each job takes a token, or stays in the topic until there is one.
 function Queue:run(handle, options)
     values.callable(handle, "handle")
     options = options or {}
-    local call = handlers.new(handle, options)
-    local take = { visibility = options.visibility, wait = 20,
+    local call, admission = handlers.new(handle, options)
+    local take = { visibility = options.visibility,
                    keepalive = options.visibility ~= nil or can_keep_alive(self) }
     while true do
+        local may_start, why, why_code = not admission, nil, nil
+        if admission then may_start, why, why_code = admission:prepare() end
+        if may_start == nil then return nil, why, why_code end
+        take.wait = admission and may_start and 0 or 20 -- a token is not saved for later
         local jobs, message, code, details = self:take(take)
         if not jobs and not outages[code] and not (type(details) == "table" and details.retryable)
         then
             if code then return nil, message, code, details end
         end
-        for _, job in ipairs(jobs or {}) do
+        local job = jobs and jobs[1]
+        if job and not may_start then may_start, why, why_code = admission:admit(job) end
+        if may_start == nil then return nil, why, why_code end
+        if job and may_start then
             local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
             local ok, result, reason = call(job)
             if ok and not job.is_settled then

@@ -212,6 +212,14 @@ class BaseJob:
         except errors.Error as error:
             log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
+    @contextlib.contextmanager
+    def _snoozing(self) -> Iterator[None]:
+        """Only logs a failure, because the job is then nacked with that reason."""
+        try:
+            yield
+        except errors.Error as error:
+            log.warning("rukun: %s: cannot snooze %s: %s", self.topic, self.id, error)
+
     def __repr__(self) -> str:
         return f"<rukun.Job {self.id} attempt {self.attempt}>"
 
@@ -295,7 +303,7 @@ class Job(BaseJob):
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: types.TracebackType | None) -> bool:
         if isinstance(error, Snooze) and self._is_open:
-            with self._requeueing():
+            with self._snoozing():
                 self.snooze(error.delay)
         action = self._at_exit(error)
         if action == "ack":

@@ -42,7 +42,11 @@ class Limiter:
     @property
     def _interval(self) -> float:
         """The seconds between two tokens."""
-        return float(self._fields["per_ms"] / self._fields["rate"] / 1000)
+        return float(max(self._fields["per_ms"], 1) / max(self._fields["rate"], 1) / 1000)
+
+    @property
+    def _burst(self) -> int:
+        return int(max(self._fields.get("burst") or self._fields["rate"], 1))
 
     @property
     def name(self) -> str:

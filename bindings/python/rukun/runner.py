@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, notices, termination, values
 from .handling import backpressure, crashes, follow_ups
-from .handling.limits import Limits
+from .handling.limits import RECHECK_SECONDS, Limits, Pace, must_keep
 from .job import BaseJob, Job
 from .limiter import Decision, Limiter
 from .settling import Settler
@@ -78,6 +78,9 @@ class Runner:
         self._visibility = visibility
         self._stop = stop or threading.Event()
         self._limits_of = limits_of
+        only, selection = source._selection
+        self._paces = {topic: pace for topic in selection.get("topics", [only])
+                       if (pace := limits_of(topic).pace) is not None}
         self._grace = grace
         self._fatal = fatal
         self._on_tick = on_tick
@@ -148,13 +151,11 @@ class Runner:
 
     def _poll(self) -> None:
         try:
-            while (source := self._wait_for_source()) is not None:
-                is_partial = source is not self._source
-                jobs = self._take(source, max(self._concurrency - self._slots_in_use(), 1),
-                                  backpressure.PARTIAL_POLL_SECONDS if is_partial else POLL_SECONDS)
+            while (poll := self._wait_for_poll()) is not None:
+                jobs = self._take(*poll)
                 while (topic := crashes.suspect_topic(jobs)) is not None:
                     self._run_alone(jobs)
-                    jobs = [] if topic in self._saturated() else \
+                    jobs = [] if topic in self._saturated() or topic in self._throttled() else \
                         self._take(self._source._only(topic), 1, 0)
                 self._start_all(jobs)
         except (errors.Cancelled, errors.Closed):
@@ -177,15 +178,25 @@ class Runner:
         with self._changed:
             self._changed.wait_for(lambda: self._is_stopping or self._slots_in_use() == 0)
 
-    def _wait_for_source(self) -> Consumer | None:
-        """Waits for a free slot, and returns the topics to poll, or None at the end."""
+    def _wait_for_poll(self) -> tuple[Consumer, int, float] | None:
+        """Waits for a free slot, and returns the arguments of `_take`, or None at the end."""
         with self._changed:
             while not self._is_stopping:
-                source = self._source._without(self._saturated())
-                if source is not None and self._slots_in_use() < self._concurrency:
-                    return source
-                self._changed.wait()
+                throttled = self._throttled()
+                skipped = self._saturated() | set(throttled)
+                source = self._source._without(skipped)
+                wait = min([backpressure.PARTIAL_POLL_SECONDS, *throttled.values()])
+                if source is not None and (free := self._concurrency - self._slots_in_use()) > 0:
+                    tokens = [int(pace.tokens()) for topic, pace in self._paces.items()
+                              if topic not in skipped]
+                    return source, max(min([free, *tokens]), 1), wait if skipped else POLL_SECONDS
+                self._changed.wait(wait if throttled else None)
         return None
+
+    def _throttled(self) -> dict[str, float]:
+        """The topics whose limiters have no token, with the seconds until they have one."""
+        return {topic: seconds for topic, pace in self._paces.items()
+                if (seconds := pace.seconds_until(1)) > 0}
 
     def _find_held_back(self) -> None:
         with self._changed:
@@ -227,6 +238,8 @@ class Runner:
                 self._start(job)
 
     def _start(self, job: Job) -> None:
+        if job.topic in self._paces:
+            self._paces[job.topic].reserve()
         with self._changed:
             if len(self._running) >= len(self._threads):
                 thread = threading.Thread(target=self._work, daemon=True,
@@ -259,9 +272,9 @@ class Runner:
         job._settler = self._settler
         limits = self._limits_of(job.topic)
         try:
+            if limits.limiter and limits.pace and not self._admit(job, limits.limiter, limits.pace):
+                return
             with job:
-                if limits.limiter is not None:
-                    limits.admit(_take_token(limits.limiter))
                 if limits.timeout is None:
                     messages = self._call_handler(job)
                 else:
@@ -270,6 +283,25 @@ class Runner:
                     job.ack(publish=messages)
         except Exception as error:
             log_failure(job, error)
+
+    def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
+        """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
+        if (delay := pace.record(job, _take_token(limiter))) is None:
+            return True
+        try:
+            job._send(("queue_snooze", (job.id, values.milliseconds(delay, "delay"))))
+            return False
+        except errors.Error as error:
+            if not must_keep(job, error):
+                return False
+        while delay is not None:
+            pace.reserve()
+            if self._is_ending.wait(min(delay, RECHECK_SECONDS)) or job.is_lost:
+                job._give_back()
+                job.stop_keepalive()
+                return False
+            delay = pace.record(job, _take_token(limiter))
+        return True
 
     def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
         timer = threading.Timer(timeout, self._abandon, [job, timeout, threading.current_thread()])

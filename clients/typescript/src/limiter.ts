@@ -64,6 +64,11 @@ export class Limiter {
     return (this.fields.per_ms ?? 1000) / this.fields.rate;
   }
 
+  /** @internal */
+  get burst(): number {
+    return this.fields.burst || this.fields.rate;
+  }
+
   /** Takes tokens if they are available. A denial takes nothing, and is not an error. */
   async take(options: LimiterTakeOptions = {}): Promise<Decision> {
     checkOptions(options, TAKE_OPTIONS);

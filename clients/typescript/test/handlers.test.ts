@@ -67,8 +67,7 @@ describe("handlers", () => {
     assert.deepEqual(errors, ["TimeoutError: the handler exceeded its timeout of 1 ms"]);
     assert.equal((await collect(hung.peek({ dead: true, search: "timeout of" }))).length, 1);
     assert.equal((await collect(hung.peek({ dead: true, search: "other" }))).length, 0);
-    const due = (await collect(limited.peek({ state: "delayed" }))).map((line) => line.due_at ?? 0);
-    assert.ok(due.length === 3 && Math.max(...due) - Math.min(...due) > 90_000, String(due));
+    assert.equal((await limited.stats()).ready, 3);
   });
 
   /** Runs one job in a client whose requests of one method fail. */

@@ -130,7 +130,7 @@ class Job(BaseJob):
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> bool:
         if isinstance(error, Snooze) and self._is_open:
-            with self._requeueing():
+            with self._snoozing():
                 await self._settle(self._calls.finish, self._snooze(error.delay))
         action = self._at_exit(error)
         if action == "ack":

@@ -7,9 +7,9 @@ import contextlib
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .. import errors, runner, termination
+from .. import errors, runner, termination, values
 from ..handling import backpressure, crashes, follow_ups
-from ..handling.limits import Limits
+from ..handling.limits import RECHECK_SECONDS, Limits, Pace, must_keep
 from ..job import log
 from ..limiter import Decision
 from .calls import awaited, until_over
@@ -55,6 +55,8 @@ class Runner:
         self._replaced: dict[asyncio.Task[Any] | None, Job] = {}  # slots that end with their job
         self._isolating: asyncio.Task[Any] | None = None  # the slot that has cleared _may_poll
         self._active_count = 0  # slots that poll, requeue or run a job
+        self._poll_count = 0  # polls in flight, each of which may need a token
+        self._turn = asyncio.Lock()  # held by the slot that polls for the next token
         self._may_poll = asyncio.Event()  # clear while one slot deals with a suspect
         self._may_poll.set()
         self._has_paused = asyncio.Event()  # a slot has become inactive
@@ -148,6 +150,9 @@ class Runner:
             if not self._may_poll.is_set():
                 await self._unless_interrupted(self._may_poll.wait())
                 continue
+            pace = self._limits.pace
+            if pace is not None and not await self._unless_interrupted(self._wait_for_token(pace)):
+                continue
             source = self._queue._without(
                 backpressure.saturated(self._replaced.values(), self._concurrency))
             wait = runner.POLL_SECONDS if source is self._queue else \
@@ -171,9 +176,16 @@ class Runner:
                 self._slots.remove(slot)
                 return
 
+    async def _wait_for_token(self, pace: Pace) -> bool:
+        async with self._turn:
+            while (seconds := pace.seconds_until(self._poll_count + 1)) > 0:
+                await asyncio.sleep(min(seconds, RECHECK_SECONDS))
+        return True
+
     async def _take(self, source: Consumer, wait: float) -> list[Job]:
         pause = 0.0
         while not self._is_stopping:
+            self._poll_count += 1
             try:
                 return await source.take(visibility=self._visibility, wait=wait, keepalive=True)
             except errors.Closed:
@@ -181,6 +193,8 @@ class Runner:
             except errors.Error as error:
                 log.warning("rukun: %s: cannot consume: %s", source._inner._label, error)
                 await asyncio.sleep(pause := runner.pause_after(error, pause))
+            finally:
+                self._poll_count -= 1
         return []
 
     async def _isolate(self, jobs: list[Job]) -> list[Job]:
@@ -192,7 +206,8 @@ class Runner:
         try:
             while (topic := crashes.suspect_topic(jobs)) is not None:
                 await self._run_alone(jobs)
-                if slot in self._replaced:
+                pace = self._limits.pace
+                if slot in self._replaced or (pace is not None and pace.tokens() < 1):
                     return []
                 jobs = await self._unless_interrupted(self._take(self._queue._only(topic), 0)) or []
         finally:
@@ -234,11 +249,12 @@ class Runner:
 
     async def _process(self, job: Job) -> None:
         job._settler = self._settler
+        limiter, pace = self._limits.limiter, self._limits.pace
         try:
+            if limiter and pace and \
+                    not await self._admit(job, Limiter(limiter, self._queue._calls), pace):
+                return
             async with job:
-                if self._limits.limiter is not None:
-                    self._limits.admit(
-                        await _take_token(Limiter(self._limits.limiter, self._queue._calls)))
                 if self._limits.timeout is None:
                     messages = await self._call_handler(job)
                 else:
@@ -247,6 +263,27 @@ class Runner:
                     await job.ack(publish=messages)
         except Exception as error:
             runner.log_failure(job, error)
+
+    async def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
+        """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
+        pace.reserve()
+        try:
+            delay = pace.record(job, await _take_token(limiter))
+            if delay is not None and not await _snooze_or_keep(job, delay):
+                return False
+            while delay is not None:
+                pace.reserve()
+                if not self._is_stopping:
+                    await self._unless_interrupted(asyncio.sleep(min(delay, RECHECK_SECONDS)))
+                if self._is_stopping or job.is_lost:
+                    await self._queue._give_back([job])
+                    job.stop_keepalive()
+                    return False
+                delay = pace.record(job, await _take_token(limiter))
+        except asyncio.CancelledError:
+            await self._queue._give_back([job])
+            raise
+        return True
 
     async def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
         """The handler gets its own task, because it may ignore its cancellation."""
@@ -300,6 +337,16 @@ def _forget(task: asyncio.Future[Any]) -> None:
     _abandoned.discard(task)
     if not task.cancelled():
         task.exception()  # that of an abandoned handler is not logged
+
+
+async def _snooze_or_keep(job: Job, delay: float) -> bool:
+    """Returns whether the job stays in its slot."""
+    try:
+        await job._send(job._calls.finish,
+                        ("queue_snooze", (job.id, values.milliseconds(delay, "delay"))))
+    except errors.Error as error:
+        return must_keep(job, error)
+    return False
 
 
 async def _take_token(limiter: Limiter) -> Decision | errors.Error:

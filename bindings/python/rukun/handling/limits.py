@@ -2,19 +2,66 @@
 
 from __future__ import annotations
 
-import random
+import math
 import threading
 import time
 from typing import Any
 
 from .. import errors, values
-from ..job import Snooze
+from ..job import BaseJob, log
 from ..limiter import Decision, Limiter
 from ..values import Duration
 
-_OUTAGE_SNOOZE_SECONDS = 1.0
-#: Denied jobs are spread over at most this time.
-_SPREAD_SECONDS_MAX = 60.0
+#: The delay of a job whose limiter cannot be asked.
+_ERROR_SECONDS = 1.0
+_DELAY_SECONDS_MAX = 86_400.0
+#: The longest sleep before a worker looks at a limiter or its pace again.
+RECHECK_SECONDS = 1.0
+
+
+class Pace:
+    """Estimates a limiter's tokens, so that a worker fetches only jobs that can start. The others
+    keep their place in the topic."""
+
+    def __init__(self, limiter: Limiter):
+        self._interval = limiter._interval
+        self._burst = limiter._burst
+        self._empty_at = -math.inf  # one token is regained in each interval after this time
+        self._lock = threading.Lock()
+
+    def tokens(self) -> float:
+        return min((time.monotonic() - self._empty_at) / self._interval, self._burst)
+
+    def seconds_until(self, tokens: int) -> float:
+        return (tokens - self.tokens()) * self._interval
+
+    def reserve(self) -> None:
+        with self._lock:
+            self._empty_at = time.monotonic() - (self.tokens() - 1) * self._interval
+
+    def record(self, job: BaseJob, outcome: Decision | errors.Error) -> float | None:
+        """Returns how long the job must wait, or None if it can start."""
+        if isinstance(outcome, errors.Error):
+            log.warning("rukun: %s: cannot check the rate limit, postponing %s: %s", job.topic,
+                        job.id, outcome)
+            outcome = Decision(False, 0, _ERROR_SECONDS)
+        with self._lock:
+            now = time.monotonic()
+            if outcome.allowed:
+                self._empty_at = max(self._empty_at, now - outcome.remaining * self._interval)
+                return None
+            delay = min(outcome.retry_after, _DELAY_SECONDS_MAX)
+            self._empty_at = now + delay - self._interval
+            return delay
+
+
+def must_keep(job: BaseJob, error: errors.Error) -> bool:
+    """Whether a job waits for its token in its slot, after its snooze has failed."""
+    if isinstance(error, (errors.StaleDelivery, errors.Gone, errors.Closed)):
+        return False
+    log.warning("rukun: %s: cannot snooze %s, so it waits for the rate limit in its slot: %s",
+                job.topic, job.id, error)
+    return True
 
 
 class Limits:
@@ -29,24 +76,4 @@ class Limits:
         self.limiter: Limiter | None = getattr(limit, "_inner", limit)
         if self.limiter is not None and not isinstance(self.limiter, Limiter):
             raise TypeError(f"limit: expected client.limiter(...), got {type(limit).__name__}")
-        self._next_turn = 0.0
-
-    def admit(self, outcome: Decision | errors.Error) -> None:
-        """Raises Snooze unless the limiter allowed the job. Only a permanent error fails it."""
-        if isinstance(outcome, errors.Error):
-            if errors.is_outage(outcome) or isinstance(outcome, errors.Busy):
-                raise Snooze(_OUTAGE_SNOOZE_SECONDS)
-            raise outcome
-        if not outcome.allowed:
-            raise Snooze(outcome.retry_after + self._queueing_time(outcome.retry_after))
-
-    def _queueing_time(self, retry_after: float) -> float:
-        """Gives each denied job a later turn. With the same delay for all, a backlog would
-        return for every single token."""
-        assert self.limiter is not None
-        earliest = time.monotonic() + retry_after
-        ahead = max(self._next_turn - earliest, 0.0)
-        if ahead > _SPREAD_SECONDS_MAX:
-            return random.uniform(_SPREAD_SECONDS_MAX / 2, _SPREAD_SECONDS_MAX)
-        self._next_turn = earliest + ahead + self.limiter._interval
-        return ahead
+        self.pace = None if self.limiter is None else Pace(self.limiter)

@@ -104,6 +104,15 @@ static bool retry_settling(struct rk_call *call)
     return true;
 }
 
+/* A snooze that is retried without a deadline would wait until all nodes are upgraded. */
+static bool is_snooze_too_new(const struct rk_call *call, const struct rk_reply *rejection)
+{
+    static const char too_new[] = "queue.return: ";
+    return call->retry == RUKUN_RETRY_UNTIL_SETTLED &&
+           rejection->status == RK_EUNAVAILABLE &&
+           strncmp(rejection->text, too_new, strlen(too_new)) == 0;
+}
+
 /* The next connection presents the current token, or ends the call if there is none. */
 static bool retry_with_new_token(struct rk_call *call, uint64_t version)
 {
@@ -118,6 +127,7 @@ static bool retry_with_new_token(struct rk_call *call, uint64_t version)
 static bool retry_rejected(const struct rk_link *link, struct rk_call *call,
                            const struct rk_reply *reply, struct rk_slice body)
 {
+    if (is_snooze_too_new(call, reply)) return false;
     switch (reply->status) {
     case RK_ENOTLEADER: {
         note_refusal(call, reply);

@@ -168,7 +168,12 @@ void rk_keepalive_call_end(struct rk_call *call)
     rk_free(call->keepalives.items);
     if (call->retry != RUKUN_RETRY_UNTIL_SETTLED) return;
     pthread_mutex_lock(&call->client->lock);
-    stop(find(call->client, rk_slice_of_string(call->subject)));
+    rukun_keepalive *keepalive = find(call->client, rk_slice_of_string(call->subject));
+    /* After a rejected snooze, the worker may still run the job. */
+    if (keepalive != NULL && call->op == RK_OP_QUEUE_RETURN && call->is_problem)
+        keepalive->is_settling = false;
+    else
+        stop(keepalive);
     pthread_mutex_unlock(&call->client->lock);
 }
 

@@ -14,7 +14,7 @@ import { callHook, CallReport, Hook, StateChange } from "./hooks";
 import { ProcessAnchor } from "./lifetime";
 import { Opaque } from "./opaque";
 import type { Settings } from "./options";
-import { markLateToken, TOKEN_PAUSE_MS } from "./outage";
+import { isReturnTooNew, markLateToken, TOKEN_PAUSE_MS } from "./outage";
 import { Positions } from "./positions";
 import { delay, nextIteration } from "./timers";
 
@@ -338,6 +338,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
 
   /** Returns the time of the next attempt, or undefined if the error is final. */
   private planRetry(call: Call, problem: Problem, time: number): number | undefined {
+    if (isReturnTooNew(problem.code, String(problem.detail))) return undefined;
     const retryAt = time + backoffMs(call);
     switch (problem.code) {
       case "not_leader":

@@ -123,7 +123,7 @@ export class Consumer<T = unknown> {
   }
 
   /** @internal */
-  async serve(routeOf: (job: Job<T>) => Route<T>, options: RunOptions<T>,
+  async serve(routeOf: (topic: string) => Route<T>, options: RunOptions<T>,
     declare?: (options: CallOptions) => Promise<void>): Promise<RunResult> {
     checkSignal(options.signal);
     const onError = options.onError ?? ((error: unknown, job?: Job<T>): void => {

@@ -258,10 +258,16 @@ export class Job<T = unknown> {
       failure ? this.sendNack({ id, ...failure }, options) : requeue(core, { id }, options)));
   }
 
-  /** @internal Returns a job that has not started. If that fails, it stays alive and can run. */
-  async giveBack(signal: AbortSignal): Promise<void> {
-    await this.sendReturn(0, { signal })
-      .then(() => this.abandon("it was returned"), (error) => this.noteLoss(error));
+  /**
+   * @internal Returns a job that has not started. If that fails, the job stays alive and can run,
+   * and this resolves with the error.
+   */
+  giveBack(signal: AbortSignal | undefined, delayMs = 0): Promise<unknown> {
+    return this.sendReturn(delayMs, { signal }).then(() => this.abandon("it was returned"),
+      (error: unknown) => {
+        this.noteLoss(error);
+        return error;
+      });
   }
 
   /** @internal Resolves when no settlement is in flight. */

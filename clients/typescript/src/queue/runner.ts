@@ -26,7 +26,7 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** Validated options of `run`. */
 export interface RunnerSettings<T> {
-  routeOf: (job: Job<T>) => Route<T>;
+  routeOf: (topic: string) => Route<T>;
   /** Runs before the first poll, and after each switch to another cluster. */
   declare: ((options: CallOptions) => Promise<void>) | undefined;
   onError: (error: unknown, job?: Job<T>) => unknown;
@@ -101,6 +101,27 @@ export class Runner<T> implements Settler {
     return source.filter((name) => held.filter((job) => job.topic === name).length <= concurrency);
   }
 
+  /**
+   * Finds the topics whose limiters have a token, how many of their jobs can start, and how soon
+   * to look at skipped topics again.
+   */
+  private throttle(): { hasToken: (topic: string) => boolean; tokens: number; resumeMs: number } {
+    const skipped = new Set<string>();
+    let [tokens, resumeMs] = [BATCH_MAX, PARTIAL_POLL_MS];
+    for (const topic of this.source.topics) {
+      const { admission } = this.settings.routeOf(topic);
+      if (!admission) continue;
+      const own = Math.floor(admission.tokens);
+      if (own > 0) {
+        tokens = Math.min(tokens, own);
+      } else {
+        skipped.add(topic);
+        resumeMs = Math.min(resumeMs, Math.max(Math.ceil(admission.msUntilToken), 1));
+      }
+    }
+    return { hasToken: (topic) => !skipped.has(topic), tokens, resumeMs };
+  }
+
   private stop(): void {
     this.stoppedAt = Math.min(this.stoppedAt, now());
     this.stopping.abort();
@@ -165,12 +186,17 @@ export class Runner<T> implements Settler {
   private async receive(): Promise<void> {
     const { concurrency, visibilityMs, deadlineMs, signal: stop } = this.settings;
     const { signal } = this.stopping;
-    const probe = this.probe && this.unsaturated(this.probe);
-    const source = probe ?? this.unsaturated(this.source);
+    const { hasToken, tokens, resumeMs } = this.throttle();
+    const probe = this.probe && this.unsaturated(this.probe)?.filter(hasToken);
+    const source = probe ?? this.unsaturated(this.source)?.filter(hasToken);
     const free = concurrency - this.slotsInUse;
-    if (free <= 0 || !source) return this.changed();
-    const max = probe ? 1 : Math.min(free, BATCH_MAX);
-    const pollMs = source === this.source ? POLL_MS : PARTIAL_POLL_MS;
+    if (free <= 0) return this.changed();
+    if (!source) {
+      const timer = setTimeout(() => this.wake(), resumeMs);
+      return this.changed().finally(() => clearTimeout(timer));
+    }
+    const max = probe ? 1 : Math.min(free, tokens);
+    const pollMs = source === this.source ? POLL_MS : resumeMs;
     const waitMs = this.hasPolled && !probe ? pollMs : 0;
     const jobs = await source.take(
       { max, waitMs, visibilityMs, keepalive: true, stop }, { signal, deadlineMs });
@@ -214,15 +240,22 @@ export class Runner<T> implements Settler {
   private async process(job: Job<T>): Promise<void> {
     this.running.add(job);
     const report = (error: unknown): Promise<void> => this.report(error, job);
+    const pause = (ms: number): Promise<boolean> =>
+      this.source.core.sleep(ms, this.stopping.signal).then(() => true, () => false);
+    const route = this.settings.routeOf(job.topic);
     try {
-      await job.process(async () => {
-        try {
-          await this.settings.routeOf(job).run(job, report);
-        } finally {
-          // Timers do not fire between handlers that resume and block in the same iteration.
-          Keepalives.of(this.source.core).catchUp();
-        }
-      });
+      if (route.admission && !await route.admission.admit(job, report, pause)) {
+        if (job.isOpen && !job.isLost) await this.source.requeue([job]);
+      } else if (job.isOpen) { // Otherwise, the worker has reached its shutdown timeout.
+        await job.process(async () => {
+          try {
+            await route.run(job);
+          } finally {
+            // Timers do not fire between handlers that resume and block in the same iteration.
+            Keepalives.of(this.source.core).catchUp();
+          }
+        });
+      }
     } catch (error) {
       if (!this.isFinished && !job.isStopError(error)) await report(error);
     }

@@ -71,7 +71,7 @@ export class Worker {
       { ...this.options, order: this.options.order ?? "round_robin" });
     const routes = new Map(handlers.map(([topic, { handler, options: own }]) =>
       [topic, new Route(handler, own, options)]));
-    return await consumer.serve((job) => routes.get(job.topic) as Route<unknown>, options,
+    return await consumer.serve((topic) => routes.get(topic) as Route<unknown>, options,
       async (call) => {
         for (const [topic, { options: own }] of handlers) await this.declare(topic, own, call);
       });

@@ -131,20 +131,24 @@ operations["queue.consume"] = function(command)
     return { jobs = jobs }
 end
 
--- queue:run stops when its handler returns false, or when its wait for a job is cancelled. The
--- driver wraps queue:take so that `stop` cancels only that wait, and never an ack.
+-- queue:run stops when its handler returns false, or when its wait for a job or a token is
+-- cancelled. The driver wraps `take` so that `stop` cancels only such a wait, and never an ack.
 operations["queue.run"] = function(command)
     local queue = common.queue_of(command)
     local limit = command.limit and clients[command.client]:limiter(
         command.limit.name, { rate = command.limit.rate, per = seconds(command.limit.per_ms) })
-    local take = queue.take
-    function queue.take(...)
-        if command.is_stopped then return nil, "the worker was stopped", "cancelled" end
-        command.is_idle = true
-        local jobs, message, code, details = take(...)
-        command.is_idle = false
-        return jobs, message, code, details
+    local function let_stop_cancel(object)
+        local take = object.take
+        function object.take(...)
+            if command.is_stopped then return nil, "the worker was stopped", "cancelled" end
+            command.is_idle = true
+            local result, message, code, details = take(...)
+            command.is_idle = false
+            return result, message, code, details
+        end
     end
+    let_stop_cancel(queue)
+    if limit then let_stop_cancel(limit) end
     local ok, message, code, details = queue:run(function(job)
         local resume = call_harness(command, common.received(job))
         if resume.fail then error(resume.fail, 0) end
