@@ -8124,6 +8124,10 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic. The ID alone identifies the message."
+        dead:
+          type: "boolean"
+          description: "Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this protects a job that was redriven meanwhile."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -9118,7 +9122,7 @@ components:
           description: "Topic of the message."
         state:
           type: "string"
-          description: "`ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`."
+          description: "`ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was redriven from a `dead_topic` is `removed`, and has a new ID."
         attempts:
           type: "integer"
           format: "int64"

@@ -101,6 +101,9 @@ static const struct manual_entry details[] = {
      "Includes the dead letters that TOPIC has received from other topics, unless `--dead` "
      "is given. Groups by the first line of the reason, in which `*` replaces each word "
      "with four or more digits, such as an ID."},
+    {"queue purge",
+     "`--reason` deletes only dead letters, the same that `queue failures` "
+     "counts. `--search` alone deletes live messages unless `--dead` is given."},
     {"schedule set", "The cluster publishes VALUE to TOPIC once per firing time. Without "
                      "VALUE or `--file`, the message is `null`."},
     {"schedule list",

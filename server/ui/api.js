@@ -97,10 +97,17 @@ const optional = work => work.catch(error => { if (!(error instanceof Refused) |
 /* Schedules, subscriptions, tenants and quotas exist once every node supports this machine version. */
 const JOB_SYSTEM_VERSION = 8;
 let isUpgraded = false;
-async function hasJobSystem() {
-  if (isUpgraded) return true;
+async function hasVersion(version) {
   const { groups } = await get("/raft/state");
-  return isUpgraded = groups.length > 0 && groups.every(group => group.machine_version >= JOB_SYSTEM_VERSION);
+  return groups.length > 0 && groups.every(group => group.machine_version >= version);
+}
+const hasJobSystem = async () => isUpgraded ||= await hasVersion(JOB_SYSTEM_VERSION);
+
+/* A dead letter keeps its ID when it is redriven. `dead` then keeps the live job from being deleted. */
+const WORKERS_VERSION = 13;
+async function deleteMessages(ids, isDead) {
+  const { results } = await call("/queue/delete", { ids, ...isDead && await hasVersion(WORKERS_VERSION) && { dead: true } });
+  return results.filter(result => result.deleted).length;
 }
 const jobCall = async (path, body) => await hasJobSystem() ? optional(callExact(path, body)) : null;
 const upgradeNotice = () => el("p", { class: "muted" }, "This feature becomes available when all nodes are upgraded.");

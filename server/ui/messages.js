@@ -51,10 +51,13 @@ async function edit(message, topic) {
 
 const baseOf = topic => isDeadName(topic) ? topic.slice(0, -DEAD.length) : topic;
 
-async function remove(ids) {
+async function remove(ids, isDead = viewed.isDead || isDeadName(viewed.topic)) {
   if (!await ask({ title: ids.length === 1 ? "Delete this message?" : `Delete ${ids.length} messages?`, text: "This cannot be undone.", verb: "Delete", isDanger: true })) return;
-  if (await act("delete the messages", () => call("/queue/delete", { ids }).then(() => updateSearch(ids)),
-    ids.length === 1 ? "Message deleted." : "Messages deleted.")) { viewed.selected.clear(); closeMessage(); }
+  if (await act("delete the messages", async () => {
+    const number = await deleteMessages(ids, isDead);
+    updateSearch(number === ids.length ? ids : undefined);
+    return number < ids.length ? `Deleted ${count(number)} of ${counted(ids.length, "message")}. The others were gone or redriven.` : number === 1 ? "Message deleted." : "Messages deleted.";
+  })) { viewed.selected.clear(); closeMessage(); }
 }
 
 const closeMessage = () => { if (viewed.shown) { viewed.shown = null; refresh(); } };

@@ -71,8 +71,10 @@ async function overviewView() {
   const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
   const quotas = parts && (await jobCall("/quota/list", { limit: 1000 }))?.quotas;
   const stuck = parts && failures.size === 0 && await stuckWork();
+  /* A token that is limited to some topics gets no totals. */
+  const totals = parts && failures.size === 0 && (parts[0] ?? { dead: (await largestTopics()).reduce((sum, one) => sum + (isDeadName(one.topic) ? 0 : one.dead), 0) });
   const allClear = stuck ? "No problems detected on the nodes." : "No problems detected.";
-  const found = [...problems(health, cluster, parts?.[0], quotas), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
+  const found = [...problems(health, cluster, totals || parts?.[0], quotas), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
   return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, allClear),
     el("div", null, stuck), parts && await figures(...parts), lastBackup(health)];
 }

@@ -4,7 +4,7 @@ const SCAN_PAGE = 500, SCAN_RESTARTS_MAX = 100;
 const MATCHES_MAX = 1000000, MATCHES_SHOWN = 500;
 
 const reasonOf = message => message.headers?.["rukun-reason"];
-const firstLine = text => text.split("\n", 1)[0];
+const firstLine = text => text.split(/[\r\n]/, 1)[0];
 /* The topic in which a dead letter failed, if it came here through that topic's `dead_topic`. */
 const sourceOf = message =>
   message.state === "ready" ? message.headers?.["rukun-source"] : undefined;

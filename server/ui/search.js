@@ -140,11 +140,8 @@ const changes = {
   },
   delete: {
     button: "Delete", verb: "Deleted", noun: "message", applies: () => true, isDanger: true,
-    effect: "This cannot be undone.", rest: "The others could not be deleted, or were gone.",
-    async send(topic, ids) {
-      const { results } = await call("/queue/delete", { ids });
-      return results.filter(result => result.deleted).length;
-    },
+    effect: "This cannot be undone.", rest: "The others were gone or redriven.",
+    send: (topic, ids, isDead) => deleteMessages(ids, isDead || isDeadName(topic)),
   },
 };
 
@@ -154,7 +151,8 @@ async function applyChange(kind, scan, ids) {
   try {
     for (let at = 0; at < ids.length && !change.isStopped; at += CHANGE_BATCH) {
       showProgress();
-      change.done += await kind.send(scan.request.topic, ids.slice(at, at + CHANGE_BATCH));
+      const { topic, dead } = scan.request;
+      change.done += await kind.send(topic, ids.slice(at, at + CHANGE_BATCH), dead);
     }
   } catch (error) {
     throw new Error(`${error.message}. ${outcome()}`);

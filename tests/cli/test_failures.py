@@ -105,6 +105,20 @@ def test_a_person_confirms_and_sees_only_text(shell, rpc):
     assert shown.count("\\u009b\\u202e") >= 3 and not set("\x07\x9b\u202e") & set(shown)
 
 
+def test_a_purge_by_reason_spares_live_jobs(shell, rpc):
+    topic = shell.name()
+    fail(rpc, topic, ["redriven", "dead"], "HTTP 502\r\nBad Gateway")
+    rpc.call("queue.publish", topic=topic, data="retrying")
+    rpc.call("queue.nack", id=rpc.call("queue.consume", topic=topic)["id"], reason="HTTP 502",
+             delay_ms=3_600_000)
+    terminal = Terminal(shell, "rukun", "queue", "purge", topic, "--reason", "HTTP 502")
+    terminal.wait("Permanently delete 2 matching messages")
+    rpc.call("queue.redrive", topic=topic, limit=1)
+    terminal.type("y\n")
+    assert terminal.close() == 0 and "1 of 2 matches" in terminal.text
+    assert (bodies(rpc, topic), bodies(rpc, topic, dead=True)) == (["retrying", "redriven"], [])
+
+
 def test_subscribe_warns_if_it_cuts_off_consumers(shell, rpc):
     topic, unused = shell.name(), shell.name()
     rpc.call("queue.consume", topic=topic, max=1)

@@ -123,6 +123,9 @@ def from_job_constants():
         "`in_flight_max`": table("RK_FLOW_MAX"),
         "Batch for a topic": constants("core/api/outbox.h")(
             "RK_FANOUT_COPIES_MAX", "RK_FANOUT_SIZE_MAX"),
+        "Messages that one `queue.peek` searches": constants("server/broker/search.c")(
+            "EXAMINED_MAX", "SEARCHED_MAX"),
+        "Late ack": [constant("core/api/dead_letter.h", "RK_LATE_ACK_MS")],
         "Messages that one": [constant("core/state/queues/queues_read.c", "PEEK_LOOKS_MAX")],
         "Subscriptions to a topic": [constant("core/state/routes.h", "RK_TOPIC_SUBSCRIPTIONS_MAX")],
         "Subscriptions and `dead_topic`": [constant("core/state/routes.h", "RK_ROUTES_MAX")],

@@ -127,6 +127,17 @@ def test_a_wait_without_job_history_names_the_setting(rpc):
         rpc.wait(waiting)
 
 
+def test_deleting_dead_letters_spares_a_redriven_job(rpc):
+    topic, ids = new_topic(rpc, "redriven", "dead")
+    for _ in ids:
+        rpc.call("queue.nack", id=take(rpc, topic)["id"], dead=True)
+    rpc.call("queue.redrive", topic=topic, ids=ids[:1])
+    results = rpc.call("queue.delete", ids=ids, dead=True)["results"]
+    assert [(line["deleted"], line.get("code")) for line in results] == \
+        [(False, "gone"), (True, None)]
+    assert take(rpc, topic)["message"] == "redriven"
+
+
 def search(rpc, topic, text, **fields):
     """The pages of a whole search."""
     pages = []

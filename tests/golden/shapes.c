@@ -124,6 +124,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_PROGRESS, "{\"id\":\"$d\",\"topic\":\"$t\",\"value\":{\"done\":$n}}"},
     {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"value\":[\"result\",$N]}"},
     {RK_OP_QUEUE_DELETE, "{\"id\":\"$m\"}"},
+    {RK_OP_QUEUE_DELETE, "{\"id\":\"$m\",\"dead\":true}"},
     {RK_OP_QUEUE_DELETE, "{\"ids\":[\"$m\",\"$d\"],\"topic\":\"$t\"}"},
     {RK_OP_QUEUE_CONFIGURE, "{\"topic\":\"$t\",\"visibility_ms\":$n00,\"deliveries_max\":5,"
                             "\"retry_ms\":$n00,\"retry_max_ms\":9$N}"},

@@ -47,6 +47,7 @@ struct found {
     json_t *items; /* the groups by reason, or an array of IDs */
     uint64_t limit;
     bool is_failed;
+    json_t *dead; /* the IDs that were in a <topic>/dead, as keys */
 };
 
 static bool add_to_group(void *context, const rukun_peeked *line)
@@ -104,7 +105,7 @@ static int print_groups(const struct cli *cli, json_t *groups, uint64_t limit)
 int cli_queue_failures(struct cli *cli)
 {
     struct found found = {json_object(), cli->limit != 0 ? cli->limit : GROUPS_DEFAULT,
-                          false};
+                          false, NULL};
     int code = matches_walk(cli, MATCHES_DEAD_LETTERS, add_to_group, &found);
     if (code == EXIT_DONE) {
         cli_tell_dead_topic(cli);
@@ -119,7 +120,9 @@ static bool add_id(void *context, const rukun_peeked *line)
 {
     struct found *found = context;
     found->is_failed =
-        json_array_append_new(found->items, json_string(line->message_id)) != 0;
+        json_array_append_new(found->items, json_string(line->message_id)) != 0 ||
+        (strcmp(line->state, "dead") == 0 &&
+         json_object_set_new(found->dead, line->message_id, json_true()) != 0);
     return !found->is_failed && json_array_size(found->items) != found->limit;
 }
 
@@ -154,29 +157,39 @@ static bool change_batch(json_int_t *count, const struct cli *cli, const char *o
     return true;
 }
 
-static char *batch_request(const struct cli *cli, bool is_redrive, const json_t *ids,
-                           size_t from)
+/* Takes IDs of one kind from *at on. A dead letter keeps its ID when it is redriven, so its
+ * delete states that it must still be dead. */
+static char *batch_request(const struct cli *cli, bool is_redrive,
+                           const struct found *found, size_t *at)
 {
     json_t *batch = json_array();
-    for (size_t i = from; i < json_array_size(ids) && i < from + BATCH; i++)
-        (void)json_array_append(batch, json_array_get(ids, i));
+    bool is_dead = false;
+    for (; *at < json_array_size(found->items) && json_array_size(batch) < BATCH; ++*at) {
+        json_t *id = json_array_get(found->items, *at);
+        bool was_dead = json_object_get(found->dead, json_string_value(id)) != NULL;
+        bool needs_dead = !is_redrive && (was_dead || cli->is_dead);
+        if (json_array_size(batch) != 0 && needs_dead != is_dead) break;
+        is_dead = needs_dead;
+        (void)json_array_append(batch, id);
+    }
     json_t *request =
-        json_pack("{s:o, s:s*, s:s*}", "ids", batch, "topic",
-                  is_redrive ? cli->arguments[0] : NULL, "to", is_redrive ? cli->to : NULL);
+        json_pack("{s:o, s:s*, s:s*, s:o*}", "ids", batch, "topic",
+                  is_redrive ? cli->arguments[0] : NULL, "to", is_redrive ? cli->to : NULL,
+                  "dead", is_dead ? json_true() : NULL);
     char *text = json_dumps(request, JSON_COMPACT);
     json_decref(request);
     return text;
 }
 
-static int change_all(const struct cli *cli, bool is_redrive, const json_t *ids)
+static int change_all(const struct cli *cli, bool is_redrive, const struct found *found)
 {
-    size_t total = json_array_size(ids);
+    size_t total = json_array_size(found->items);
     json_int_t count = 0;
     int code = EXIT_DONE;
     progress_begin(is_redrive ? "requeuing dead letters" : "deleting messages");
-    for (size_t from = 0; from < total && code == EXIT_DONE; from += BATCH) {
+    for (size_t from = 0; from < total && code == EXIT_DONE;) {
         progress_at(from, total, "messages");
-        char *request = batch_request(cli, is_redrive, ids, from);
+        char *request = batch_request(cli, is_redrive, found, &from);
         rukun_error err;
         if (request == NULL)
             code = cli_misuse("--to is not valid UTF-8");
@@ -194,22 +207,25 @@ static int change_all(const struct cli *cli, bool is_redrive, const json_t *ids)
                 code != EXIT_DONE ? " before the error"
                 : is_redrive
                     ? "; the others are in flight or gone, or their destination is full"
-                    : "");
+                    : "; the others are gone or were redriven");
     return code;
 }
 
 static int change_matches(struct cli *cli, bool is_redrive)
 {
-    struct found found = {json_array(), cli->limit, false};
-    int code = matches_walk(cli, is_redrive ? MATCHES_DEAD_LETTERS : MATCHES_MESSAGES,
-                            add_id, &found);
+    struct found found = {json_array(), cli->limit, false, json_object()};
+    /* A reason comes from `queue failures`, so it selects the same messages. */
+    bool are_dead = is_redrive || cli->reason != NULL;
+    int code = matches_walk(cli, are_dead ? MATCHES_DEAD_LETTERS : MATCHES_MESSAGES, add_id,
+                            &found);
     if (code == EXIT_DONE && found.is_failed) code = out_of_memory();
-    if (code == EXIT_DONE && (is_redrive || cli->is_dead)) cli_tell_dead_topic(cli);
+    if (code == EXIT_DONE && (are_dead || cli->is_dead)) cli_tell_dead_topic(cli);
     if (code == EXIT_DONE)
         code = is_confirmed(cli, is_redrive ? "Requeue" : "Permanently delete",
                             json_array_size(found.items))
-                   ? change_all(cli, is_redrive, found.items)
+                   ? change_all(cli, is_redrive, &found)
                    : EXIT_ERROR;
+    json_decref(found.dead);
     json_decref(found.items);
     return code;
 }

@@ -29,7 +29,7 @@ char *matches_reason(const rukun_peeked *line)
     static const char word[] =
         "-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     const char *reason = header_of(line, "rukun-reason");
-    size_t line_size = strcspn(reason, "\n");
+    size_t line_size = strcspn(reason, "\r\n");
     if (line_size == 0) return strdup("(no reason)");
     char *name = strndup(reason, line_size), *to = name;
     if (name == NULL) return NULL;
@@ -51,7 +51,7 @@ char *matches_reason(const rukun_peeked *line)
 static bool has_reason(const rukun_peeked *line, const char *wanted)
 {
     const char *reason = header_of(line, "rukun-reason");
-    size_t size = strcspn(reason, "\n");
+    size_t size = strcspn(reason, "\r\n");
     char *group = matches_reason(line);
     bool has_it = (size == strlen(wanted) && memcmp(reason, wanted, size) == 0) ||
                   (group != NULL && strcmp(group, wanted) == 0);

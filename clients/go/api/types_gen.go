@@ -1529,6 +1529,9 @@ type QueueDeleteRequest struct {
 	IDs []string `msgpack:"ids,omitempty"`
 	// Name of the topic. The ID alone identifies the message.
 	Topic string `msgpack:"topic,omitempty"`
+	// Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
+	// protects a job that was redriven meanwhile.
+	Dead bool `msgpack:"dead,omitempty"`
 }
 
 // Method returns "queue.delete".
@@ -1877,7 +1880,8 @@ func (QueueJobRequest) Method() string { return "queue.job" }
 type QueueJobResponse struct {
 	// Topic of the message.
 	Topic string `msgpack:"topic"`
-	// `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`.
+	// `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was
+	// redriven from a `dead_topic` is `removed`, and has a new ID.
 	State string `msgpack:"state"`
 	// Number of deliveries.
 	Attempts int64 `msgpack:"attempts"`

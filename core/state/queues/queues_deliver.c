@@ -413,6 +413,8 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
     apply->reply->deleted = true;
     for (uint32_t i = 0; i < count; i++) {
         struct named named = message_find(machine, request->ids.items[i], false);
+        if (named.status == RK_OK && request->dead && !rk_ref_topic(named.ref)->is_dead)
+            named.status = RK_EGONE;
         results[i] =
             (struct rk_result){.id = request->ids.items[i], .status = named.status};
         enum rk_status status = named.status == RK_EGONE

@@ -135,7 +135,9 @@ end
 -- still of use.
 local function status_of(topic, m, attempt)
     if not m then return RK_EGONE end
-    if operation == 'delete' then return RK_OK end
+    if operation == 'delete' then
+        return ARGV[RK_SETTLE_BURY] == '1' and not topic.is_dead and RK_EGONE or RK_OK
+    end
     if attempt < m.attempt or m.settled == 's' then return RK_ESTALE end
     if attempt > m.attempt then return RK_EGONE end
     if m.state == 'F' then return RK_OK end

@@ -1637,6 +1637,11 @@ export interface QueueDeleteRequest {
   ids?: readonly string[] | undefined;
   /** Name of the topic. The ID alone identifies the message. */
   topic?: string | undefined;
+  /**
+   * Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
+   * protects a job that was redriven meanwhile.
+   */
+  dead?: boolean | undefined;
 }
 
 /** The response of `queue.delete`. */
@@ -1996,7 +2001,10 @@ export interface QueueJobRequest {
 export interface QueueJobResponse {
   /** Topic of the message. */
   topic: string;
-  /** `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. */
+  /**
+   * `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was
+   * redriven from a `dead_topic` is `removed`, and has a new ID.
+   */
   state: string;
   /** Number of deliveries. */
   attempts: number;
