@@ -430,7 +430,8 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
-               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock, has_worker_forms},
+               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
+               has_worker_forms},
     };
     return rk_store_new(&engine->store, &options);
 }
