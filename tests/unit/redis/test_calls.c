@@ -179,7 +179,7 @@ static void node_init(struct node *node, const char *query)
         .prefix = "",
         .wait = node->world.url.wait,
         .io = {node, on_reply, on_log, cluster_of, leads_none, NULL, NULL, NULL, NULL, NULL,
-               NULL, NULL},
+               NULL, NULL, NULL},
     };
     const struct rk_redis_caches_options caches = {
         .struct_size = sizeof(caches),
