@@ -165,8 +165,8 @@ void sim_segment_faults_run(struct sim_node *node, struct rk_host_work *work)
         return;
     }
     uint64_t at = rk_memfs_op_count(disk) + sim_between(sim, 1, 8);
-    rk_memfs_fail_at(disk, at, sim_chance(sim, 70) ? RK_EIO : RK_EFULL,
-                     sim_chance(sim, 50));
+    bool is_sticky = sim_chance(sim, 50);
+    rk_memfs_fail_at(disk, at, sim_chance(sim, 70) ? RK_EIO : RK_EFULL, is_sticky);
     rk_memfs_set_read_flips(disk, 4);
     rk_host_work_run(work);
     rk_memfs_set_read_flips(disk, 0);
