@@ -1,8 +1,9 @@
 /* queue.peek with `search`: the messages whose payload or failure reason contains a text.
  *
  * The module filters ordinary pages of the engine. Each page is a request of its own, so
- * other clients wait for at most one of them. A response covers a limited number of
- * messages, and `after` continues the search even if nothing has matched yet. */
+ * other clients wait for at most one of them, and a pause follows it. A response covers a
+ * limited number of messages, and `after` continues the search even if nothing has matched
+ * yet. */
 #include "broker/held.h"
 
 #include "api/encoding/in.h"
@@ -10,6 +11,7 @@
 
 enum {
     LIMIT_DEFAULT = 100,
+    PAUSE_MS = 1,
     STEP_COUNT_MAX = 64,      /* messages in one page of the engine */
     STEP_SIZE = 16 << 10,     /* bytes of payloads and headers that such a page aims at */
     EXAMINED_MAX = 10000,     /* messages for one response */
@@ -22,6 +24,7 @@ struct search {
     struct rk_held held; /* first */
     struct rk_slice text;
     uint32_t limit;
+    bool is_pausing;
     size_t searched_size, found_size;
     struct rk_reply found; /* in the arena of `held` */
 };
@@ -223,7 +226,9 @@ static void on_page(void *context, const struct rk_reply *reply)
         request->after = search->found.after;
         RK_SET(request, AFTER);
         request->limit = step_limit(search);
-        rk_held_send(&search->held, request, on_page);
+        search->is_pausing = true;
+        struct rk_held_set *set = search->held.set;
+        if (set->wake_ms == 0) set->wake_ms = rk_broker_now(set->broker) + PAUSE_MS;
     } else {
         rk_held_respond(&search->held, &search->found);
     }
@@ -254,9 +259,27 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     return true;
 }
 
+/* wake_ms is 0 while no search pauses. */
+static uint64_t tick(void *state)
+{
+    struct rk_held_set *set = state;
+    struct rk_map_cursor cursor;
+    if (set->wake_ms == 0) return UINT64_MAX;
+    if (rk_broker_now(set->broker) < set->wake_ms) return set->wake_ms;
+    set->wake_ms = 0;
+    rk_map_each (node, &set->open, &cursor) {
+        struct search *search = RK_CONTAINER(node, struct search, held.node);
+        if (!search->is_pausing) continue;
+        search->is_pausing = false;
+        rk_held_send(&search->held, &search->held.request, on_page);
+    }
+    return UINT64_MAX;
+}
+
 const struct rk_broker_module rk_search_module = {
     .open = rk_held_open,
     .close = rk_held_close,
     .intercept = intercept,
     .dropped = rk_held_dropped,
+    .tick = tick,
 };
