@@ -159,15 +159,9 @@ def test_routes_stay_behind_without_their_definitions(saved, tmp_path):
             assert (source["ready"], source["outbox"]) == (1, 2 * WAITING)
 
 
-def test_every_setting_survives_a_backup_and_forwarding(saved, tmp_path):
+def test_every_setting_survives_a_backup(saved, tmp_path):
     with start(tmp_path / "restored", saved[0]) as nodes:
         assert shown(nodes["n1"]) == saved[1]
-    with Cluster(3, folder=tmp_path / "three") as nodes:
-        nodes.wait_ready()
-        request = {"topic": "settings", **every_setting()}
-        wait_until(lambda: nodes["n1"].post("/queue/configure", request).status == 200)
-        for node in nodes.running():
-            assert info(node, "settings").items() >= request.items()
 
 
 @pytest.mark.full

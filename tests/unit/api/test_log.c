@@ -212,6 +212,22 @@ static void test_reply_versions_and_parts(void **state)
     }
 }
 
+static void test_every_topic_setting_survives(void **state)
+{
+    struct rk_topic_stats stats = {.ready = 0};
+    uint64_t value = 0;
+#define SET(FIELD, name, ...) stats.settings.name = ++value;
+    RK_TOPIC_SETTINGS(SET)
+    struct rk_reply reply = {.op = RK_OP_QUEUE_INFO, .topic_stats = &stats}, back;
+    struct rk_buf buf;
+    rk_buf_init(&buf);
+    rk_reply_encode(&buf, &reply);
+    assert_int_equal(rk_reply_decode(&back, rk_buf_slice(&buf), *state), RK_OK);
+    assert_memory_equal(&back.topic_stats->settings, &stats.settings,
+                        sizeof(stats.settings));
+    rk_buf_fini(&buf);
+}
+
 /* A few bytes that claim 60000 items get no memory for them. */
 static void test_claims_are_checked_before_allocation(void **state)
 {
@@ -300,6 +316,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_versions_and_operations, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_golden_replies, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_reply_versions_and_parts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_every_topic_setting_survives, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_claims_are_checked_before_allocation, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_replies_round_trip, set_up, tear_down),
