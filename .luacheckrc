@@ -8,3 +8,4 @@ files["server/redis/lua"] = { read_globals = { "redis", "KEYS", "ARGV", "now_us"
     ignore = { "113/RK_.*" } }
 -- Parts of one script, put together by the build: what one has stands in another. Redis refuses globals.
 files["server/redis/lua/queue*.lua"] = { ignore = { "111", "112", "113", "211", "221", "431" } }
+files["server/redis/lua/fast"] = files["server/redis/lua/queue*.lua"]

@@ -23,13 +23,25 @@ function(rk_redis_embed variable name)
     set(${variable} ${output}.c PARENT_SCOPE)
 endfunction()
 
-# rk_redis_function(NAME part.lua ...): sets NAME_parts to the parts of a script, wrapped in the
-# Lua function general_NAME.
-function(rk_redis_function name)
-    set(stem ${CMAKE_CURRENT_BINARY_DIR}/general_${name})
-    file(CONFIGURE OUTPUT ${stem}.begin CONTENT "local function general_${name}(KEYS, ARGV, redis)\n")
-    file(CONFIGURE OUTPUT ${stem}.end CONTENT "end\n")
-    set(${name}_parts ${stem}.begin ${ARGN} ${stem}.end PARENT_SCOPE)
+# rk_redis_choice(NAME ...): sets NAME_parts to the parts of a Lua function NAME(choice, KEYS, ARGV,
+# redis). Each word without a dot among the arguments is a choice, and the files after it are the
+# script that it runs. Redis creates the functions of that script only then. They are nested once
+# more, because Lua captures an upvalue faster than a local.
+function(rk_redis_choice name)
+    set(stem ${CMAKE_CURRENT_BINARY_DIR}/${name})
+    set(text "local function ${name}(choice, KEYS, ARGV, redis)\n")
+    set(parts)
+    foreach(part IN LISTS ARGN)
+        if(NOT part MATCHES "[.]")
+            file(CONFIGURE OUTPUT ${stem}.${part}
+                CONTENT "${text}if choice == '${part}' then return (function()\n")
+            set(text "end)() end\n")
+            set(part ${stem}.${part})
+        endif()
+        list(APPEND parts ${part})
+    endforeach()
+    file(CONFIGURE OUTPUT ${stem}.end CONTENT "${text}end\n")
+    set(${name}_parts ${parts} ${stem}.end PARENT_SCOPE)
 endfunction()
 
 rk_library(rk_redis
@@ -48,21 +60,28 @@ rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
     lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_answers.lua)
-set(queue_parts lua/queue.lua ${rule_parts})
+set(base_parts lua/queue_base.lua lua/queue_records.lua)
+set(queue_parts ${base_parts} lua/queue.lua ${rule_parts})
 set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_unique.lua lua/queue_enter.lua)
-rk_redis_function(publish lua/queue.lua ${enter_parts} lua/queue_publish.lua)
-rk_redis_function(consume ${queue_parts} lua/queue_consume.lua)
-rk_redis_function(settle ${queue_parts} lua/queue_settle.lua)
-rk_redis_embed(lua_batch queue_batch lua/queue_id_format.lua lua/queue_append.lua ${publish_parts}
-    ${consume_parts} ${settle_parts} lua/queue_batch.lua)
-rk_redis_embed(lua_deliver queue_deliver lua/queue_id_format.lua lua/queue_append.lua lua/queue.lua
-    lua/queue_deliver_fast.lua ${enter_parts} lua/queue_deliver.lua)
+set(append_parts lua/queue_id_format.lua lua/fast/pairs.lua lua/fast/append.lua)
+rk_redis_choice(script
+    publish lua/queue_id_format.lua lua/queue.lua ${enter_parts} lua/queue_publish.lua
+    consume lua/queue.lua ${rule_parts} lua/queue_consume.lua
+    settle lua/queue.lua ${rule_parts} lua/queue_settle.lua
+    fast_publish ${append_parts} lua/fast/publish.lua
+    fast_consume lua/fast/pairs.lua lua/fast/consume.lua
+    fast_ack lua/fast/ack.lua)
+rk_redis_embed(lua_batch queue_batch ${base_parts} lua/fast/summary.lua ${script_parts}
+    lua/queue_batch.lua)
+rk_redis_embed(lua_deliver queue_deliver ${base_parts} ${append_parts} lua/queue.lua
+    lua/fast/deliver.lua ${enter_parts} lua/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_unique.lua lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_reclaim.lua
     lua/queue_settings.lua lua/queue_admin.lua)
-rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_reclaim.lua lua/queue_read.lua)
+rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_reclaim.lua lua/queue_order.lua
+    lua/queue_read.lua)
 rk_library(rk_store
     SOURCES
         queues/queues.c queues/queues_consume.c queues/queues_figures.c queues/queues_ids.c queues/queues_jobs.c queues/queues_reply.c
@@ -96,7 +115,9 @@ rk_library(rk_redis_caches
 rk_redis_embed(lua_import import lua/import.lua)
 rk_redis_embed(lua_queue_import queue_import lua/clock.lua ${queue_parts}
     lua/queue_settings.lua lua/queue_import.lua)
+rk_redis_embed(lua_queue_export queue_export lua/clock.lua lua/queue_base.lua lua/queue.lua
+    lua/queue_ready.lua lua/queue_order.lua lua/queue_export.lua)
 rk_redis_embed(lua_cache_import cache_import lua/caches/cache_import.lua)
 rk_library(rk_redis_migrate
-    SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
+    SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_queue_export} ${lua_cache_import}
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

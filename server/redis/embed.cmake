@@ -49,7 +49,6 @@ foreach(setting IN LISTS settings)
         set(kind LATER)
     endif()
     string(APPEND lua_RK_SETTINGS "'${CMAKE_MATCH_1}', ")
-    string(APPEND lua_RK_${kind}_SETTINGS "'${CMAKE_MATCH_1}', ")
     string(APPEND lua_RK_${kind}_DEFAULTS "${CMAKE_MATCH_1} = ${CMAKE_MATCH_2}, ")
 endforeach()
 

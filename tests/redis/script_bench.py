@@ -5,6 +5,7 @@ import hashlib
 import pathlib
 import re
 import socket
+import struct
 import subprocess
 import tempfile
 
@@ -71,22 +72,33 @@ def embedded(*parts, lua=LUA):
         return pathlib.Path(folder, "script.lua").read_text()
 
 
+BASE = ("queue_base.lua", "queue_records.lua")
+APPEND = ("queue_id_format.lua", "fast/pairs.lua", "fast/append.lua")
+
+
 def script(name, parts=PARTS, has_clock=True, lua=LUA):
     clock = (LUA / "clock.lua").read_text()
     if has_clock:
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
+    return clock + embedded(*BASE, *parts_of(name, parts), lua=lua)
+
+
+def parts_of(name, parts=PARTS):
     if name == "queue_deliver.lua":
-        parts = ("queue_append.lua", parts[0], "queue_deliver_fast.lua", *parts[1:])
+        parts = (*APPEND, parts[0], "fast/deliver.lua", *parts[1:])
+    if name == "queue_publish.lua":
+        parts = ("queue_id_format.lua", *parts)
     if name in ("queue_publish.lua", "queue_deliver.lua"):
-        parts = ("queue_id_format.lua", *parts, "queue_fanout.lua", "queue_unique.lua",
-                 "queue_enter.lua")
+        parts = (*parts, "queue_fanout.lua", "queue_unique.lua", "queue_enter.lua")
     if name == "queue_redrive.lua":
         parts = (*parts, "queue_unique.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
     if name in ("queue_admin.lua", "queue_read.lua"):
         parts = (*parts, "queue_reclaim.lua")
-    return clock + embedded(*parts, name, lua=lua)
+    if name == "queue_read.lua":
+        parts = (*parts, "queue_order.lua")
+    return (*parts, name)
 
 
 class Topics:
@@ -107,6 +119,7 @@ class Topics:
     INFO += re.findall(r"^    X\(\w+, (\w+),", (ROOT / "core/api/topic_settings.def").read_text(),
                        re.MULTILINE)
     LATER_FIELDS = {"tenant": ""}  # of a message
+    prefix = "0"  # RK_ARG_PREFIX
 
     def __init__(self, connection, has_clock=True):
         self.redis = connection
@@ -129,8 +142,8 @@ class Topics:
         tail = ":dead" * ((len(topic) - len(base)) // 5)
         keys = [f"q:{{{base}}}{tail}", f"q:inflight:{{{base}}}{tail}",
                 f"q:{{{base}}}{tail}:none", *keys]
-        answer = self.execute(keys, [op, "1" if is_dead else "0", 0, "q:wake", client, seq, first,
-                                     660000, *args])
+        answer = self.execute(keys, [op, "1" if is_dead else "0", self.prefix, "q:wake", client,
+                                     seq, first, 660000, *args])
         self.status, self.listing = answer[0], answer[2]
         if answer[0] < 0:
             raise Refused(answer)
@@ -196,8 +209,8 @@ class Topics:
         info = dict(zip(self.INFO, self.run("info", topic)))
         return {**info, "count": info["ready"] + info["delayed"] + info["in_flight"]}
 
-    def peek(self, topic, dead=0, id="", after="", limit=100, bytes_max=1 << 20):
-        after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, "")
+    def peek(self, topic, dead=0, id="", after="", limit=100, bytes_max=1 << 20, state=""):
+        after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, state)
         self.more = int(after != b"")
         return out
 
@@ -208,6 +221,50 @@ def contents(redis):
                b"zset": lambda key: redis("ZRANGE", key, 0, -1, "WITHSCORES"),
                b"string": lambda key: (redis("GET", key), redis("PTTL", key) > 0)}
     return {key: readers[redis("TYPE", key)](key) for key in redis("KEYS", "q:*")}
+
+
+def unpack_records(packed):
+    records, at = {b"first": b"%d" % struct.unpack_from("<d", packed)}, 8
+    while at < len(packed):
+        seq, at = packed[at + 1:at + 1 + packed[at]], at + 5 + packed[at]
+        size = struct.unpack_from("<I", packed, at - 4)[0]
+        records[seq], at = packed[at:at + size], at + size
+    return records
+
+
+def unpack_messages(found, base):
+    bodies, states = found[base + b":msg"], found.setdefault(base + b":state", {})
+    scored = found.get(base + b":order", [])
+    orders = dict(zip(scored[::2], map(int, scored[1::2])))
+    for id, value in bodies.items():
+        if value[0] < 128:
+            continue
+        layout = struct.Struct("<BddHHd" if value[0] >= 144 else "<BddHH")
+        kind, number, order, cost, size, expires_at = (*layout.unpack_from(value), 0)[:6]
+        bodies[id] = value[layout.size:]
+        taken = id in found.get(b"q:inflight:" + base[2:], {})
+        assert (id in orders) == (taken or id in states)
+        orders.setdefault(id, order)
+        states.setdefault(id, b"%s-- %d %d %d %d %d %d 0 %d %d 0 0 0 " % (
+            b"F-" if taken else b"Rl", number, order, kind % 16, expires_at, taken, taken, cost,
+            size))
+    found[base + b":order"] = [part for id in sorted(orders, key=orders.get)
+                               for part in (id, b"%d" % orders[id])]
+
+
+def unpacked_contents(redis):
+    """The same as `contents` would be in format 1, following docs/internals/redis-layout.md."""
+    found = contents(redis)
+    for key, value in list(found.items()):
+        if key.endswith(b":summary"):
+            names = b"last order count bytes poppable published delivered acked".split()
+            numbers = struct.unpack_from("<8d", found.pop(key)[0])
+            found[key[:-8] + b":info"].update(zip(names, (b"%d" % one for one in numbers)))
+        elif key.endswith(b":msg"):
+            unpack_messages(found, key[:-4])
+        elif b":client:" in key and isinstance(value, tuple):
+            found[key] = unpack_records(value[0])
+    return found
 
 
 class Refused(Exception):

@@ -4,21 +4,26 @@ import random
 import re
 
 import pytest
-from script_bench import LUA, Connection, RedisError, Refused, Topics, contents, embedded, script
+from script_bench import (APPEND, LUA, Connection, RedisError, Refused, Topics, contents, embedded,
+                          parts_of, script, unpacked_contents)
 
 BODY = b"\x01\x011"  # JSON, one byte
 GENERAL = ("publish", "consume", "settle")
-# What a fast path has to leave to the general script.
+# Mostly what a fast path has to leave to the general script.
 OPTIONS = ("priority group delay_ms ttl_ms fence deliver_at tenant scope twice by op topic_ttl_ms "
            "topic_keep_ms topic_in_flight_max").split()
 
 
 def batch_script(lua=LUA):
     """As server/redis/CMakeLists.txt builds it."""
-    clock = script("queue_append.lua", parts=("queue_id_format.lua",), lua=lua)
-    wrapped = [f"local function general_{name}(KEYS, ARGV, redis)\n"
-               f"{script(f'queue_{name}.lua', lua=lua)}\nend\n" for name in GENERAL]
-    return clock + "".join(wrapped) + embedded("queue_batch.lua", lua=lua)
+    bodies = {name: parts_of(f"queue_{name}.lua") for name in GENERAL}
+    bodies |= {"fast_publish": (*APPEND, "fast/publish.lua"), "fast_ack": ("fast/ack.lua",),
+               "fast_consume": ("fast/pairs.lua", "fast/consume.lua")}
+    choices = [f"if choice == '{name}' then return (function()\n"
+               f"{embedded(*parts, lua=lua)}end)() end" for name, parts in bodies.items()]
+    return "\n".join([script("fast/summary.lua", parts=(), lua=lua),
+                      "local function script(choice, KEYS, ARGV, redis)", *choices, "end",
+                      embedded("queue_batch.lua", lua=lua)])
 
 
 def packed(keys, args):
@@ -37,8 +42,32 @@ class Batched(Topics):
         return self.evaluate(self.TEXT, keys, [packed(keys, args)])[0]
 
 
+class General(Topics):
+    prefix = "0w"
+
+
+class Unpacked(Batched):
+    """A node in a cluster that still has older nodes."""
+    prefix = "0w"
+
+
+class Packed(Batched):
+    prefix = "0pw"
+
+
+class Upgrading(Batched):
+    """Nodes that have noticed the new format take turns with nodes that have not."""
+    count = 0
+
+    @property
+    def prefix(self):
+        self.count += 1
+        return "0pw" if self.count > 20 and self.count % 7 > 2 else "0w"
+
+
 class Recorder(Topics):
     """Collects requests for one batch."""
+    prefix = "0pw"
 
     def __init__(self, connection):
         super().__init__(connection)
@@ -84,17 +113,18 @@ class Workload:
 
     def publish(self):
         pick = self.random.choice
-        fields = self.some(priority=[3], group=["g"], delay_ms=[15], ttl_ms=[25], fence=[1, 2],
+        fields = self.some(priority=[3, 9], group=["g"], delay_ms=[15], ttl_ms=[25], fence=[1, 2],
                            deliver_at=[self.topics.now + 9], tenant=["x"], scope=[1, 2, 3])
         fields.update(unique="u" if "scope" in fields else "", size=pick([1, 9]),
-                      cost=pick([336, 400]), publish_id=pick(["", "", f"p{self.seq % 20}"]))
+                      cost=pick([336, 400, 400, 2576]),
+                      publish_id=pick(["", "", f"p{self.seq % 20}"]))
         bodies, call = [BODY] * pick([1, 1, 1, 3]), self.request_id()
         return lambda: self.topics.publish("t", *bodies, **fields, **call)
 
     def consume(self):
         pick = self.random.choice
         options = dict(max=pick([1, 1, 4, 4, 0]), visibility=pick(["", "", "", 5000, 90000, 40, 0]),
-                       wait=pick(["", "", 30000]), bytes_max=pick([1 << 20, 10, 200]),
+                       wait=pick(["", "", 30000]), bytes_max=pick([1 << 20, 10, 200, 800]),
                        flags=pick(["", "n", "dn", "gd"]), **self.request_id())
 
         def run():
@@ -122,19 +152,32 @@ class Workload:
         op = self.random.choice(["pause", "resume", "resume", "resume"])
         return lambda: (self.topics.configure("t", **settings), self.topics.admin(op, "t"))
 
+    def read(self):
+        state, limit = self.random.choice(["", "", "R", "F"]), self.random.choice([1, 3, 100])
+
+        def run():
+            pages = [self.topics.peek("t", limit=limit, state=state)]
+            while self.topics.more:
+                after = pages[-1][-1][0]
+                pages.append(self.topics.peek("t", after=after, limit=limit, state=state))
+            return pages, self.topics.info("t")
+        return run
+
     def step(self):
         self.topics.at(self.topics.now + self.random.choice([0, 0, 1, 10]))
         if self.last is None or self.random.random() > 0.08:  # otherwise a retry
             self.last = self.random.choices(
-                [self.publish, self.consume, self.settle, self.administer], [6, 7, 7, 1.5])[0]()
+                [self.publish, self.consume, self.settle, self.administer, self.read],
+                [7, 7, 7, 1.5, 1.5])[0]()
         try:
             return self.last()
         except Refused as refusal:
             return str(refusal)
 
 
-def live_contents(redis):
-    found = contents(redis)
+def live_contents(redis, kind):
+    """Older nodes must find format 1."""
+    found = contents(redis) if kind in (General, Unpacked) else unpacked_contents(redis)
     assert all(redis("PTTL", key) > 0 for key in found if b":client:" in key)
     return found
 
@@ -149,8 +192,8 @@ def trace(kind, redis, seed):
     connection("FLUSHALL")
     listener("SUBSCRIBE", "q:wake")
     workload = Workload(kind(connection), seed)
-    steps = [(workload.step(), wake_count(listener), i % 8 == 7 and live_contents(connection))
-             for i in range(96)]
+    steps = [(workload.step(), wake_count(listener),
+              i % 8 == 7 and live_contents(connection, kind)) for i in range(96)]
     connection.close()
     listener.close()
     return steps
@@ -161,15 +204,16 @@ def trace(kind, redis, seed):
 @pytest.mark.full
 def test_the_fast_paths_agree_with_the_general_scripts(redis, seeds):
     for seed in seeds:
-        for i, (general, fast) in enumerate(zip(trace(Topics, redis, seed),
-                                                trace(Batched, redis, seed))):
-            assert fast == general, f"seed {seed}, step {i}"
+        expected = trace(General, redis, seed)
+        for kind in (Unpacked, Packed, Upgrading):
+            for i, step in enumerate(trace(kind, redis, seed)):
+                assert step == expected[i], f"{kind.__name__}, seed {seed}, step {i}"
 
 
 @pytest.fixture
 def topics(redis):
     connection = Connection(redis.port)
-    batched = Batched(connection)
+    batched = Packed(connection)
     batched.publish("t", BODY)
     yield batched
     connection.close()
@@ -186,7 +230,7 @@ def test_a_plain_cycle_costs_few_commands_and_drops_old_records(topics, window, 
     assert topics.settle("ack", "t", *taken, **next(calls)) == [0] * 1000
     counts = re.findall(rb":calls=(\d+)", topics.redis("INFO", "commandstats"))
     assert sum(map(int, counts)) < 60
-    assert sorted(topics.redis("HKEYS", "q:{t}:client:a")) == [b"70", b"first"]
+    assert sorted(unpacked_contents(topics.redis)[b"q:{t}:client:a"]) == [b"70", b"first"]
 
 
 def test_empty_consumes_drop_old_records(topics):
@@ -196,7 +240,7 @@ def test_empty_consumes_drop_old_records(topics):
         topics.publish("t", BODY, client="a", seq=seq, first=seq - 1)
         assert topics.consume("t", client="a", seq=seq + 1, first=seq)
         assert not topics.consume("t", client="a", seq=seq + 2, first=seq + 1)
-    assert sorted(topics.redis("HKEYS", "q:{t}:client:a")) == [b"40", b"first"]
+    assert sorted(unpacked_contents(topics.redis)[b"q:{t}:client:a"]) == [b"40", b"first"]
 
 
 def test_a_failing_request_does_not_affect_the_others(topics):

@@ -254,6 +254,30 @@ def test_a_redis_cluster_goes_to_a_backup(tmp_path):
         check_back(redis, tmp_path)
 
 
+def test_packed_messages_go_to_a_backup_in_publish_order(redis, tmp_path):
+    def listed(node):
+        page = ok(node, "/queue/peek", topic="t", limit=1000)
+        counts = ok(node, "/queue/stats", topic="t")
+        return ([(one["message"], one.get("priority")) for one in page["messages"]],
+                counts["published"], counts["acked"])
+
+    with on_redis(redis, tmp_path / "old", size=1) as old:
+        old.wait_ready()
+        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "2", what="format 2")
+        for first in range(0, 900, 100):
+            ok(old["n1"], "/queue/publish", topic="t", messages=[
+                {"data": "x" * 5000 if i % 77 == 0 else i, "priority": i % 3, "ttl_ms": HOUR}
+                for i in range(first, first + 100)])
+        taken = ok(old["n1"], "/queue/consume", topic="t", max=150)["messages"]
+        ok(old["n1"], "/queue/ack", id=taken[-1]["id"])
+        shown = listed(old["n1"])
+    assert len(shown[0]) == 899 and shown[1:] == (900, 1)
+    assert redis("HLEN", "m:q:{t}:state") < 150 and redis("EXISTS", "m:q:{t}:summary") == 1
+    rukun("migrate", url_of(redis), "--to", tmp_path / "backup")
+    with restored(tmp_path / "new", tmp_path / "backup") as new:
+        assert listed(new["n1"]) == shown
+
+
 def states(redis, prefix):
     """Where all messages stand, by topic: failures and hand-outs, too, which no call shows.
     Without their numbers, which are new."""

@@ -207,6 +207,12 @@ static bool on_has_worker_forms(void *context)
     return rk_machine_version(bench->machine) >= RK_WORKERS_VERSION;
 }
 
+static bool on_can_pack(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_PACKED_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -240,7 +246,8 @@ static void twin_open(struct bench *bench)
                .group_of = on_group_of,
                .has_relay = on_has_relay,
                .can_refill = on_can_refill,
-               .has_worker_forms = on_has_worker_forms},
+               .has_worker_forms = on_has_worker_forms,
+               .can_pack = on_can_pack},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

@@ -16,20 +16,10 @@
 -- has moved or is new: in the middle. A key that is nowhere makes it answer TRYAGAIN instead.
 -- Of a call that may make a topic two more may follow: see is_as_told.
 -- layout.def has the arguments and replies.
-local call, format = redis.call, string.format
-local now = math.floor(now_us / 1000)
-
 local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
 local STALE_MIN = 256  -- stale entries in lists that are not worth shedding
-local REPLIES_MAX = 4096
 local SMALL_BYTES = 2 ^ 20 -- a topic or its outboxes may grow to this size in a full Redis
-
-local FIELDS = {
-    'topic', 'levels', 'history', 'extended', -- the others are numbers
-    'order', 'number', 'last', 'count', 'bytes', 'delayed', 'poppable', 'stale', 'published',
-    'delivered', 'acked', 'failed', 'expired', 'paused', 'jobs', 'jobs_bytes', RK_BASIC_SETTINGS
-}
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
@@ -40,7 +30,8 @@ local has_begun = false
 local function begin(grows)
     if has_begun then return end
     has_begun = true
-    if grows then call('RPUSHX', KEYS[RK_KEYS_NONE], '') else call('UNLINK', KEYS[RK_KEYS_NONE]) end
+    if not grows then return call('UNLINK', KEYS[RK_KEYS_NONE]) end
+    redis.call('RPUSHX', KEYS[RK_KEYS_NONE], '') -- the batch script may pass its own `redis`
 end
 
 -- Whether Redis is at maxmemory; false after the first write. If it is not, this takes the place of
@@ -50,11 +41,6 @@ local function lacks_memory()
     local reply = redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
     has_begun = type(reply) ~= 'table'
     return not has_begun and reply.err:find('OOM', 1, true) ~= nil
-end
-
--- %d is several times faster, but has only 32 bits on some platforms.
-local function text(number)
-    return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)
 end
 
 local now_text = text(now)
@@ -73,22 +59,17 @@ end
 
 local function add(topic, field, by) set(topic, field, topic[field] + by) end
 
--- Loads the fields that only topics with routes, outboxes, tenants or a later setting have. Only a
--- topic with the field `extended` is loaded when it is opened, and takes no fast path.
+-- Adds the fields that only topics with routes, outboxes, tenants or a later setting have. A topic
+-- with the field `extended` gets them when it is opened, and takes no fast path.
 local function extension_load(topic)
-    local names = {
-        'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
-        'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_used', 'rate_at',
-        'recheck', 'outbox_due', RK_LATER_SETTINGS
-    }
-    local values = call('HMGET', topic.base .. ':info', unpack(names))
-    local defaults = {RK_LATER_DEFAULTS}
-    for i = 2, #names do
-        local name, value = names[i], values[i]
-        topic[name] = value and value + 0 or defaults[name] or 0
+    for name, default in pairs({
+        dead_topic = '', subscriptions = 0, routes_version = 0, unrouted = 0, outbox = 0,
+        outbox_bytes = 0, seq = 0, watched = 0, watched_at = 0, retired = 0, fair = 0, turn = 0,
+        rate_used = 0, rate_at = 0, recheck = 0, outbox_due = 0, RK_LATER_DEFAULTS
+    }) do
+        topic[name] = topic[name] or default
     end
-    topic.dead_topic, topic.is_extended = values[1] or '', true
-    topic.tenants = topic.fair ~= 0 and fairness()
+    topic.is_extended, topic.tenants = true, topic.fair ~= 0 and fairness()
 end
 
 local function extend(topic)
@@ -100,24 +81,34 @@ end
 -- The topic without its extension. Only read: it may be absent.
 local function topic_read(base, is_dead)
     local prefix = ARGV[RK_ARG_PREFIX]:match('^%d+') + 0
-    local values = call('HMGET', base .. ':info', unpack(FIELDS))
     local topic = {
-        base = base, is_dead = is_dead, changed = {}, is_absent = not values[5],
-        flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3),
-        name = values[1] or '', levels = values[2] or '0', history = values[3] or '',
-        has_extension = values[4], RK_BASIC_DEFAULTS -- only reserve their slots
+        base = base, is_dead = is_dead, changed = {}, topic = '', levels = '0', history = '',
+        flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3), number = 0,
+        last = 0, count = 0, bytes = 0, delayed = 0, poppable = 0, stale = 0, published = 0,
+        delivered = 0, acked = 0, failed = 0, expired = 0, paused = 0, jobs = 0, jobs_bytes = 0,
+        order = false, name = '', is_absent = true, has_summary = false, RK_BASIC_DEFAULTS
     }
-    for i = 5, #FIELDS do
-        local value = values[i]
-        topic[FIELDS[i]] = value and value ~= '0' and value + 0 or 0
+    -- HMGET would scan a small hash once per field.
+    local fields = call('HGETALL', base .. ':info')
+    for i = 1, #fields, 2 do
+        local name, value = fields[i], fields[i + 1]
+        local is_text = name == 'topic' or name == 'levels' or name == 'history' or
+            name == 'dead_topic'
+        topic[name] = is_text and value or value == '0' and 0 or value + 0
     end
-    opened[base] = topic
+    topic.name, topic.is_absent, topic.order = topic.topic, not topic.order, topic.order or 0
+    local summary = call('GET', base .. ':summary') -- see fast/summary.lua
+    if summary then
+        topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,
+            topic.delivered, topic.acked = struct.unpack('<dddddddd', summary)
+    end
+    topic.has_summary, opened[base] = summary, topic
     return topic
 end
 
 local function topic_open(base, is_dead)
     local topic = opened[base] or topic_read(base, is_dead)
-    if topic.has_extension and not topic.is_extended then extension_load(topic) end
+    if topic.extended and not topic.is_extended then extension_load(topic) end
     return topic
 end
 
@@ -143,7 +134,10 @@ local function topic_create(topic, name)
     name = name or ARGV[RK_MADE_NAME]
     topic.is_absent, topic.name = false, name
     set(topic, 'topic', name)
-    for i = 5, #FIELDS do set(topic, FIELDS[i], 0) end
+    for _, field in ipairs({'order', 'last', 'count', 'bytes', 'delayed', 'poppable', 'stale',
+        'published', 'delivered', 'acked', 'failed', 'expired', 'jobs', 'jobs_bytes'}) do
+        set(topic, field, 0)
+    end
     set(topic, 'number', number)
     set_usual(topic)
 end
@@ -158,6 +152,14 @@ end
 
 local function topic_save(topic)
     if topic.unsaved then topic.tenants.save(topic) end
+    if topic.has_summary then
+        for _, field in ipairs({'last', 'order', 'count', 'bytes', 'poppable', 'published',
+            'delivered', 'acked'}) do
+            topic.changed[field] = true
+        end
+        call('DEL', topic.base .. ':summary')
+        topic.has_summary = false
+    end
     local values, size = {}, 0
     for field in pairs(topic.changed) do
         local value = topic[field]
@@ -174,7 +176,9 @@ end
 
 local function finish(answer)
     for _, topic in pairs(opened) do
-        if next(topic.changed) or topic.wakes or topic.unsaved then topic_save(topic) end
+        if next(topic.changed) or topic.wakes or topic.unsaved or topic.is_summary_stale then
+            topic_save(topic)
+        end
     end
     return answer
 end
@@ -188,9 +192,23 @@ local REASON = 'rukun-reason'   -- the header with that of the last failure
 local STATE = '^(.)(.)(.)(.) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
     '(%d+) (%d+) ()'
 
+-- A packed message is ready in its list, or in flight for the first time.
+local function message_unpack(topic, id)
+    local at, number, order, cost, size, priority, expires_at =
+        header_read(call('HGET', topic.base .. ':msg', id) or '')
+    if not at then return nil end
+    local taken = call('HEXISTS', topic.flight, id)
+    return {
+        id = id, state = taken == 1 and 'F' or 'R', place = taken == 1 and '-' or 'l',
+        settled = '-', ghost = '-', number = number, order = order, priority = priority,
+        expires_at = expires_at, attempt = taken, deliveries = taken, failures = 0, cost = cost,
+        size = size, scope = '0', group = '', unique = '', home = '', is_unindexed = taken == 0,
+    }
+end
+
 local function message_load(topic, id)
     local value = call('HGET', topic.base .. ':state', id)
-    if not value then return nil end
+    if not value then return message_unpack(topic, id) end
     local m = {id = id}
     local group_size, unique_size, at
     m.state, m.place, m.settled, m.ghost, m.number, m.order, m.priority, m.expires_at,
@@ -231,8 +249,17 @@ local function message_state(m)
         m.group .. m.unique .. m.home .. message_tail(m)
 end
 
+-- The state overrides the header of a packed message.
 local function message_save(topic, m)
+    if m.is_unindexed then call('ZADD', topic.base .. ':order', text(m.order), m.id) end
     call('HSET', topic.base .. ':state', m.id, message_state(m))
+    topic.is_summary_stale = topic.has_summary
+end
+
+local function body_load(topic, m)
+    local value = call('HGET', topic.base .. ':msg', m.id)
+    local at = header_read(value)
+    return at and value:sub(at) or value
 end
 
 -- A message to publish, from the arguments after ARGV[at].
@@ -335,6 +362,7 @@ local function timer_set(topic, m, at)
         if not first or at < first + 0 then topic.wakes = true end
     end
     call('ZADD', due, text(at), m.id)
+    topic.is_summary_stale = topic.has_summary
 end
 
 local function timer_stop(topic, m) call('ZREM', topic.base .. ':due', m.id) end

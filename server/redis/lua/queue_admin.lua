@@ -127,11 +127,9 @@ local function main()
     if answer then return answer end
     begin(ARGV[RK_ARG_OP] == 'configure' and
         topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1').is_absent)
-    forget()
     answer = admin[ARGV[RK_ARG_OP]](topic_begin())
     if answer[RK_REPLY_STATUS] <= RK_OK then return remember(answer) end
-    forget(true)
-    return answer
+    return forget(answer)
 end
 
 return finish(main())

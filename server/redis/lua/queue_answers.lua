@@ -13,83 +13,44 @@ local function not_yet(at)
     return not is_as_told(at) and {RK_NEEDS_HISTORY, now_us, 0}
 end
 
-local function answers_key() return KEYS[RK_KEYS_TOPIC] .. ':client:' .. ARGV[RK_ARG_CLIENT] end
+-- --- idempotency records; see queue_records.lua
 
-local function forget_below(key, from, below)
-    if below - from <= 64 then
-        local old = {}
-        for seq = from, below - 1 do old[#old + 1] = text(seq) end
-        if #old > 0 then call('HDEL', key, unpack(old)) end
-        return
-    end
-    for _, field in ipairs(call('HKEYS', key)) do
-        local seq = tonumber(field)
-        if seq and seq < below then call('HDEL', key, field) end
-    end
-end
+local record_key = ARGV[RK_ARG_CLIENT] ~= '' and
+    KEYS[RK_KEYS_TOPIC] .. ':client:' .. ARGV[RK_ARG_CLIENT]
+local record_kept, record_live
 
-local first_kept = 0 -- the highest first_unanswered of the client until now
-local forget_from    -- the same, if it rises
-
--- The answer that this request got already, or why it gets none; nil: carry it out. Writes
--- nothing: a full Redis gives old answers, too. A second result is the `short` of remember.
+-- The stored response to this request, or why it is rejected; nil if it is new. Writes nothing, so
+-- that a full Redis also serves retries. A second result is the `short` of remember.
 local function repeated_answer()
-    if ARGV[RK_ARG_CLIENT] == '' then return nil end
-    local key, seq = answers_key(), tonumber(ARGV[RK_ARG_SEQ])
-    local first = tonumber(ARGV[RK_ARG_FIRST_UNANSWERED])
-    local known = call('HMGET', key, 'first', ARGV[RK_ARG_SEQ])
-    local kept = tonumber(known[1])
-    first_kept = kept or 0
-    if kept == nil then
-        if seq < first then
-            return refuse(RK_EINVAL, 'first_unanswered',
-                "first_unanswered is above the request's own seq")
-        end
-        return nil
-    end
-    if seq < math.max(kept, first) then
-        return refuse(RK_EGONE, '', 'the answer to request ' .. ARGV[RK_ARG_SEQ] ..
+    if not record_key then return nil end
+    local known
+    known, record_kept, record_live = record_find(ARGV, record_key, call('MGET', record_key)[1])
+    if not known then return nil end
+    if known == RK_EINVAL then
+        return refuse(known, 'first_unanswered', "first_unanswered is above the request's own seq")
+    elseif known == RK_EGONE then
+        return refuse(known, '', 'the answer to request ' .. ARGV[RK_ARG_SEQ] ..
             ' was given and acknowledged')
+    elseif known == RK_EBUSY then
+        return refuse(known, 'first_unanswered', '4096 answers of this client are kept already')
     end
-    if known[2] then
-        -- Older nodes store no operation.
-        local answer, operation, short = cmsgpack.unpack(known[2])
-        if operation == nil or operation == ARGV[RK_ARG_OP] then return answer, short end
-        return refuse(RK_ERANGE, 'seq', 'the request ID was already used for queue.' .. operation ..
-            '; use a new Idempotency-Key or seq')
-    end
-    if first > kept then
-        forget_from = kept
-    elseif call('HLEN', key) > REPLIES_MAX then
-        return refuse(RK_EBUSY, 'first_unanswered', format(
-            '%d answers of this client are kept already', REPLIES_MAX))
-    end
-    return nil
+    -- Older nodes store no operation.
+    local answer, operation, short = cmsgpack.unpack(known)
+    if operation == nil or operation == ARGV[RK_ARG_OP] then return answer, short end
+    return refuse(RK_ERANGE, 'seq', 'the request ID was already used for queue.' .. operation ..
+        '; use a new Idempotency-Key or seq')
 end
 
--- Answers that the client does not need any more go. The new bound is noted with the answer;
--- is_alone: there will be none.
-local function forget(is_alone)
-    if not forget_from then return end
-    begin()
-    if is_alone then
-        call('HSET', answers_key(), 'first', ARGV[RK_ARG_FIRST_UNANSWERED])
-    else
-        forget_below(answers_key(), forget_from, tonumber(ARGV[RK_ARG_FIRST_UNANSWERED]))
+-- Ends a request whose response is not stored.
+local function forget(answer)
+    if record_kept and ARGV[RK_ARG_FIRST_UNANSWERED] + 0 > record_kept then
+        begin()
+        record_store(ARGV, record_key, record_kept, record_live)
     end
+    return answer
 end
 
--- short: what to store in place of the answer. An older node cannot expand it, and finds the
--- status unknown_outcome instead.
 local function remember(answer, short)
-    if ARGV[RK_ARG_CLIENT] ~= '' then
-        local key = answers_key()
-        -- Requests may come late: the bound of one of them is no news.
-        local first = text(math.max(first_kept, tonumber(ARGV[RK_ARG_FIRST_UNANSWERED])))
-        call('HSET', key, 'first', first, ARGV[RK_ARG_SEQ], short and
-            cmsgpack.pack({RK_EUNKNOWN, 0, 0}, ARGV[RK_ARG_OP], short) or
-            cmsgpack.pack(answer, ARGV[RK_ARG_OP]))
-        call('PEXPIRE', key, ARGV[RK_ARG_KEEP_MS])
-    end
+    if record_key then record_store(ARGV, record_key, record_kept, record_live, answer, short) end
     return answer
 end

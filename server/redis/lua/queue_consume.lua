@@ -1,5 +1,6 @@
 -- queue.consume. The answer has how many more messages there are, in how many ms to look again
--- (-1: nothing is due), and the deliveries. A retry gets a status in place of one that has ended.
+-- (-1: nothing is due, or there are deliveries), and the deliveries. A retry gets a status in place
+-- of one that has ended.
 local flags = ARGV[RK_CONSUME_FLAGS] or ''
 local is_group_batch, has_details = flags:find('g'), flags:find('d')
 -- Of each delivery: the message id alone, or id, attempt and home unless those are 1 and ''.
@@ -37,7 +38,7 @@ end
 
 -- core/state has the same rule for `alone` in rk_message_show.
 local function delivery_show(topic, m)
-    local body = call('HGET', topic.base .. ':msg', m.id)
+    local body = body_load(topic, m)
     local has_times = has_details and m.first_at
     local is_last = m.timeouts and is_worn_out(topic, m)
     local is_alone = is_last or m.timeouts == 2
@@ -136,16 +137,12 @@ local function main()
     local answer, stored = repeated_answer()
     if stored then return refill(stored) end
     if answer then return answer end
-    forget()
     local topic = topic_begin()
     local out = {}
     local has_some = topic.paused == 0 and topic.poppable > 0
     answer = has_some and topic.is_extended and topic.dead_topic ~= '' and
         outboxes().unwatched(topic)
-    if answer then
-        forget(true)
-        return answer
-    end
+    if answer then return forget(answer) end
     topic.wakes = false -- what became ready is taken here, or told by `left`
     if has_some then
         local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
@@ -164,10 +161,8 @@ local function main()
         -- The waiting consumers of all nodes have to learn when the rate allows more.
         if rate_wait_ms and #out > 0 then topic.wakes = true end
     end
-    answer = answer_of(left, due_in(topic, rate_wait_ms), unpack(out))
-    if #out > 0 then return remember(answer, names) end
-    forget(true)
-    return answer
+    if #out > 0 then return remember(answer_of(left, -1, unpack(out)), names) end
+    return forget(answer_of(left, due_in(topic, rate_wait_ms)))
 end
 
 return finish(main())

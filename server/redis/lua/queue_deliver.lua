@@ -1,6 +1,6 @@
 -- internal.deliver. The response has the number of messages that were stored or dropped, and
 -- then the index of each whose unique key was a duplicate.
--- queue_deliver_fast.lua has the watermarks and a fast path.
+-- fast/deliver.lua has the watermarks and a fast path.
 local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
 
 local mark_keys, marks = marks_load()

@@ -101,7 +101,7 @@ function letters()
     end
 
     function letter.bury(topic, m, at)
-        local body, headers, note = call('HGET', topic.base .. ':msg', m.id), {}, nil
+        local body, headers, note = body_load(topic, m), {}, nil
         local moves_on = topic.is_extended and topic.dead_topic ~= ''
         if has_worker_forms then
             if m.settled ~= 's' then headers[1] = {REASON, REASON_TIMEOUT} end
@@ -193,7 +193,7 @@ function letters()
 
     -- Moves a message of `from` to an outbox of `topic`. The caller flushes that.
     function letter.send(topic, from, m, to)
-        local body = call('HGET', from.base .. ':msg', m.id)
+        local body = body_load(from, m)
         local values = values_of(body)
         local headers, returns = obsolete_headers(values), values[LETTER] and to == m.source
         if (m.source or '') ~= '' then table.insert(headers, {ORIGIN}) end

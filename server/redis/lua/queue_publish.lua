@@ -36,7 +36,6 @@ local function main()
         not_ready(topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1'))
     if answer then return answer end
     begin(true)
-    forget()
     return remember(publish(topic_begin()))
 end
 

@@ -105,30 +105,30 @@ end
 
 local function show(topic, m)
     local due_at = m.state ~= 'R' and call('ZSCORE', topic.base .. ':due', m.id) or 0
-    return {m.id, m.attempt, m.priority, m.group, call('HGET', topic.base .. ':msg', m.id),
+    return {m.id, m.attempt, m.priority, m.group, body_load(topic, m),
         m.tenant or '', m.state, published_ms(job_home(topic, m), m), due_at + 0}
 end
 
 -- The ids of a page, and the last id that was examined if more follow.
 local function page_ids(topic, from, limit, state)
-    local ids, order = {}, topic.base .. ':order'
-    local in_flight = call('HLEN', topic.flight)
+    local ids, in_flight = {}, call('HLEN', topic.flight)
     local counts = {D = topic.delayed, F = in_flight, R = topic.count - topic.delayed - in_flight}
     local all = counts[state]
     limit = math.min(limit, all or limit)
-    local first = call('ZCOUNT', order, '-inf', from)
-    local last, last_id = first + (state == '' and limit or PEEK_EXAMINED_MAX), nil
-    while first < math.min(last, topic.count) and #ids < limit do
-        local batch = call('ZRANGE', order, first, math.min(first + 512, last) - 1)
-        if #batch == 0 then break end
+    local left, last_id = state == '' and limit or PEEK_EXAMINED_MAX, nil
+    while left > 0 and #ids < limit do
+        local batch, orders, is_indexed = messages_after(topic, from, math.min(left, 512))
+        if #batch == 0 then return ids end
         local states = state ~= '' and call('HMGET', topic.base .. ':state', unpack(batch))
         for i, id in ipairs(batch) do
             if #ids == limit then break end
-            if not states or states[i]:sub(1, 1) == state then ids[#ids + 1] = id end
-            first, last_id = first + 1, id
+            if not states or (states[i] or is_indexed[id] and 'F' or 'R'):sub(1, 1) == state then
+                ids[#ids + 1] = id
+            end
+            left, from, last_id = left - 1, orders[i], id
         end
     end
-    return ids, first < topic.count and #ids ~= all and last_id
+    return ids, #ids ~= all and #messages_after(topic, from, 1) > 0 and last_id
 end
 
 -- The answer goes on with the id after which the next page begins or '', and the messages.
@@ -140,11 +140,11 @@ local function peek(topic)
         end
         return answer_of('', show(topic, m))
     end
-    local from = '-inf'
+    local from = 0
     if ARGV[RK_PEEK_AFTER] ~= '' then
         local m = message_load(topic, ARGV[RK_PEEK_AFTER])
         if not m then return refuse(RK_EGONE, 'after', 'that message is gone') end
-        from = text(m.order)
+        from = m.order
     end
     local limit, bytes_max, bytes = ARGV[RK_PEEK_LIMIT] + 0, ARGV[RK_PEEK_BYTES] + 0, 0
     local ids, after = page_ids(topic, from, limit, ARGV[RK_PEEK_STATE])
@@ -204,7 +204,7 @@ local function job_now(home, topic, m, job)
     if m.attempt ~= job.attempts then job.consumer, job.taken = '', 0 end
     job.topic, job.state, job.reason = topic.name, states[m.state], ''
     job.attempts, job.failures, job.published = m.attempt, m.failures, published_ms(home, m)
-    local _, headers = body_parts(call('HGET', topic.base .. ':msg', m.id))
+    local _, headers = body_parts(body_load(topic, m))
     for _, header in ipairs(headers) do
         if header.name == REASON then job.reason = header.value end
     end

@@ -18,7 +18,7 @@ end
 
 local function revive(m, from, to, keeps_source)
     detach(from, m)
-    local stored = call('HGET', from.base .. ':msg', m.id)
+    local stored = body_load(from, m)
     call('HDEL', from.base .. ':msg', m.id)
     settle_home(m, from, to)
     if m.tenant and not keeps_source then m.source = '' end
@@ -150,11 +150,9 @@ local function main()
     local answer = repeated_answer()
     if answer then return answer end
     begin()
-    forget()
     answer = run(topic_begin())
     if answer[RK_REPLY_STATUS] <= RK_OK then return remember(answer) end
-    forget(true)
-    return answer
+    return forget(answer)
 end
 
 return finish(main())

@@ -74,7 +74,7 @@ function relay.outbox_trim(topic)
     return answer
 end
 
--- The watermark of stream 0 applies to all streams: see queue_deliver_fast.lua.
+-- The watermark of stream 0 applies to all streams: see fast/deliver.lua.
 function relay.watermark(topic)
     begin()
     for _, stream in ipairs({'0', ARGV[RK_MARK_HISTORY]}) do

@@ -65,7 +65,7 @@ end
 
 -- The reason becomes a header, in place of an earlier one.
 local function note(topic, m, reason)
-    local noted = with_headers(call('HGET', topic.base .. ':msg', m.id), {{REASON, reason}})
+    local noted = with_headers(body_load(topic, m), {{REASON, reason}})
     call('HSET', topic.base .. ':msg', m.id, noted)
     local cost = cost_of(m, noted)
     add(topic, 'bytes', cost - m.cost)
@@ -248,16 +248,12 @@ local function main()
     if answer then return answer end
     is_full = lacks_memory()
     begin(is_full and grows())
-    forget()
     local home = topic_begin()
     if has_foreign(home) then
         return remember(refuse(RK_EDENIED, 'id', 'the token may not use the topic of a message'))
     end
     answer = unwatched(home)
-    if answer then
-        forget(true)
-        return answer
-    end
+    if answer then return forget(answer) end
     local one = settle[operation]
     local statuses = {}
     if operation == 'ack' then find_displaced(home) end

@@ -24,6 +24,7 @@ struct rk_export {
     struct rk_export_topic *topics, **last;
     struct rk_export_topic *topic;   /* whose messages are read */
     struct rk_content_routes routes; /* of that topic */
+    struct rk_redis_script script;
     uint64_t cursor;
     uint32_t node; /* being scanned */
     struct rk_buf text, key;

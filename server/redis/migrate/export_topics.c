@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 256, SUFFIX_SIZE = 16, BODIES_BYTES = 4 << 20 };
+extern const char rk_lua_queue_export[];
 
 /* --- the list of topics --------------------------------------------------------------- */
 
@@ -68,10 +68,31 @@ static void on_names(void *context, const struct redisReply *reply)
 
 /* --- a topic -------------------------------------------------------------------------- */
 
-static void on_flight(void *context, const struct redisReply *reply)
+/* Runs queue_export.lua on export->topic, and waits for the response. */
+static enum rk_status script_run(struct rk_export *export, const char *op,
+                                 rk_offline_heard *heard)
 {
-    struct rk_export *export = context;
-    export->cursor = rk_export_number(reply);
+    const struct rk_export_topic *topic = export->topic;
+    char prefix_size[24], after[24];
+    (void)snprintf(prefix_size, sizeof(prefix_size), "%zu", export->prefix_size);
+    (void)snprintf(after, sizeof(after), "%llu", (unsigned long long)export->cursor);
+    const struct rk_slice args[RK_EXPORT_END] = {
+        [RK_ARG_OP] = rk_slice_of_string(op),
+        [RK_ARG_PREFIX] = rk_slice_of_string(prefix_size),
+        [RK_EXPORT_AFTER] = rk_slice_of_string(after)};
+    rk_buf_reset(&export->key);
+    rk_buf_append_slice(&export->key, topic->key);
+    rk_buf_append_string(&export->key, RK_TOPIC_NONE_SUFFIX);
+    if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
+    /* The missing key makes Redis Cluster postpone the script while the slot migrates. */
+    const struct rk_slice keys[] = {topic->key, rk_buf_slice(&export->key)};
+    const struct rk_redis_eval eval = {.script = &export->script,
+                                       .keys = keys,
+                                       .key_count = 2,
+                                       .args = args,
+                                       .arg_count = RK_EXPORT_END};
+    enum rk_status status = rk_offline_eval(export->offline, &eval, heard, export);
+    return status == RK_OK ? rk_offline_drain(export->offline) : status;
 }
 
 static uint64_t number_of(const struct redisReply *info, const char *name)
@@ -87,13 +108,14 @@ static uint64_t number_of(const struct redisReply *info, const char *name)
 static void on_info(void *context, const struct redisReply *info)
 {
     struct rk_export *export = context;
-    uint64_t delivered = number_of(info, "delivered");
+    uint64_t delivered = number_of(info, "delivered"),
+             in_flight = number_of(info, "in_flight");
     struct rk_content content = {
         .kind = RK_CONTENT_TOPIC,
         .name = export->topic->name,
         .topic = {.settings = {RK_TOPIC_SETTINGS(SETTING_OF)},
                   .published = number_of(info, "published"),
-                  .delivered = delivered > export->cursor ? delivered - export->cursor : 0,
+                  .delivered = delivered > in_flight ? delivered - in_flight : 0,
                   .acked = number_of(info, "acked"),
                   .failed = number_of(info, "failed"),
                   .expired = number_of(info, "expired"),
@@ -106,26 +128,6 @@ static void on_info(void *context, const struct redisReply *info)
                                    .unrouted = number_of(info, "unrouted")};
     if (rk_export_field(info, "order") == NULL) return; /* it was listed, and never made */
     rk_export_give(export, &content, RK_SLICE_EMPTY);
-}
-
-static enum rk_status topic_read(struct rk_export *export)
-{
-    struct rk_slice args[] = {RK_SLICE_LITERAL("HLEN"), RK_SLICE_EMPTY};
-    rk_buf_reset(&export->key);
-    rk_topic_key(&export->key, export->prefix, "q:inflight:", export->topic->name);
-    args[1] = rk_buf_slice(&export->key);
-    if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-    enum rk_status status = rk_export_ask(export, args, 2, on_flight, export);
-    if (status == RK_OK) status = rk_offline_drain(export->offline);
-    if (status != RK_OK) return status;
-    rk_buf_reset(&export->key);
-    rk_buf_append(&export->key, export->topic->key.data, export->topic->key.size);
-    rk_buf_append_string(&export->key, ":info");
-    args[0] = RK_SLICE_LITERAL("HGETALL");
-    args[1] = rk_buf_slice(&export->key);
-    if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-    status = rk_export_ask(export, args, 2, on_info, export);
-    return status == RK_OK ? rk_offline_drain(export->offline) : status;
 }
 
 /* --- messages ------------------------------------------------------------------------- */
@@ -153,8 +155,7 @@ static void tail_parse(const char *at, const char *end, struct rk_content_messag
 
 /* What message_save of queue.lua writes: four letters, twelve numbers, then group, unique
  * key and home with the sizes that the last two numbers say. */
-static bool state_parse(struct rk_slice text, struct rk_content_message *out, char *state,
-                        uint64_t *cost)
+static bool state_parse(struct rk_slice text, struct rk_content_message *out, char *state)
 {
     enum { LETTERS = 4, NUMBERS = 12 };
     const char *at = (const char *)text.data, *end = at + text.size;
@@ -180,7 +181,6 @@ static bool state_parse(struct rk_slice text, struct rk_content_message *out, ch
     out->attempt = (uint32_t)numbers[4];
     out->deliveries = (uint32_t)numbers[5];
     out->failures = (uint32_t)numbers[6];
-    *cost = numbers[7];
     out->unique_scope = (uint8_t)numbers[9];
     out->group = rk_slice_of(at, numbers[10]);
     out->unique_key = rk_slice_of(at + numbers[10], numbers[11]);
@@ -200,188 +200,57 @@ static bool body_parse(struct rk_slice body, struct rk_content *out)
     return true;
 }
 
-/* One message: its id, state, body, and when it is due. */
-struct line {
-    struct rk_export *export;
-    struct rk_buf id, state, body;
-    uint64_t due;
-};
-
-static void on_due(void *context, const struct redisReply *reply)
-{
-    struct line *line = context;
-    line->due = reply->type == REDIS_REPLY_STRING ? strtoull(reply->str, NULL, 10) : 0;
-}
-
-static void hold(struct rk_buf *out, const struct redisReply *reply)
-{
-    struct rk_slice text = rk_export_text(reply);
-    rk_buf_reset(out);
-    rk_buf_append(out, text.data, text.size);
-}
-
-static void on_ids(void *context, const struct redisReply *reply)
-{
-    struct line *lines = context;
-    for (size_t i = 0; i < PAGE; i++)
-        hold(&lines[i].id, i < reply->elements ? reply->element[i] : NULL);
-}
-
-static void on_states(void *context, const struct redisReply *reply)
-{
-    struct line *lines = context;
-    for (size_t i = 0; i < PAGE && i < reply->elements; i++)
-        hold(&lines[i].state, reply->element[i]);
-}
-
-static void on_body(void *context, const struct redisReply *reply)
-{
-    struct line *line = context;
-    hold(&line->body, reply);
-}
-
-static struct rk_slice part_key(struct rk_export *export, const char *suffix)
-{
-    rk_buf_reset(&export->key);
-    rk_buf_append(&export->key, export->topic->key.data, export->topic->key.size);
-    rk_buf_append_string(&export->key, suffix);
-    return rk_buf_slice(&export->key);
-}
-
-static void line_give(struct rk_export *export, const struct line *line)
+static void line_give(struct rk_export *export, const struct redisReply *line)
 {
     struct rk_content content = {.kind = RK_CONTENT_MESSAGE, .name = export->topic->name};
     struct rk_content_message *message = &content.message;
+    struct rk_slice id = rk_answer_text_at(line, RK_EXPORTED_ID);
     char state = '\0';
-    uint64_t cost = 0;
-    if (!state_parse(rk_buf_slice(&line->state), message, &state, &cost) ||
-        !body_parse(rk_buf_slice(&line->body), &content)) {
+    if (line->elements != RK_EXPORTED_END ||
+        !state_parse(rk_answer_text_at(line, RK_EXPORTED_STATE), message, &state) ||
+        !body_parse(rk_answer_text_at(line, RK_EXPORTED_BODY), &content)) {
         (void)rk_offline_fail(export->offline, RK_ECORRUPT, "message %.*s is malformed",
-                              (int)line->id.size, (const char *)line->id.data);
+                              (int)id.size, (const char *)id.data);
         return;
     }
     if (state == 'D') {
         message->is_delayed = message->is_absolute = true;
-        message->delay = line->due;
+        message->delay = rk_export_number(line->element[RK_EXPORTED_DUE_AT]);
     } else if (state == 'F') {
         message->is_settled = true;
         if (message->deliveries > 0) message->deliveries--;
     }
-    rk_export_give(export, &content, rk_buf_slice(&line->id));
+    export->cursor = rk_answer_number(line, RK_EXPORTED_ORDER);
+    rk_export_give(export, &content, id);
 }
 
-static enum rk_status states_fetch(struct rk_export *export, struct line *lines,
-                                   uint32_t count)
+/* The cursor is 0 after the last page. */
+static void on_page(void *context, const struct redisReply *reply)
 {
-    struct rk_slice args[PAGE + 2] = {RK_SLICE_LITERAL("HMGET"),
-                                      part_key(export, ":state")};
-    for (uint32_t i = 0; i < count; i++)
-        args[i + 2] = rk_buf_slice(&lines[i].id);
-    if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-    enum rk_status status = rk_export_ask(export, args, count + 2, on_states, lines);
-    return status == RK_OK ? rk_offline_drain(export->offline) : status;
+    struct rk_export *export = context;
+    export->cursor = 0;
+    for (size_t i = 0; i < reply->elements; i++)
+        line_give(export, reply->element[i]);
 }
 
-/* How many of the messages are read at once. Their states include their sizes. */
-static uint32_t batch_count(const struct line *lines, uint32_t count)
+static enum rk_status topic_read(struct rk_export *export)
 {
-    uint32_t taken = 0;
-    for (uint64_t bytes = 0; taken < count && bytes < BODIES_BYTES; taken++) {
-        struct rk_content_message message = {0};
-        uint64_t cost = 0;
-        char state = '\0';
-        if (state_parse(rk_buf_slice(&lines[taken].state), &message, &state, &cost))
-            bytes += cost;
+    enum rk_status status = script_run(export, "topic", on_info);
+    export->cursor = 0;
+    while (status == RK_OK) {
+        status = script_run(export, "messages", on_page);
+        if (export->cursor == 0) break;
     }
-    return taken;
-}
-
-static enum rk_status bodies_fetch(struct rk_export *export, struct line *lines,
-                                   uint32_t count)
-{
-    enum rk_status status = RK_OK;
-    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
-        const struct rk_slice body[] = {RK_SLICE_LITERAL("HGET"), part_key(export, ":msg"),
-                                        rk_buf_slice(&lines[i].id)};
-        status = rk_export_ask(export, body, 3, on_body, &lines[i]);
-        if (status != RK_OK || lines[i].state.size == 0 || lines[i].state.data[0] != 'D')
-            continue;
-        const struct rk_slice due[] = {RK_SLICE_LITERAL("ZSCORE"), part_key(export, ":due"),
-                                       rk_buf_slice(&lines[i].id)};
-        status = rk_export_ask(export, due, 3, on_due, &lines[i]);
-    }
-    return status == RK_OK ? rk_offline_drain(export->offline) : status;
-}
-
-static enum rk_status batch_give(struct rk_export *export, struct line *lines,
-                                 uint32_t count)
-{
-    enum rk_status status = bodies_fetch(export, lines, count);
-    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
-        if (rk_buf_check(&lines[i].state) != RK_OK || rk_buf_check(&lines[i].body) != RK_OK)
-            return rk_export_memory(export);
-        line_give(export, &lines[i]);
-        rk_buf_fini(&lines[i].body);
-        status = export->offline->status;
-    }
-    return status;
-}
-
-static enum rk_status page_read(struct rk_export *export, struct line *lines,
-                                uint64_t first, uint32_t *count)
-{
-    char from[24], to[24];
-    int from_size = snprintf(from, sizeof(from), "%llu", (unsigned long long)first);
-    int to_size = snprintf(to, sizeof(to), "%llu", (unsigned long long)first + PAGE - 1);
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("ZRANGE"), part_key(export, ":order"),
-                                    rk_slice_of(from, (size_t)from_size),
-                                    rk_slice_of(to, (size_t)to_size)};
-    if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-    enum rk_status status = rk_export_ask(export, args, 4, on_ids, lines);
-    if (status == RK_OK) status = rk_offline_drain(export->offline);
-    *count = 0;
-    while (*count < PAGE && lines[*count].id.size != 0)
-        ++*count;
-    if (status == RK_OK && *count > 0) status = states_fetch(export, lines, *count);
-    for (uint32_t at = 0, batch; status == RK_OK && at < *count; at += batch) {
-        batch = batch_count(lines + at, *count - at);
-        status = batch_give(export, lines + at, batch);
-    }
-    return status;
-}
-
-static enum rk_status messages_read(struct rk_export *export, struct line *lines)
-{
-    uint64_t first = 0;
-    for (;;) {
-        uint32_t count = 0;
-        enum rk_status status = page_read(export, lines, first, &count);
-        if (status != RK_OK || count < PAGE) return status;
-        first += count;
-    }
+    return status == RK_OK ? rk_export_outboxes(export) : status;
 }
 
 enum rk_status rk_export_topics(struct rk_export *export)
 {
-    struct line *lines = rk_calloc(PAGE, sizeof(*lines));
-    if (lines == NULL) return rk_export_memory(export);
-    for (uint32_t i = 0; i < PAGE; i++) {
-        rk_buf_init(&lines[i].id);
-        rk_buf_init(&lines[i].state);
-        rk_buf_init(&lines[i].body);
-    }
+    export->script = RK_REDIS_SCRIPT(queue_export);
+    rk_redis_script_init(&export->script);
     enum rk_status status = rk_export_hash(export, "{q:topics}", on_names);
     export->topic = export->topics;
-    for (; status == RK_OK && export->topic != NULL; export->topic = export->topic->next) {
+    for (; status == RK_OK && export->topic != NULL; export->topic = export->topic->next)
         status = topic_read(export);
-        if (status == RK_OK) status = messages_read(export, lines);
-        if (status == RK_OK) status = rk_export_outboxes(export);
-    }
-    for (uint32_t i = 0; i < PAGE; i++) {
-        rk_buf_fini(&lines[i].id);
-        rk_buf_fini(&lines[i].state);
-        rk_buf_fini(&lines[i].body);
-    }
-    rk_free(lines);
     return status;
 }

@@ -109,17 +109,23 @@ static void say_refusal(struct rk_store *store)
     rk_store_log(store, RK_REDIS_ERROR, "%s", store->refusal);
 }
 
+static uint64_t format_wanted(const struct rk_store *store)
+{
+    bool can_pack = store->io.can_pack != NULL && store->io.can_pack(store->io.context);
+    return can_pack ? RK_STORE_FORMAT_PACKED : RK_STORE_FORMAT;
+}
+
 static void meta_known(struct rk_store *store, const struct redisReply *reply)
 {
     const char *cluster = store->io.cluster(store->io.context);
     const struct redisReply *held = reply->element[1];
     uint64_t format = number_of(reply->element[0]);
     store->refusal[0] = '\0';
-    if (format != RK_STORE_FORMAT)
+    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_PACKED)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
-                       "; this node supports format %d",
-                       format, RK_STORE_FORMAT);
+                       "; this node supports formats up to %d",
+                       format, RK_STORE_FORMAT_PACKED);
     else if (held->type == REDIS_REPLY_STRING &&
              strcmp(held->str, RK_STORE_UNFINISHED) == 0)
         (void)snprintf(
@@ -141,6 +147,7 @@ static void meta_known(struct rk_store *store, const struct redisReply *reply)
         store->said[0] = '\0';
         if (history != store->last_history) rk_queues_forget(store);
         store->history = store->last_history = history;
+        store->format = format;
         store->meta_known_ms = rk_store_now();
     }
     struct rk_list ready;
@@ -177,13 +184,13 @@ static void meta_ask(struct rk_store *store)
     (void)clock_gettime(CLOCK_REALTIME, &now);
     rk_random_init(&random, (uint64_t)now.tv_nsec ^ (uint64_t)(uintptr_t)store);
     rk_random_init(&random, rk_random_next(&random) ^ (uint64_t)now.tv_sec);
-    char history[24];
+    char history[24], format[24];
+    (void)snprintf(format, sizeof(format), "%" PRIu64, format_wanted(store));
     /* Below 2^63, as those of clusters; never 0. */
     (void)snprintf(history, sizeof(history), "%" PRIu64, rk_random_next(&random) >> 1 | 1);
     struct rk_slice key = rk_buf_slice(&store->meta_key);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("1"), rk_slice_of_string(cluster),
+    struct rk_slice args[] = {rk_slice_of_string(format), rk_slice_of_string(cluster),
                               rk_slice_of_string(history)};
-    _Static_assert(RK_STORE_FORMAT == 1, "args[0] is the format");
     struct rk_redis_eval eval = {
         .script = &store->scripts[RK_SCRIPT_META],
         .keys = &key,
@@ -286,6 +293,9 @@ static void on_tick(evutil_socket_t fd, short what, void *context)
     rk_store_look(store);
     uint64_t next_ms = now + TICK_MS;
     if (store->history != 0) {
+        if (store->format < format_wanted(store) &&
+            now >= store->meta_asked_ms + META_FRESH_MS)
+            meta_ask(store);
         rk_grace_tick(store, now);
         uint64_t queues_ms = rk_queues_tick(store, now);
         if (queues_ms < next_ms) next_ms = queues_ms;

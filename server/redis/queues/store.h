@@ -17,6 +17,7 @@ struct rk_store;
 
 enum {
     RK_STORE_FORMAT = 1,                 /* of the keys; stands in rukun:meta */
+    RK_STORE_FORMAT_PACKED = 2,          /* the newest one, which includes the first */
     RK_STORE_CALLS_MAX = 1 << 17,        /* under way at once; more are refused (busy) */
     RK_STORE_DEADLINE_MARGIN_MS = 10000, /* past wait_ms, for calls without a deadline */
     RK_STORE_KEEP_MS = 660000,           /* answers are kept so long for repeats */
@@ -58,6 +59,8 @@ struct rk_store_io {
     /* Whether all nodes know the stored forms of RK_WORKERS_VERSION. May be NULL if they do
      * not. */
     bool (*has_worker_forms)(void *context);
+    /* Whether all nodes know RK_STORE_FORMAT_PACKED. May be NULL if they do not. */
+    bool (*can_pack)(void *context);
 };
 
 struct rk_store_options {

@@ -167,7 +167,10 @@ struct rk_slice rk_grace_argument(struct rk_store *store, struct rk_slice key)
             size += snprintf(text + size, sizeof(text) - (size_t)size,
                              "+%" PRIu64 " %" PRIu64, grace->ends_ms - now, grace->id);
     }
-    if (store->io.has_worker_forms != NULL && store->io.has_worker_forms(store->io.context))
+    bool is_packed = store->format >= RK_STORE_FORMAT_PACKED;
+    if (is_packed) text[size++] = 'p';
+    if (is_packed || (store->io.has_worker_forms != NULL &&
+                      store->io.has_worker_forms(store->io.context)))
         text[size++] = 'w';
     return rk_arena_copy(&store->args, rk_slice_of(text, (size_t)size));
 }

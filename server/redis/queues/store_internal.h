@@ -150,6 +150,7 @@ struct rk_store {
     struct rk_buf meta_key; /* of rukun:meta, with the prefix */
     uint64_t history;       /* 0: the meta data is not known */
     uint64_t last_history;  /* before that */
+    uint64_t format;        /* in rukun:meta */
     uint64_t meta_id;       /* its command under way */
     uint64_t meta_retry_ms;
     uint64_t meta_asked_ms; /* when Redis was asked for it last */

@@ -322,6 +322,11 @@ static bool has_worker_forms(void *context)
     return has_version(context, RK_WORKERS_VERSION);
 }
 
+static bool can_pack(void *context)
+{
+    return has_version(context, RK_PACKED_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -431,7 +436,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
                on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms},
+               has_worker_forms, can_pack},
     };
     return rk_store_new(&engine->store, &options);
 }

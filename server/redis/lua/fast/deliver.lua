@@ -44,7 +44,7 @@ local function are_plain()
 end
 
 local function is_plain(topic)
-    if topic.has_extension then return false end
+    if topic.extended then return false end
     if topic.is_absent then return is_as_told(RK_KEYS_END + 1) end
     return topic.number ~= 0 and topic.history == ARGV[RK_MADE_HISTORY] and
         topic.ttl_ms + topic.messages_max + topic.bytes_max == 0 and
@@ -66,9 +66,12 @@ local function deliver_plain(topic)
     end
     begin(count > 0 and topic.bytes >= SMALL_BYTES) -- see allowed_when_full
     if count > 0 then
-        local _, last = append(ARGV, RK_ORIGIN_END, #ARGV, repeats, topic.base, topic.number,
-            topic.last, topic.order, '0')
-        set(topic, 'last', last)
+        local summary = {
+            [RK_SUMMARY_LAST] = topic.last, [RK_SUMMARY_ORDER] = topic.order,
+            [RK_SUMMARY_NUMBER] = topic.number, [RK_SUMMARY_TTL_MS] = 0, [RK_SUMMARY_TOP] = 0,
+        }
+        append(ARGV, RK_ORIGIN_END, #ARGV, repeats, topic.base, summary)
+        set(topic, 'last', summary[RK_SUMMARY_LAST])
         for _, field in ipairs({'order', 'published', 'count', 'poppable'}) do
             add(topic, field, count)
         end

@@ -1,0 +1,70 @@
+-- The fast path of queue.ack. queue_batch.lua describes its interface.
+
+local function is_in_scope(scope, name)
+    for prefix in scope:gmatch('%Z+') do
+        if name:sub(1, #prefix) == prefix then return true end
+    end
+    return false
+end
+
+-- The IDs, the cost of the messages with a state, and the IDs of the others. nil unless all are
+-- distinct, and each with a state is simple and in flight with that attempt.
+local function receipts_read(a, base, n, has_states)
+    local ids, seen, cost = {''}, n > 1 and {}, 0
+    for i = 1, n do
+        local id = a[RK_SETTLE_END - RK_RECEIPT_END + RK_RECEIPT_ID + RK_RECEIPT_END * i]
+        if seen then
+            if seen[id] then return nil end
+            seen[id] = true
+        end
+        ids[i] = id
+    end
+    local states = has_states and call('HMGET', base .. ':state', unpack(ids))
+    local packed = states and {} or ids
+    for i = 1, n do
+        local attempt, its_cost, tail = '1', 0, ''
+        if states and states[i] then
+            attempt, its_cost, tail = states[i]:match(
+                '^F%-%-%- %d+ %d+ %d %d+ (%d+) %d+ %d+ (%d+) %d+ 0 0 0 (%z?%z?%z?)[%d ]*$')
+        elseif states then
+            packed[#packed + 1] = ids[i]
+        end
+        local given = a[RK_SETTLE_END - RK_RECEIPT_END + RK_RECEIPT_ATTEMPT + RK_RECEIPT_END * i]
+        if attempt ~= given or #tail % 3 ~= 0 then return nil end
+        cost = cost + its_cost
+    end
+    return ids, cost, packed
+end
+
+return function(a, last, base, s)
+    local has_scope = (last - RK_SETTLE_END) % RK_RECEIPT_END == 1
+    if not RK_ONLY(a, 0, 'SETTLE', 'DELAY_MS BURY REASON VALUE') or
+        (has_scope and not is_in_scope(a[last], call('HGET', base .. ':info', 'topic'))) then
+        return nil
+    end
+    local n, flight = (last - RK_SETTLE_END - (has_scope and 1 or 0)) / RK_RECEIPT_END,
+        a[last + RK_KEYS_FLIGHT]
+    local ids, cost, packed = receipts_read(a, base, n, s[RK_SUMMARY_HAS_STATES] == 1)
+    if not ids then return nil end
+    local values = packed[1] and call('HMGET', base .. ':msg', unpack(packed))
+    local taken = packed[1] and n > 1 and call('HMGET', flight, unpack(packed))
+    for i = 1, #packed do
+        local at, _, _, its_cost = header_read(values[i] or '')
+        if not at or (taken and not taken[i]) then return nil end
+        cost = cost + its_cost
+    end
+    -- This also checks that a single packed message is in flight.
+    if call('HDEL', flight, unpack(ids)) == 0 then return nil end
+    if #packed < n then call('HDEL', base .. ':state', unpack(ids)) end
+    call('ZREM', base .. ':order', unpack(ids))
+    call('ZREM', base .. ':due', unpack(ids))
+    call('HDEL', base .. ':msg', unpack(ids))
+    s[RK_SUMMARY_COUNT], s[RK_SUMMARY_BYTES] = s[RK_SUMMARY_COUNT] - n, s[RK_SUMMARY_BYTES] - cost
+    s[RK_SUMMARY_ACKED] = s[RK_SUMMARY_ACKED] + n
+    if s[RK_SUMMARY_COUNT] == 0 then
+        s[RK_SUMMARY_DUE_AT], s[RK_SUMMARY_HAS_STATES] = math.huge, 0
+    end
+    local response = {RK_OK, now_us, 0, RK_OK}
+    for i = 2, n do response[RK_REPLY_END + i] = RK_OK end
+    return response, true
+end

@@ -1,0 +1,61 @@
+-- Part of the fast paths of publish and deliver, after queue_id_format.lua: adds simple messages to
+-- a simple topic. The general scripts must see exactly what queue_enter.lua would have stored.
+
+-- Stores the messages among the arguments `a`, one every `step` up to `last`, except those whose
+-- offset is in `skipped`. Updates the summary `s`, except for its counts. Returns the response of a
+-- publish.
+local function append(a, step, last, skipped, base, s)
+    local response, priorities, bodies, states, orders, timers = {RK_OK, now_us, 0, ''}, {''}
+    local head, crc = a[RK_ENTER_ID_HEAD], a[RK_ENTER_ID_CRC] + 0
+    local bits, bit_count = a[RK_ENTER_ID_BITS] + 0, a[RK_ENTER_ID_BIT_COUNT] + 0
+    -- Reading a header reads the body too, so only small messages are packed.
+    local n, order, packed_cost_max = 0, s[RK_SUMMARY_ORDER], may_pack(a) and 2560 or -1
+    local number = math.max(s[RK_SUMMARY_LAST], now - 1577836800001) -- see id_next
+    for at = RK_ENTER_END, last - 1, step do
+        if not (skipped and skipped[at]) then
+            n, number, order = n + 1, number + 1, order + 1
+            local id = id_format(head, crc, bits, bit_count, s[RK_SUMMARY_NUMBER], number)
+            local body, cost, size = a[at + RK_MSG_BODY], a[at + RK_MSG_COST], a[at + RK_MSG_SIZE]
+            local priority, ttl_ms = a[at + RK_MSG_PRIORITY] + 0, a[at + RK_MSG_TTL_MS]
+            ttl_ms = ttl_ms == '0' and s[RK_SUMMARY_TTL_MS] or ttl_ms + 0
+            local expires_at = ttl_ms ~= 0 and now + ttl_ms or 0
+            if cost + 0 <= packed_cost_max then -- see header_read
+                body = struct.pack(ttl_ms == 0 and '<BddHH' or '<BddHHd', priority +
+                    (ttl_ms == 0 and 128 or 144), number, order, cost, size, expires_at) .. body
+            else
+                orders = with_pair(orders, text(order), id)
+                states = with_pair(states, id, format('Rl-- %.0f %s %d %s 0 0 0 %s %s 0 0 0 ',
+                    number, text(order), priority, text(expires_at), cost, size))
+            end
+            if ttl_ms ~= 0 then
+                timers = with_pair(timers, text(expires_at), id)
+                s[RK_SUMMARY_DUE_AT] = math.min(s[RK_SUMMARY_DUE_AT], expires_at)
+            end
+            if priority > s[RK_SUMMARY_TOP] then s[RK_SUMMARY_TOP] = priority end
+            response[RK_REPLY_END + n], priorities[n] = id, priority
+            bodies = with_pair(bodies, id, body)
+            local publish_id, dedup_ms = a[at + RK_MSG_PUBLISH_ID], s[RK_SUMMARY_DEDUP_MS]
+            if publish_id ~= '' and dedup_ms ~= 0 then
+                call('SET', base .. ':id:' .. publish_id, text(now + dedup_ms) .. ' ' .. id, 'PX',
+                    keep_ms(dedup_ms))
+            end
+        end
+    end
+    call('HSET', base .. ':msg', unpack(bodies))
+    if timers then call('ZADD', base .. ':due', unpack(timers)) end
+    if states then
+        call('ZADD', base .. ':order', unpack(orders))
+        call('HSET', base .. ':state', unpack(states))
+        s[RK_SUMMARY_HAS_STATES] = 1
+    end
+    local from = 1
+    for i = 1, n do
+        if priorities[i] ~= priorities[i + 1] then
+            call('RPUSH', priorities[i] == 0 and base or base .. ':p' .. text(priorities[i]),
+                unpack(response, RK_REPLY_END + from, RK_REPLY_END + i))
+            from = i + 1
+        end
+    end
+    s[RK_SUMMARY_LAST], s[RK_SUMMARY_ORDER] = number, order
+    return response
+end

@@ -1,0 +1,141 @@
+-- The fast path of queue.consume. queue_batch.lua describes its interface.
+
+-- The next `count` entries of the ready lists, and the list of each. A single one is removed.
+local function entries_read(base, s, count)
+    local ids, lists, levels = {''}, {''}, s[RK_SUMMARY_LEVELS]
+    local n = 0
+    for i = 1, #levels do
+        local level = levels:byte(i) - 48
+        if level <= s[RK_SUMMARY_TOP] then
+            local list = level == 0 and base or base .. ':p' .. levels:sub(i, i)
+            if n == 0 then s[RK_SUMMARY_TOP] = level end
+            if count == 1 then
+                ids[1], lists[1] = call('LPOP', list), list
+                if ids[1] then return ids, lists end
+            else
+                for _, id in ipairs(call('LRANGE', list, '0', text(count - n - 1))) do
+                    n = n + 1
+                    ids[n], lists[n] = id, list
+                end
+                if n == count then return ids, lists end
+            end
+        end
+    end
+    return nil
+end
+
+-- For each message with a state, the same values as from header_read, or false if it has options or
+-- was delivered before. The second result is how many messages can fit into the response at most.
+local function states_read(base, ids, bytes_max)
+    local states, bytes, costs = {}, 0, 0
+    for i, state in ipairs(call('HMGET', base .. ':state', unpack(ids))) do
+        if state then
+            local number, order, priority, expires_at, cost, size =
+                state:match('^Rl%-%- (%d+) (%d+) (%d) (%d+) 0 0 0 (%d+) (%d+) 0 0 0 $')
+            states[i] = number ~= nil and
+                {number + 0, order + 0, cost + 0, size + 0, priority + 0, expires_at + 0}
+            if not number then return states, i end
+            bytes, costs = bytes + size, costs + cost
+            if i > 1 and (bytes > bytes_max or costs > 4 * bytes_max) then return states, i - 1 end
+        end
+    end
+    return states, #ids
+end
+
+-- Adds the deliveries that fit to the response, and returns their number and the arguments of ZADD
+-- for `:order` and of HSET for `:state`. nil unless all are simple and have never been delivered.
+local function deliveries_add(response, base, s, ids, bytes_max, has_details)
+    local known, count = nil, #ids
+    if s[RK_SUMMARY_HAS_STATES] == 1 then known, count = states_read(base, ids, bytes_max) end
+    local bytes, costs, orders, states = 0, 0, nil, nil
+    for i, body in ipairs(call('HMGET', base .. ':msg', unpack(ids, 1, count))) do
+        local id, state = ids[i], known and known[i]
+        local at, number, order, cost, size, priority, expires_at = header_read(body or '')
+        if state then number, order, cost, size, priority, expires_at = unpack(state) end
+        if state == false or not number or (has_details and number < 2 ^ 34) then -- see CLOCK_MIN
+            return nil
+        end
+        bytes, costs = bytes + size, costs + cost
+        if i > 1 and (bytes > bytes_max or costs > 4 * bytes_max) then
+            return i - 1, orders, states
+        end
+        if not state then
+            orders = with_pair(orders, text(order), id)
+        end
+        if state or has_details then
+            states = with_pair(states, id, format('F--- %.0f %s %d %s 1 1 0 %d %d 0 0 0 ', number,
+                text(order), priority, text(expires_at), cost, size) ..
+                (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
+        end
+        if at then body = body:sub(at) end
+        response[RK_TAKEN_END + i] = not has_details and {id, 1, priority, '', body} or
+            {id, 1, priority, '', body, '', 'F', math.min(number + 1577836800000, now), 0, now, 1}
+    end
+    return count, orders, states
+end
+
+local function hand_out(a, last, base, ids, until_ms)
+    local until_text, timers, flights = text(until_ms), nil, nil
+    local flight = 'attempt=1 until=' .. until_text .. ' consumer=' .. a[RK_CONSUME_CONSUMER]
+    for i = 1, #ids do
+        timers, flights = with_pair(timers, until_text, ids[i]), with_pair(flights, ids[i], flight)
+    end
+    call('ZADD', base .. ':due', unpack(timers))
+    call('HSET', a[last + RK_KEYS_FLIGHT], unpack(flights))
+end
+
+return function(a, last, base, s, is_awaited)
+    local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
+    local details, names = flags:match('^g?(d?)(n?)$')
+    local visibility_ms = tonumber(a[RK_CONSUME_VISIBILITY_MS]) or s[RK_SUMMARY_VISIBILITY_MS]
+    if not names or s[RK_SUMMARY_IS_PAUSED] == 1 or visibility_ms == 0 or
+        a[RK_ARG_PREFIX]:find('+', 1, true) or -- a grace period
+        not RK_ONLY(a, 0, 'CONSUME', 'MAX VISIBILITY_MS BYTES CONSUMER AWAIT_MS FLAGS') then
+        return nil
+    end
+    local poppable, wanted = s[RK_SUMMARY_POPPABLE], a[RK_CONSUME_MAX] + 0
+    if poppable < wanted then wanted = poppable end
+    if wanted == 0 then
+        local await_ms, due_at = a[RK_CONSUME_AWAIT_MS], first_timer(base)
+        if await_ms ~= '' then
+            call('UNLINK', a[last + RK_KEYS_NONE]) -- a full Redis checks only the first write
+            call('SET', base .. ':awaited', '1', 'PX', await_ms)
+        end
+        return {RK_OK, now_us, 0, poppable, due_at < math.huge and due_at - now or -1}
+    end
+    if s[RK_SUMMARY_IS_PROBED] == 0 then
+        if call('EXISTS', base .. ':back') == 1 then return nil end
+        s[RK_SUMMARY_IS_PROBED] = 1
+        if s[RK_SUMMARY_IS_STORED] == 1 then
+            s[RK_SUMMARY_HAS_STATES] = call('EXISTS', base .. ':state')
+        end
+    end
+    local ids, lists = entries_read(base, s, wanted)
+    if not ids then return nil end
+    local response, until_ms = {RK_OK, now_us, 0, 0, -1, 0}, now + visibility_ms
+    local count, orders, states =
+        deliveries_add(response, base, s, ids, a[RK_CONSUME_BYTES] + 0, details ~= '')
+    if not count then
+        if wanted == 1 then call('LPUSH', lists[1], ids[1]) end
+        return nil
+    end
+    for i = wanted, count + 1, -1 do ids[i], lists[i] = nil, nil end
+    local from = 0
+    for i = 1, wanted > 1 and count or 0 do
+        if lists[i] ~= lists[i + 1] then
+            call('LTRIM', lists[i], text(i - from), '-1')
+            from = i
+        end
+    end
+    if is_awaited and until_ms < first_timer(base) then call('PUBLISH', a[RK_ARG_CHANNEL], base) end
+    hand_out(a, last, base, ids, until_ms)
+    if orders then call('ZADD', base .. ':order', unpack(orders)) end
+    if states then
+        call('HSET', base .. ':state', unpack(states))
+        s[RK_SUMMARY_HAS_STATES] = 1
+    end
+    if until_ms < s[RK_SUMMARY_DUE_AT] then s[RK_SUMMARY_DUE_AT] = until_ms end
+    response[RK_TAKEN_LEFT], s[RK_SUMMARY_POPPABLE] = poppable - count, poppable - count
+    s[RK_SUMMARY_DELIVERED] = s[RK_SUMMARY_DELIVERED] + count
+    return response, true, names ~= '' and ids
+end

@@ -1,0 +1,44 @@
+-- The fast path of queue.publish, after fast/append.lua. queue_batch.lua describes its interface.
+
+-- The cost of the messages. nil if one has an option that append does not store, a priority that is
+-- new to the topic, RK_HEADER_DESTINATIONS, or a publish ID that is known.
+local function simple_cost(a, last, base, levels)
+    local cost, seen = 0, nil
+    for at = RK_ENTER_END, last - 1, RK_MSG_END do
+        local priority, publish_id = a[at + RK_MSG_PRIORITY], a[at + RK_MSG_PUBLISH_ID]
+        if not RK_ONLY(a, at, 'MSG', 'BODY COST SIZE PRIORITY TTL_MS PUBLISH_ID') or
+            (priority ~= '0' and not levels:find(priority, 1, true)) or
+            a[at + RK_MSG_BODY]:find('\0destinations', 1, true) then
+            return nil
+        end
+        if publish_id ~= '' then
+            seen = seen or {}
+            if seen[publish_id] or call('EXISTS', base .. ':id:' .. publish_id) == 1 then
+                return nil
+            end
+            seen[publish_id] = true
+        end
+        cost = cost + a[at + RK_MSG_COST]
+    end
+    return cost
+end
+
+return function(a, last, base, s, is_awaited)
+    local cost = RK_ONLY(a, 0, 'ENTER', 'ID_HEAD ID_CRC ID_BITS ID_BIT_COUNT FENCE_MS IS_CHECKED')
+        and s[RK_SUMMARY_HISTORY] == a[RK_MADE_HISTORY] and
+        simple_cost(a, last, base, s[RK_SUMMARY_LEVELS])
+    if not cost then return nil end
+    local n = (last - RK_ENTER_END) / RK_MSG_END
+    local count, bytes = s[RK_SUMMARY_COUNT] + n, s[RK_SUMMARY_BYTES] + cost
+    local messages_max, bytes_max = s[RK_SUMMARY_MESSAGES_MAX], s[RK_SUMMARY_BYTES_MAX]
+    if (messages_max ~= 0 and count > messages_max) or (bytes_max ~= 0 and bytes > bytes_max) then
+        return nil
+    end
+    if s[RK_SUMMARY_POPPABLE] == 0 then s[RK_SUMMARY_TOP] = 0 end
+    local response = append(a, RK_MSG_END, last, nil, base, s)
+    s[RK_SUMMARY_COUNT], s[RK_SUMMARY_BYTES] = count, bytes
+    s[RK_SUMMARY_POPPABLE] = s[RK_SUMMARY_POPPABLE] + n
+    s[RK_SUMMARY_PUBLISHED] = s[RK_SUMMARY_PUBLISHED] + n
+    if is_awaited and s[RK_SUMMARY_IS_PAUSED] == 0 then call('PUBLISH', a[RK_ARG_CHANNEL], base) end
+    return response, true
+end
