@@ -3,6 +3,7 @@
  *     load --http HOST:PORT --work lock|queue|cache|publish|lock1|get|take --workers 16
  *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
  *          [--one-node] [--paced] [--request-ids] [--topics 64]
+ *          [--topic-prefix bench] [--priorities N] [--tenants N] [--ttl-ms N]
  *          [--sqs HOST:PORT,... [--query]]
  *
  * Each worker is a client: it has a connection to every node, as librukun has, sends each
@@ -14,6 +15,7 @@
  * JSON: operations a second and latencies. --paced: stays connected, and does all that once
  * for each line of its input, so that two loads can take short turns.
  * --request-ids: every write carries a request ID, as the client libraries send it.
+ * --priorities, --tenants: each message has a random one of N. --ttl-ms: each has this TTL.
  * --sqs: with --work queue --json, uses the SQS ports. BENCH_TOKEN is sent over HTTP.
  *
  * lock: acquire + release of a lock of its own (one operation is the pair). lock1: the same
@@ -111,13 +113,11 @@ static void step_send(struct bench *bench, struct worker *worker, uint32_t numbe
     case WORK_PUBLISH: {
         if (step->state == 0)
             (void)snprintf(
-                step->topic, sizeof(step->topic), "bench-%llu",
+                step->topic, sizeof(step->topic), "%.20s-%llu", bench->topic_prefix,
                 (unsigned long long)rk_random_below(&bench->random, bench->topics));
         uint32_t group = group_of_topic(bench, step->topic);
         if (step->state == 0) {
-            struct field fields[] = {{"topic", step->topic, 0, NULL},
-                                     {"data", NULL, 0, bench->value}};
-            send_call(bench, worker, number, group, "queue.publish", fields, 2);
+            send_publish(bench, worker, number, group);
         } else if (step->state == 1) {
             struct field fields[] = {{"topic", step->topic, 0, NULL},
                                      {"wait_ms", NULL, 10000, NULL}};
@@ -459,6 +459,14 @@ static void parse(struct bench *bench, int argc, char **argv)
             bench->depth = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(name, "--topics") == 0)
             bench->topics = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "--topic-prefix") == 0)
+            bench->topic_prefix = value;
+        else if (strcmp(name, "--priorities") == 0)
+            bench->priorities = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "--tenants") == 0)
+            bench->tenants = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "--ttl-ms") == 0)
+            bench->ttl_ms = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(name, "--seconds") == 0)
             bench->seconds = strtod(value, NULL);
         else if (strcmp(name, "--warm") == 0)
@@ -484,8 +492,12 @@ static void parse(struct bench *bench, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    static struct bench bench = {
-        .workers = 16, .depth = 1, .topics = 64, .seconds = 5, .warm = 1};
+    static struct bench bench = {.workers = 16,
+                                 .depth = 1,
+                                 .topics = 64,
+                                 .topic_prefix = "bench",
+                                 .seconds = 5,
+                                 .warm = 1};
     parse(&bench, argc, argv);
     memset(bench.value, 'v', VALUE_SIZE);
     rk_random_init(&bench.random, 1);

@@ -60,6 +60,8 @@ struct bench {
     struct trust trust;
     enum work work;
     uint32_t workers, depth, topics;
+    const char *topic_prefix;
+    uint32_t priorities, tenants, ttl_ms; /* of published messages; 0: not set */
     double seconds, warm;
     bool is_json;
     bool is_query; /* SQS's Query protocol */
@@ -96,6 +98,9 @@ void cluster_learn(struct bench *bench);
 
 /* Appends the first request of an RPC connection. Its message ID is 0xffff. */
 void send_hello(struct rk_buf *out);
+/* Appends the publish of a step, with the configured priority, tenant and TTL. */
+void send_publish(struct bench *bench, struct worker *worker, uint32_t step,
+                  uint32_t group);
 /* Appends the request of a step to the worker's connection for that group. */
 void send_call(struct bench *bench, struct worker *worker, uint32_t step, uint32_t group,
                const char *operation, const struct field *fields, uint32_t count);

@@ -132,3 +132,23 @@ void send_call(struct bench *bench, struct worker *worker, uint32_t step, uint32
         write_http(&connection->link.out, &request, bench->authorization, header);
     connection->fifo[connection->fifo_tail++ % (bench->depth + 1)] = step;
 }
+
+void send_publish(struct bench *bench, struct worker *worker, uint32_t step, uint32_t group)
+{
+    struct field fields[5] = {{.name = "topic", .text = worker->steps[step].topic},
+                              {.name = "data", .value = bench->value}};
+    uint32_t count = 2;
+    char tenant[32];
+    if (bench->priorities != 0)
+        fields[count++] =
+            (struct field){.name = "priority",
+                           .number = rk_random_below(&bench->random, bench->priorities)};
+    if (bench->tenants != 0) {
+        (void)snprintf(tenant, sizeof(tenant), "tenant-%u",
+                       (unsigned)rk_random_below(&bench->random, bench->tenants));
+        fields[count++] = (struct field){.name = "tenant", .text = tenant};
+    }
+    if (bench->ttl_ms != 0)
+        fields[count++] = (struct field){.name = "ttl_ms", .number = bench->ttl_ms};
+    send_call(bench, worker, step, group, "queue.publish", fields, count);
+}

@@ -253,11 +253,25 @@ def test_a_large_backlog_moves_once_redis_accepts_its_size(stack, tmp_path):
     assert taken == messages
 
 
+def scaleout(*options):
+    return subprocess.check_output([ROOT / "tests" / "bench" / "scaleout", *options], text=True,
+                                   timeout=300, env=script_environment())
+
+
+@pytest.mark.slow
+def test_the_benchmark_compares_each_cycle_with_a_stream_and_the_plain_one():
+    text = scaleout("--rounds", "1", "--seconds", "0.3", "--deep", "8000")
+    spread = r"[0-9.,]+ \([0-9.,]+ to [0-9.,]+\) \| "
+    rows = re.findall(rf"^\| This build \| (\w+) \| (?:{spread}){{2}}[0-9.]+ \| {spread}", text,
+                      re.MULTILINE)
+    assert rows == ["plain", "priorities", "TTL", "tenants"], text
+    assert int(re.search(r"^\| This build \| (\d+) \(", text, re.MULTILINE)[1]) > 128, text
+
+
 @pytest.mark.slow
 def test_the_benchmark_has_a_cost_for_each_master():
-    text = subprocess.run([ROOT / "tests" / "bench" / "scaleout", "--backlog", "2000", "--masters",
-                           "3", "--seconds", "0.3", "--move", "2000"], stdout=subprocess.PIPE,
-                          text=True, timeout=300, check=True, env=script_environment()).stdout
+    text = scaleout("--sizing", "--backlog", "2000", "--masters", "3", "--seconds", "0.3",
+                    "--move", "2000")
     costs = r"[0-9.]+, [0-9.]+, [0-9.]+"
     rows = re.findall(rf"^\| [\w ]+ \| 3 \| {costs} \| {costs} \|$", text, re.MULTILINE)
     assert len(rows) == 3, text
