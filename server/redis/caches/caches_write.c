@@ -34,14 +34,16 @@ static struct rk_slice flag(bool is_set)
     return is_set ? RK_SLICE_LITERAL("1") : RK_SLICE_EMPTY;
 }
 
-/* For lua/caches/cache_headroom.lua: whether any master has a memory limit. */
-static struct rk_slice limited_flag(const struct rk_redis_caches *caches)
+/* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
+ * caches->keys[0] must be the key of the entry. */
+static struct rk_slice check_flag(const struct rk_cache_call *call)
 {
-    for (uint32_t i = 1; i <= rk_redis_node_count(caches->redis); i++) {
-        const struct rk_redis_server *master = rk_redis_master(caches->redis, i);
-        if (master != NULL && master->maxmemory != 0) return flag(true);
-    }
-    return flag(false);
+    /* A write stores up to three keys: the entry, its fences and an idempotency record. */
+    enum { KEY_COUNT = 3, KEY_OVERHEAD_SIZE = 200 };
+    struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
+    uint64_t size = call->request.value.bytes.size + call->request.fence_name.size +
+                    call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);
+    return flag(!rk_redis_take_headroom(call->caches->redis, key, size));
 }
 
 static void fail_full(struct rk_cache_call *call)
@@ -185,7 +187,7 @@ static void put_start(struct rk_cache_call *call)
         RK_HAS(request, FENCE) ? print(&numbers[4], request->fence) : RK_SLICE_EMPTY,
         request->fence_name,
         print(&numbers[5], rk_cache_call_keep_ms(call)),
-        limited_flag(caches),
+        check_flag(call),
     };
     (void)rk_cache_part_eval(part, &caches->put, 4, args, sizeof(args) / sizeof(args[0]),
                              on_put);
@@ -362,7 +364,7 @@ static bool add_ask(struct rk_cache_call *call, struct rk_slice converted,
         print(&numbers[3], rk_cache_call_keep_ms(call)),
         converted,
         converted.size != 0 ? print(&numbers[4], converted_version) : RK_SLICE_EMPTY,
-        limited_flag(caches),
+        check_flag(call),
     };
     return rk_cache_part_eval(part, &caches->add, 3, args, 9, on_add);
 }

@@ -26,6 +26,7 @@ bool rk_redis_greet(struct rk_redis_link *link)
     char db[16];
     bool is_said = say_auth(link);
     link->kind = redis->url->kind;
+    link->headroom = (struct rk_redis_headroom){.is_reading = false};
     if (is_said && link == redis->guide)
         is_said = rk_redis_link_say(link, CALL_MODE, 1, (const char *const[]){"INFO"});
     /* Before SELECT, which a Cluster and a Sentinel reject less helpfully. */
@@ -137,12 +138,17 @@ static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *c
         rk_redis_note_facts(link->redis);
         return;
     }
+    if (call->kind == CALL_MEMORY) {
+        rk_redis_headroom_read(link, reply);
+        return;
+    }
     /* An error says that it cannot tell now, as while a script runs for long. */
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_info(&fresh, rk_redis_text(reply), &link->is_replica, &is_loading);
     memcpy(link->server.policy, fresh.policy, sizeof(fresh.policy));
     link->server.maxmemory = fresh.maxmemory;
     link->server.memory_used = fresh.memory_used;
+    link->headroom.read_us = rk_redis_now();
     link->server.replicas = fresh.replicas;
     link->server.is_aof = fresh.is_aof;
     if (!link->is_replica) return;

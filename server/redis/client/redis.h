@@ -226,6 +226,12 @@ const char *rk_redis_reason(const struct rk_redis *redis);
  * turn. An empty key: any master. */
 const struct rk_redis_server *rk_redis_server_of(const struct rk_redis *redis,
                                                  struct rk_slice key);
+/* The memory use from which cache entries are rejected, as in cache_headroom.lua. */
+uint64_t rk_redis_cache_limit(const struct rk_redis_server *server);
+/* Accounts for a write of up to `size` bytes that the caller sends next. True: the key's
+ * master has no maxmemory, or a reading of the last second shows enough space below
+ * rk_redis_cache_limit. False: not known, so the write's script must check. */
+bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
 /* Masters known: 1 unless a Cluster; 0 before its map is known. The numbering for

@@ -45,7 +45,8 @@ enum call_kind {
     CALL_AUTH,
     CALL_SELECT,
     CALL_INFO,
-    CALL_MODE, /* INFO, of a guide */
+    CALL_MODE,   /* INFO, of a guide */
+    CALL_MEMORY, /* INFO memory, for headroom.c */
     CALL_FSYNC,
     CALL_ROLE,
     CALL_NAME, /* the last of the greeting */
@@ -119,6 +120,13 @@ struct link_role {
     void (*ask)(struct rk_redis_link *link); /* a guide that is up, once more */
 };
 
+struct rk_redis_headroom {
+    uint64_t read_us;      /* when the master last reported its memory */
+    uint64_t taken_size;   /* by the writes that this report may not include */
+    uint64_t covered_size; /* the part of it that the reading in flight will include */
+    bool is_reading;
+};
+
 struct rk_redis_link {
     struct rk_redis_timer timer;
     enum rk_redis_kind kind; /* that a guide's server reports, or else that of the URL */
@@ -166,6 +174,7 @@ struct rk_redis_link {
     uint64_t confirmed; /* of them */
     uint64_t pinged_us; /* while pushing: when PING left, 0: answered */
     uint64_t facts_us;  /* when its configuration is read again */
+    struct rk_redis_headroom headroom;
     uint32_t wait_most; /* asked for by commands since the last flush */
     struct {
         const struct rk_redis_script *script;
@@ -320,6 +329,9 @@ void rk_redis_link_close(struct rk_redis_link *link);
 void rk_redis_link_is_up(struct rk_redis_link *link);
 /* Takes what came in: replies to what was sent, and messages. */
 void rk_redis_link_read(struct rk_redis_link *link);
+
+/* headroom.c: takes the reply to CALL_MEMORY. */
+void rk_redis_headroom_read(struct rk_redis_link *link, const struct redisReply *reply);
 
 /* greet.c */
 bool rk_redis_greet(struct rk_redis_link *link);

@@ -366,6 +366,14 @@ static uint64_t take_number(struct rk_slice info, const char *name)
     return read_number(rk_redis_info_field(info, name), UINT64_MAX, &value) ? value : 0;
 }
 
+void rk_redis_read_memory(struct rk_redis_server *server, struct rk_slice info)
+{
+    server->maxmemory = take_number(info, "maxmemory");
+    uint64_t used = take_number(info, "used_memory");
+    uint64_t uncounted = take_number(info, "mem_not_counted_for_evict");
+    server->memory_used = used > uncounted ? used - uncounted : 0;
+}
+
 void rk_redis_read_info(struct rk_redis_server *server, struct rk_slice info,
                         bool *is_replica, bool *is_loading)
 {
@@ -376,10 +384,7 @@ void rk_redis_read_info(struct rk_redis_server *server, struct rk_slice info,
     if (!server->is_valkey)
         take_text(server->version, sizeof(server->version), info, "redis_version");
     take_text(server->policy, sizeof(server->policy), info, "maxmemory_policy");
-    server->maxmemory = take_number(info, "maxmemory");
-    uint64_t used = take_number(info, "used_memory");
-    uint64_t uncounted = take_number(info, "mem_not_counted_for_evict");
-    server->memory_used = used > uncounted ? used - uncounted : 0;
+    rk_redis_read_memory(server, info);
     server->replicas = (uint32_t)take_number(info, "connected_slaves");
     server->is_aof = take_number(info, "aof_enabled") != 0;
     *is_loading = take_number(info, "loading") != 0;

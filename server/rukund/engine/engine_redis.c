@@ -389,14 +389,14 @@ static const char *reason(struct rk_engine *base)
                               "belongs to this cluster";
 }
 
-/* Cache writes are rejected from 90% of maxmemory on, see cache_headroom.lua. */
+/* Whether any master rejects cache writes. */
 static bool is_store_full(struct rk_engine *base)
 {
     struct rk_redis *redis = redis_of(base)->redis;
     for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
         const struct rk_redis_server *server = rk_redis_master(redis, i);
         if (server != NULL && server->maxmemory != 0 &&
-            server->memory_used > server->maxmemory / 10 * 9)
+            server->memory_used > rk_redis_cache_limit(server))
             return true;
     }
     return false;

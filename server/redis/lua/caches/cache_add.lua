@@ -4,7 +4,7 @@
 -- ARGV: channel, head of the invalidation, delta, first (the value of a new one; empty: it
 --       would be beyond 64 bits), ttl_ms of a new one, keep_ms, and for an entry that is not
 --       JSON: its number in decimal and the version that this was read from, or empty;
---       is_limited.
+--       must_check.
 -- Answer: {'ok', version, number, whether there was none before} with the number in decimal,
 -- the last only at the first time, or a refusal: {'range'},
 -- {'full'}, {'number'}, {'reused'}, {'convert', version, value, encoding}.

@@ -1,9 +1,10 @@
 -- Precedes the scripts that add cache entries. Redis evicts nothing, so caches leave the last
 -- tenth of maxmemory to queues and locks.
 
--- is_limited: '1' if the node saw that a master has maxmemory; then INFO is permitted, too.
-local function lacks_headroom(is_limited) -- luacheck: ignore 211 (used by the next part)
-    if is_limited ~= '1' then return false end
+-- must_check: '1' unless the node knows that the write fits (client/headroom.c). INFO costs Redis
+-- as much as the write itself.
+local function lacks_headroom(must_check) -- luacheck: ignore 211 (used by the next part)
+    if must_check ~= '1' then return false end
     local info = redis.pcall('INFO', 'memory')
     if type(info) ~= 'string' then return false end
     local function field(name) return tonumber(info:match('\n' .. name .. ':(%d+)')) or 0 end

@@ -2,7 +2,7 @@
 --
 -- KEYS: entry, fill, fences, request.
 -- ARGV: channel, head of the invalidation, value, encoding, ttl_ms, soft_ttl_ms,
---       if_version, if_absent, token, fence, fence_name, keep_ms, is_limited. Empty: not
+--       if_version, if_absent, token, fence, fence_name, keep_ms, must_check. Empty: not
 --       given; keep_ms 0: the call can not come again, so its answer is not kept.
 -- Answer: {'ok', version, whether there was none before} or a refusal: {'fence', highest}, {'exists', version},
 -- {'version', version}, {'void'}, {'full'}, {'reused'}.
