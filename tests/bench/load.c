@@ -2,7 +2,7 @@
  *
  *     load --http HOST:PORT --work lock|queue|cache|publish|lock1|get|take --workers 16
  *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
- *          [--one-node] [--paced] [--request-ids] [--topics 64]
+ *          [--one-node] [--paced] [--announce] [--request-ids] [--topics 64]
  *          [--topic-prefix bench] [--priorities N] [--tenants N] [--ttl-ms N]
  *          [--sqs HOST:PORT,... [--query]]
  *
@@ -14,9 +14,10 @@
  * TLS, and whom to trust. --one-node: each worker asks one node for all. Prints one line of
  * JSON: operations a second and latencies. --paced: stays connected, and does all that once
  * for each line of its input, so that two loads can take short turns.
+ * --announce: prints a line when all connections are open.
  * --request-ids: every write carries a request ID, as the client libraries send it.
  * --priorities, --tenants: each message has a random one of N. --ttl-ms: each has this TTL.
- * --sqs: with --work queue --json, uses the SQS ports. BENCH_TOKEN is sent over HTTP.
+ * --sqs: with --work queue --json, uses the SQS ports. BENCH_TOKEN is the access token.
  *
  * lock: acquire + release of a lock of its own (one operation is the pair). lock1: the same
  * on ONE lock that all want, waiting. queue: publish, consume, ack on --topics topics (one
@@ -332,7 +333,10 @@ static void worker_open(struct bench *bench, struct worker *worker)
         if (connection->fifo == NULL ||
             epoll_ctl(bench->epoll, EPOLL_CTL_ADD, connection->link.fd, &event) != 0)
             die("epoll", strerror(errno));
-        if (!bench->is_json) send_hello(&connection->link.out);
+        if (bench->is_json) continue;
+        /* At once, because a node with tokens soon closes a connection without a login. */
+        send_hello(&connection->link.out, bench->token);
+        (void)link_flush(&connection->link);
     }
 }
 
@@ -431,6 +435,7 @@ static bool parse_switch(struct bench *bench, const char *name)
                     {"--linearizable", &bench->is_linearizable},
                     {"--one-node", &bench->has_one_node},
                     {"--request-ids", &bench->has_request_ids},
+                    {"--announce", &bench->is_announcing},
                     {"--paced", &bench->is_paced}};
     for (size_t i = 0; i < sizeof(switches) / sizeof(switches[0]); i++) {
         if (strcmp(name, switches[i].name) != 0) continue;
@@ -504,12 +509,14 @@ int main(int argc, char **argv)
     bench.latencies_us = rk_calloc(LATENCIES_MAX, sizeof(uint32_t));
     if (bench.latencies_us == NULL) die("latencies", "out of memory");
     const char *token = getenv("BENCH_TOKEN");
-    if (token != NULL && token[0] != '\0')
+    bench.token = token != NULL && token[0] != '\0' ? token : NULL;
+    if (bench.token != NULL)
         (void)snprintf(bench.authorization, sizeof(bench.authorization),
                        "Authorization: Bearer %s\r\n", token);
     cluster_learn(&bench);
     if (bench.sqs != NULL) sqs_init(&bench, bench.sqs);
     open_all(&bench);
+    if (bench.is_announcing && (puts("connected") < 0 || fflush(stdout) != 0)) return 1;
     char line[16];
     while (!bench.is_paced || fgets(line, sizeof(line), stdin) != NULL) {
         run(&bench);

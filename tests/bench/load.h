@@ -56,6 +56,7 @@ struct worker {
 struct bench {
     const char *http;
     char *sqs;               /* the SQS addresses of all nodes, or NULL */
+    const char *token;       /* or NULL */
     char authorization[300]; /* a header line for HTTP, or "" */
     struct trust trust;
     enum work work;
@@ -68,6 +69,7 @@ struct bench {
     bool is_linearizable;
     bool has_one_node;
     bool is_paced;
+    bool is_announcing;
     bool has_request_ids;
     bool is_over; /* end_ns has passed, so no further operation starts */
     uint32_t node_count;
@@ -97,7 +99,7 @@ struct field {
 void cluster_learn(struct bench *bench);
 
 /* Appends the first request of an RPC connection. Its message ID is 0xffff. */
-void send_hello(struct rk_buf *out);
+void send_hello(struct rk_buf *out, const char *token);
 /* Appends the publish of a step, with the configured priority, tenant and TTL. */
 void send_publish(struct bench *bench, struct worker *worker, uint32_t step,
                   uint32_t group);

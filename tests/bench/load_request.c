@@ -76,12 +76,14 @@ static void write_http(struct rk_buf *out, const struct request *request,
                   path, authorization, header, size, body);
 }
 
-void send_hello(struct rk_buf *out)
+void send_hello(struct rk_buf *out, const char *token)
 {
     const struct field fields[] = {{"protocol", NULL, 1, NULL},
-                                   {"client", "load", 0, NULL}};
+                                   {"client", "load", 0, NULL},
+                                   {"token", token, 0, NULL}};
     write_rpc(out, 0xffff,
-              &(struct request){.operation = "hello", .fields = fields, .count = 2});
+              &(struct request){
+                  .operation = "hello", .fields = fields, .count = token != NULL ? 3 : 2});
 }
 
 static uint32_t first_unanswered(const struct bench *bench, const struct worker *worker)

@@ -1,4 +1,4 @@
-"""Turns the results of `./dev bench rivals` into a Markdown table and an SVG chart.
+"""Turns the results of `./dev bench rivals` into Markdown tables and an SVG chart.
 
 The results are {"caption": text, "rows": [row, ...]}. A row has the titles "workload" and "system",
 a "kind" (rukun, rival or baseline), and "rounds" with one measurement per round. Ratios are
@@ -8,18 +8,26 @@ computed within each round, because the machine's speed changes between rounds.
 import html
 import statistics
 import textwrap
+from collections.abc import Callable
 from typing import Any
 
 Row = dict[str, Any]
 
 BEGIN, END = "<!-- begin: ./dev bench rivals -->", "<!-- end: ./dev bench rivals -->"
-REFERENCE = "Rukun, 3 nodes"
+REFERENCE, SECURE = "Rukun, 3 nodes", "Rukun, 3 nodes, TLS and tokens"
 SINGLE_REDIS = ("Redis, 1 server", "Redis, no persistence")
+# The workloads and systems of the README's table, with the names that it gives them.
+HEADLINE_WORKLOADS = {"Locks": "Lock: acquire and release",
+                      "Queues": "Queue: publish, consume and ack", "Caches": "Cache: 90% reads"}
+HEADLINE_RIVALS = {
+    "etcd, 3 nodes": "etcd", "ZooKeeper, 3 nodes": "ZooKeeper", "RabbitMQ, 3 nodes": "RabbitMQ",
+    "NATS JetStream, 3 nodes": "NATS JetStream", "memcached": "memcached",
+    "Redis, 2 replicas, WAIT": "replicated Redis", **dict.fromkeys(SINGLE_REDIS, "one Redis")}
 
 # The chart has no background. These colors have enough contrast on both white and black.
 TEXT_COLOR = "#737d8c"
 COLORS = {"rukun": "#2f81f7", "rival": "#9aa3af"}
-PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE_HEIGHT = 460, 175, 200, 22
+PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE_HEIGHT = 490, 215, 200, 22
 
 
 def median(row: Row, key: str) -> float:
@@ -33,13 +41,23 @@ def by_workload(rows: list[Row]) -> dict[str, list[Row]]:
     return groups
 
 
+def spread(values: list[float], show: Callable[[float], str], unit: str = "") -> str:
+    return f"{show(statistics.median(values))}{unit} ({show(min(values))} to {show(max(values))})"
+
+
+def rates(row: Row) -> list[float]:
+    return [one["per_second"] for one in row["rounds"]]
+
+
+def ratios(row: Row, other: Row) -> list[float]:
+    return [mine / theirs for mine, theirs in zip(rates(row), rates(other))]
+
+
 def ratio(row: Row | None, other: Row | None) -> str:
     """The median, minimum and maximum over the rounds of one throughput divided by the other."""
-    if row is None or other is None:
+    if row is None or other is None or row is other:
         return ""
-    ratios = [mine["per_second"] / theirs["per_second"]
-              for mine, theirs in zip(row["rounds"], other["rounds"])]
-    return f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+    return spread(ratios(row, other), "{:.2f}".format)
 
 
 def table(results: dict[str, Any]) -> str:
@@ -52,13 +70,36 @@ def table(results: dict[str, Any]) -> str:
             errors = sum(one["errors"] for one in row["rounds"])
             cells = [
                 f"**{workload}**" if row is rows[0] else "", row["system"],
-                f"{median(row, 'per_second'):,.0f}" + (f" (errors: {errors:,})" if errors else ""),
+                spread(rates(row), "{:,.0f}".format) + (f" (errors: {errors:,})" if errors else ""),
                 *(f"{median(row, key):.1f}" if key in row["rounds"][0] else ""
                   for key in ("p50_ms", "p99_ms", "cpu_us")),
-                *(("", ratio(row, redis)) if row["kind"] == "rukun"
-                  else (ratio(reference, row), ""))]
+                ratio(reference, row), ratio(row, redis) if row["kind"] == "rukun" else ""]
             lines.append(f"| {' | '.join(cells)} |")
     return "\n".join([*lines, "", textwrap.fill(results["caption"], 100, break_on_hyphens=False)])
+
+
+def rounded(value: float) -> str:
+    """Two significant digits."""
+    return f"{float(f'{value:.2g}'):,.{0 if value >= 9.95 else 1 if value >= 0.995 else 2}f}"
+
+
+def headline(results: dict[str, Any]) -> str:
+    """The README's table: three nodes against the rivals, and with TLS against plaintext."""
+    lines = ["| Workload | Per second | p99 latency | Relative throughput |", "|---|---|---|---|"]
+    workloads = by_workload(results["rows"])
+    for workload, title in HEADLINE_WORKLOADS.items():
+        rows = {row["system"]: row for row in workloads.get(workload, [])}
+        if REFERENCE not in rows:
+            continue
+        for system, label, others in ((REFERENCE, title, HEADLINE_RIVALS),
+                                      (SECURE, "The same with TLS and tokens",
+                                       {REFERENCE: "without them"})):
+            if row := rows.get(system):
+                relative = ", ".join(spread(ratios(row, rows[other]), rounded, f"× {name}")
+                                     for other, name in others.items() if other in rows)
+                lines.append(f"| {label} | {spread(rates(row), rounded)} "
+                             f"| {rounded(median(row, 'p99_ms'))} ms | {relative} |")
+    return "\n".join(lines)
 
 
 def text(x: float, y: float, content: str, attributes: str = "") -> str:
@@ -72,8 +113,7 @@ def panel(left: int, top: int, title: str, rows: list[Row]) -> list[str]:
     parts = [text(left, top, title, ' font-size="15" font-weight="bold"')]
     for number, row in enumerate(sorted(rows, key=lambda row: -median(row, "per_second")), 1):
         y = top + number * LINE_HEIGHT
-        rates = [one["per_second"] for one in row["rounds"]]
-        rate, low, high = statistics.median(rates), min(rates), max(rates)
+        rate, low, high = median(row, "per_second"), min(rates(row)), max(rates(row))
         style = f' fill="{COLORS["rukun"]}"' if row["kind"] == "rukun" else ""
         parts += [
             text(zero - 8, y, row["system"], f' text-anchor="end"{style}'),
@@ -103,9 +143,9 @@ def chart(results: dict[str, Any]) -> str:
         "<title>Throughput of Rukun and other systems</title>", *parts, "</svg>\n"])
 
 
-def replace_table(page: str, results: dict[str, Any]) -> str:
+def replace_table(page: str, new_table: str) -> str:
     before, _, rest = page.partition(BEGIN)
     _, end, after = rest.partition(END)
     if not end:
         raise ValueError(f"the page must contain {BEGIN} followed by {END}")
-    return f"{before}{BEGIN}\n\n{table(results)}\n\n{END}{after}"
+    return f"{before}{BEGIN}\n\n{new_table}\n\n{END}{after}"

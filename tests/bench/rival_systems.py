@@ -1,13 +1,19 @@
 """The systems that `./dev bench rivals` loads, behind one interface."""
 
 import contextlib
+import functools
 import json
+import os
 import pathlib
+import secrets
+import select
 import shutil
+import ssl
 import subprocess
 import time
 
 import rival_servers as servers
+from harness.authority import Authority
 from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 PROGRAMS = BUILD / "tests" / "bench"
@@ -25,6 +31,7 @@ class System:
         self.folder: pathlib.Path | None = None
         self.pids: list[int] = []
         self.command: list[object] = []
+        self.token: str | None = None  # for the generator
 
     def missing_package(self) -> str | None:
         return None
@@ -47,10 +54,20 @@ class System:
         """Runs the generator once. Its error messages go to stderr."""
         command = [*self.command, "--work", work, "--workers", workers, "--depth", depth,
                    "--seconds", seconds, "--warm", warm]
-        before = self.cpu_seconds()
-        done = subprocess.run([str(part) for part in command], input=b"\n", check=True,
-                              stdout=subprocess.PIPE, timeout=60 + seconds + warm)
-        result = json.loads(done.stdout)
+        with subprocess.Popen([str(part) for part in command], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              env=os.environ | {"BENCH_TOKEN": self.token or ""}) as generator:
+            try:
+                # The CPU time of the TLS handshakes is not part of an operation.
+                if "--announce" in command and select.select([generator.stdout], [], [], 60)[0]:
+                    generator.stdout.readline()
+                before = self.cpu_seconds()
+                output, _ = generator.communicate("\n", timeout=60 + seconds + warm)
+            finally:
+                generator.kill()
+        if generator.returncode != 0:
+            raise subprocess.CalledProcessError(generator.returncode, command[0])
+        result = json.loads(output)
         count = result["per_second"] * (seconds + warm)
         return {"per_second": result["per_second"], "p50_ms": result["p50_ms"],
                 "p99_ms": result["p99_ms"], "errors": result["errors"] + result.get("empty", 0),
@@ -92,8 +109,8 @@ class Rukun(System):
         if self.store:
             processes, ports = self.store.start(folder)
             flags = ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{ports[0]}"]
-        self.cluster = Cluster(self.size, flags, folder)
-        self.cluster.wait_ready()
+        self.cluster = Cluster(self.size, flags, folder, start=False)
+        client_flags = self.start_nodes()
         self.wait_for_leaders()
         if work == "cache":
             self.fill_cache()
@@ -101,12 +118,20 @@ class Rukun(System):
         self.pids += [node.process.pid for node in self.cluster]
         # With --paced, the generator completes its operations, so it leaves no lock held.
         self.command = [PROGRAMS / "bench_load", "--http", self.cluster["n1"].http, "--paced",
-                        *self.load_flags]
+                        "--announce", *self.load_flags, *client_flags]
+
+    def start_nodes(self) -> list[object]:
+        """Returns the flags that the generator needs to connect."""
+        self.cluster.start()
+        self.cluster.wait_ready()
+        return []
 
     def wait_for_leaders(self) -> None:
         """The generator looks up the leaders once, so they should be in place by then."""
         def leaders() -> set[str | None]:
-            return {group["leader"] for group in self.cluster["n1"].map()["groups"]}
+            headers = {"Authorization": f"Bearer {self.token}"} if self.token else {}
+            groups = self.cluster["n1"].request("GET", "/cluster", headers=headers)["groups"]
+            return {group["leader"] for group in groups}
 
         if not self.store:
             with contextlib.suppress(AssertionError):  # Spread leaders are valid too.
@@ -115,7 +140,7 @@ class Rukun(System):
 
     def fill_cache(self) -> None:
         """A miss is cheaper than a hit, and the other caches are filled too."""
-        with self.cluster["n1"].connect() as connection:
+        with self.cluster["n1"].connect(token=self.token) as connection:
             for first in range(0, CACHE_KEYS, 200):
                 for request in [connection.send("cache.put", key=f"k{number}", value=VALUE)
                                 for number in range(first, first + 200)]:
@@ -126,6 +151,33 @@ class Rukun(System):
             node.kill()
         self.cluster = None
         super().stop()
+
+
+class SecureRukun(Rukun):
+    """TLS on all client and peer connections, and clients with a token of the role `app`."""
+
+    def start_nodes(self) -> list[object]:
+        authority = Authority(self.folder / "ca")
+        admin_token, file = secrets.token_hex(24), self.folder / "admin.token"
+        file.touch(0o600)
+        file.write_text(admin_token)
+        for node in self.cluster:
+            node.extra = [*authority.node(node.name).flags, "--admin-token-file", str(file)]
+            node.context = ssl.create_default_context(cafile=authority.ca)
+        super().start_nodes()
+
+        def create_token(role: str) -> str | None:
+            """A new cluster rejects this until it has enabled its state machine version."""
+            response = self.cluster["n1"].post("/token/create", {"name": role, "role": role},
+                                               headers={"Authorization": f"Bearer {admin_token}"})
+            return response["token"] if response.status == 200 else None
+
+        for role in "admin", "app":  # The first token must be an administrator's.
+            self.token = wait_until(functools.partial(create_token, role), what="a token")
+        headers = {"Authorization": f"Bearer {self.token}"}
+        wait_until(lambda: all(node.request("GET", "/cluster", headers=headers).status == 200
+                               for node in self.cluster), what="all nodes know the token")
+        return ["--ca", authority.ca]
 
 
 class Baseline(System):

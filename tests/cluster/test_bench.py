@@ -1,5 +1,6 @@
 """The benchmarks run and count something; how fast anything is, is asked by hand alone."""
 
+import json
 import pathlib
 import re
 import subprocess
@@ -24,11 +25,28 @@ def test_profile_names_the_threads() -> None:
 
 def test_rivals_compare_what_is_installed(tmp_path: pathlib.Path) -> None:
     assert (BUILD / "tests" / "bench" / "rival" / "bench_rival").exists()
-    text = bench("rivals", "--works", "queue", "--systems", "three,redis,wait", "--rounds", "1",
-                 "--seconds", "1", "--warm", "0", "--results", str(tmp_path / "results.json"))
+    text = bench("rivals", "--works", "queue", "--systems", "three,secure,redis,wait",
+                 "--rounds", "1", "--seconds", "1", "--warm", "0",
+                 "--results", str(tmp_path / "results.json"))
     assert "| **Queues** | Rukun, 3 nodes | " in text, text
-    for system in ("Redis, 1 server", "Redis, 2 replicas, WAIT"):
+    for system in ("Rukun, 3 nodes, TLS and tokens", "Redis, 1 server", "Redis, 2 replicas, WAIT"):
         assert re.search(rf"\| {system} \| [1-9].* \([0-9.]+ to [0-9.]+\) \|", text), text
+
+
+def test_rivals_skip_a_system_that_fails(tmp_path: pathlib.Path) -> None:
+    """Without a working openssl, the cluster with TLS gets no certificates."""
+    (tmp_path / "openssl").write_text("#!/bin/sh\nexit 1\n")
+    (tmp_path / "openssl").chmod(0o755)
+    environment = script_environment()
+    done = subprocess.run(
+        [ROOT / "tests" / "bench" / "rivals", "--works", "lock", "--systems", "secure,redis",
+         "--rounds", "2", "--seconds", "0.3", "--warm", "0", "--results", tmp_path / "saved.json"],
+        capture_output=True, text=True, timeout=120, check=False,
+        env=environment | {"PATH": f"{tmp_path}:{environment['PATH']}"})
+    saved = json.loads((tmp_path / "saved.json").read_text())
+    assert done.returncode == 1 and "TLS and tokens" in saved["failures"][0], done.stderr
+    assert [(row["system"], len(row["rounds"])) for row in saved["rows"]] == [
+        ("Redis, 1 server", 2)]
 
 
 def test_fanout_compares_with_publishing() -> None:

@@ -31,12 +31,24 @@ RESULTS = {"caption": "The caption.", "failures": [], "rows": [
 
 def test_table_has_medians_and_ratios_within_rounds() -> None:
     assert report.table(RESULTS).splitlines()[2:] == [
-        "| **Locks** | Rukun, 3 nodes | 2,000 | 1.0 | 2.5 | 7.0 |  | 0.75 (0.25 to 2.00) |",
-        "|  | Rukun, Redis engine | 400 | 1.0 | 2.5 | 7.0 |  | 0.10 (0.05 to 0.40) |",
-        "|  | Redis, 1 server | 4,000 | 1.0 | 2.5 | 7.0 | 0.75 (0.25 to 2.00) |  |",
-        "|  | I/O baseline | 10,000 |  |  | 7.0 | 0.20 (0.10 to 0.60) |  |",
-        "| **Queues** | A & <B> | 50 (errors: 6) | 1.0 | 2.5 | 7.0 |  |  |",
+        "| **Locks** | Rukun, 3 nodes | 2,000 (1,000 to 6,000) | 1.0 | 2.5 | 7.0 |  "
+        "| 0.75 (0.25 to 2.00) |",
+        "|  | Rukun, Redis engine | 400 (400 to 400) | 1.0 | 2.5 | 7.0 | 5.00 (2.50 to 15.00) "
+        "| 0.10 (0.05 to 0.40) |",
+        "|  | Redis, 1 server | 4,000 (1,000 to 8,000) | 1.0 | 2.5 | 7.0 "
+        "| 0.75 (0.25 to 2.00) |  |",
+        "|  | I/O baseline | 10,000 (10,000 to 10,000) |  |  | 7.0 | 0.20 (0.10 to 0.60) |  |",
+        "| **Queues** | A & <B> | 50 (50 to 50) (errors: 6) | 1.0 | 2.5 | 7.0 |  |  |",
         "", "The caption."]
+
+
+def test_headline_has_rounded_ranges_and_a_row_with_tls() -> None:
+    rows = [*RESULTS["rows"], row("Locks", report.SECURE, "rukun", [812, 1234, 5432])]
+    assert report.headline({"rows": rows}).splitlines()[2:] == [
+        "| Lock: acquire and release | 2,000 (1,000 to 6,000) | 2.5 ms "
+        "| 0.75× one Redis (0.25 to 2.0) |",
+        "| The same with TLS and tokens | 1,200 (810 to 5,400) | 2.5 ms "
+        "| 0.81× without them (0.62 to 0.91) |"]
 
 
 def test_chart_has_sorted_bars_on_one_scale_per_workload() -> None:
@@ -50,13 +62,14 @@ def test_chart_has_sorted_bars_on_one_scale_per_workload() -> None:
         "400", "Queues", "A & <B>", "50"]
 
 
-def test_only_the_text_between_the_markers_is_replaced() -> None:
-    page = (ROOT / "docs" / "reference" / "performance.md").read_text()
+@pytest.mark.parametrize("path", ["README.md", "docs/reference/performance.md"])
+def test_only_the_text_between_the_markers_is_replaced(path: str) -> None:
+    page = (ROOT / path).read_text()
     before, after = page.split(report.BEGIN)[0], page.split(report.END)[1]
-    assert report.replace_table(page, RESULTS) == (
-        f"{before}{report.BEGIN}\n\n{report.table(RESULTS)}\n\n{report.END}{after}")
+    assert report.replace_table(page, "new") == (
+        f"{before}{report.BEGIN}\n\nnew\n\n{report.END}{after}")
     with pytest.raises(ValueError, match="must contain"):
-        report.replace_table(before + report.BEGIN + after, RESULTS)
+        report.replace_table(before + report.BEGIN + after, "new")
 
 
 def test_saved_results_are_rendered_and_errors_fail_the_command(tmp_path: pathlib.Path) -> None:
