@@ -4,12 +4,13 @@
 
 #include <stdio.h>
 
-static uint64_t take_be(const uint8_t *at, size_t size)
+/* size: 0, 1, 2, 4 or 8. */
+static inline uint64_t take_be(const uint8_t *at, size_t size)
 {
-    uint64_t value = 0;
-    for (size_t i = 0; i < size; i++)
-        value = value << 8 | at[i];
-    return value;
+    if (size <= 1) return size != 0 ? at[0] : 0;
+    if (size == 2) return __builtin_bswap16(rk_take_u16(at));
+    return size == 4 ? __builtin_bswap32(rk_take_u32(at))
+                     : __builtin_bswap64(rk_take_u64(at));
 }
 
 static void set_signed(struct rk_in *out, int64_t value)
@@ -113,83 +114,6 @@ enum rk_status rk_in_head(struct rk_in *out, const uint8_t *at, size_t left)
         return RK_OK;
     default: return set_text(out, at, left, head, length + shape->fixed_size);
     }
-}
-
-static uint64_t child_count(const struct rk_in *in)
-{
-    if (in->type == RK_IN_ARRAY) return in->count;
-    return in->type == RK_IN_MAP ? 2 * (uint64_t)in->count : 0;
-}
-
-/* The size of a number, short text, nil or boolean that is all there; 0: look closer. */
-static inline size_t scalar_size(const uint8_t *at, size_t left)
-{
-    size_t size = 0;
-    if (left == 0) return 0;
-    if ((*at & 0xe0) == 0xa0)
-        size = 1 + (size_t)(*at & 0x1f);
-    else if (*at < 0x80 || *at >= 0xe0 || *at == 0xc0 || *at == 0xc2 || *at == 0xc3)
-        size = 1;
-    else if (*at >= 0xca && *at <= 0xd3)
-        size = 1 + ((size_t)1 << (*at & 3));
-    return size <= left ? size : 0;
-}
-
-static enum rk_status measure(struct rk_slice bytes, size_t *size, uint32_t *deepest)
-{
-    uint64_t pending[RK_DEPTH_MAX + RK_FRAME_DEPTH + 1];
-    pending[0] = 1;
-    uint32_t depth = 0;
-    *deepest = 0;
-    uint64_t owed = 1; /* objects still to come, each of at least one byte */
-    size_t at = 0;
-    for (;;) {
-        while (pending[depth] == 0) {
-            if (depth == 0) {
-                *size = at;
-                return RK_OK;
-            }
-            depth--;
-        }
-        size_t size_here = scalar_size(bytes.data + at, bytes.size - at);
-        if (size_here > 0) {
-            pending[depth]--;
-            owed--;
-            at += size_here;
-            if (at + owed > RK_ANSWER_MAX) return RK_EINVAL;
-            continue;
-        }
-        struct rk_in in;
-        enum rk_status status = rk_in_head(&in, bytes.data + at, bytes.size - at);
-        if (status == RK_EINVAL) return RK_EINVAL;
-        if (status != RK_OK) return at + owed > RK_ANSWER_MAX ? RK_EINVAL : RK_EBUSY;
-
-        pending[depth]--;
-        uint64_t children = child_count(&in);
-        owed += children - 1;
-        bool is_container = in.type == RK_IN_ARRAY || in.type == RK_IN_MAP;
-        at += is_container ? in.head_size : in.raw.size;
-        if (at + owed > RK_ANSWER_MAX) return RK_EINVAL;
-        if (is_container) {
-            if (depth == RK_DEPTH_MAX + RK_FRAME_DEPTH) return RK_EINVAL;
-            pending[++depth] = children;
-            if (depth > *deepest) *deepest = depth;
-        }
-    }
-}
-
-enum rk_status rk_msgpack_measure(struct rk_slice bytes, size_t *size)
-{
-    uint32_t deepest;
-    return measure(bytes, size, &deepest);
-}
-
-uint32_t rk_msgpack_depth(struct rk_slice bytes)
-{
-    size_t size = 0;
-    uint32_t deepest;
-    enum rk_status status = measure(bytes, &size, &deepest);
-    return status == RK_OK && size == bytes.size ? deepest : UINT32_MAX;
 }
 
 static void note(struct rk_api_error *error, enum rk_status status, const char *text)

@@ -75,6 +75,16 @@ static void test_measure(void **state)
     }
 }
 
+static void test_depth_counts_only_open_containers(void **state)
+{
+    (void)state;
+    /* [[1], [], [2]] */
+    assert_int_equal(rk_msgpack_depth(RK_SLICE_LITERAL("\x93\x91\x01\x90\x91\x02")), 2);
+    /* [[[1]], [2, {3: []}]] */
+    assert_int_equal(
+        rk_msgpack_depth(RK_SLICE_LITERAL("\x92\x91\x91\x01\x92\x02\x81\x03\x90")), 4);
+}
+
 static void test_measure_bounds_depth(void **state)
 {
     enum { MOST = RK_DEPTH_MAX + RK_FRAME_DEPTH };
@@ -361,6 +371,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_measure, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_depth_counts_only_open_containers, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_measure_bounds_depth, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_measure_bounds_size, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_depth_of_bodies, set_up, tear_down),
