@@ -179,8 +179,8 @@ void rk_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
     const struct rk_op_info *info = rk_op_info(request->op);
     uint64_t fields[RK_FIELD_WORDS] = {request->present & node_fields(request->op)};
-    for (uint32_t i = 0; info != NULL && i < info->rule_count; i++) {
-        uint16_t field = info->rules[i].field;
+    for (uint64_t left = rk_op_rules_in_use(request); left != 0; left &= left - 1) {
+        uint16_t field = info->rules[__builtin_ctzll(left)].field;
         if (rk_field_is_tracked(field) && rk_request_carries(request, field))
             rk_fields_add(fields, field);
     }
@@ -387,26 +387,12 @@ static void restore_single(struct rk_request *out)
     out->present |= singles_of(out->present);
 }
 
-/* RK_EUNSUPPORTED: the operation lacks one of the fields, so a newer version wrote it.
- * RK_EPROTO: a required field is missing, or both the single and the plural form are. */
-static enum rk_status check_fields(const struct rk_op_info *info,
-                                   const uint64_t fields[RK_FIELD_WORDS])
+static enum rk_status check_fields(enum rk_op op, const uint64_t fields[RK_FIELD_WORDS])
 {
-    uint64_t known[RK_FIELD_WORDS] = {node_fields(info->op)};
-    uint8_t found = 0, missing = 0; /* RK_RULE_* */
-    for (uint32_t i = 0; i < info->rule_count; i++) {
-        const struct rk_field_rule *rule = &info->rules[i];
-        if (!rk_field_is_tracked(rule->field)) continue;
-        if (rk_fields_have(fields, rule->field)) {
-            rk_fields_add(known, rule->field);
-            found |= rule->flags;
-        } else {
-            missing |= rule->flags;
-        }
-    }
-    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++)
-        if ((fields[i] & ~known[i]) != 0) return RK_EUNSUPPORTED;
-    return (missing & ~(found & RK_RULE_ONE_OF)) != 0 ? RK_EPROTO : RK_OK;
+    uint64_t from_client[RK_FIELD_WORDS];
+    memcpy(from_client, fields, sizeof(from_client));
+    from_client[0] &= ~node_fields(op);
+    return rk_op_check_fields(op, from_client);
 }
 
 /* Reads the flags and the field sets. RK_EUNSUPPORTED: they have more words than ours. */
@@ -448,7 +434,7 @@ enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
 
     uint64_t fields[RK_FIELD_WORDS] = {0};
     enum rk_status status = take_sets(&reader, version, out, fields);
-    if (status == RK_OK) status = check_fields(info, fields);
+    if (status == RK_OK) status = check_fields(info->op, fields);
     if (status != RK_OK) return status;
     for (uint32_t i = 0; i < RK_FIELD_WORDS; i++) {
         for (uint64_t left = fields[i]; left != 0 && !reader.is_failed; left &= left - 1) {

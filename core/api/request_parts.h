@@ -14,6 +14,16 @@ bool rk_field_is_number(const struct rk_field_info *info);
 bool rk_field_is_valued(const struct rk_field_info *info, const void *base);
 /* Whether the request has the field, as a bit in `given` or as a value. */
 bool rk_request_carries(const struct rk_request *request, enum rk_field field);
+/* A request uses few of its operation's rules. These functions return a set of rules, with
+ * bit i for rule i, so that loops can skip the others: those of optional fields that are
+ * absent and have no default. For an operation, the fields of its single message count as
+ * absent. `base` is the object that has the list's fields. */
+uint64_t rk_op_rules_in_use(const struct rk_request *request);
+uint64_t rk_rules_in_use(struct rk_rules list, const void *base);
+/* Checks a decoded set of fields against the operation's rules. RK_EUNSUPPORTED: one has no
+ * rule, so a newer version wrote it. RK_EPROTO: a required field is missing, or both the
+ * single and the plural form are. */
+enum rk_status rk_op_check_fields(enum rk_op op, const uint64_t fields[RK_FIELD_WORDS]);
 /* Whether the request gives the rule's field the value new_word. */
 bool rk_request_has_new_word(const struct rk_request *request,
                              const struct rk_field_rule *rule);

@@ -196,6 +196,100 @@ const struct rk_op_info *rk_op_near(struct rk_slice text)
     return best;
 }
 
+/* These functions are called with constant lists of rules. The compiler unrolls their loops
+ * and keeps about one comparison for each rule. */
+#define FOLDED static inline __attribute__((always_inline))
+
+FOLDED bool is_valued(const struct rk_field_info *info, const void *base)
+{
+    const void *at = (const uint8_t *)base + info->offset;
+    const struct rk_request *request = base;
+    const struct rk_message_in *message = base;
+    switch (info->kind) {
+    case RK_KIND_TEXT: return ((const struct rk_slice *)at)->data != NULL;
+    case RK_KIND_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
+    case RK_KIND_STRINGS: return ((const struct rk_strings *)at)->count != 0;
+    case RK_KIND_MESSAGES: return request->message_count != 0;
+    case RK_KIND_RESOURCES: return request->resource_count != 0;
+    case RK_KIND_DUE: return request->due_count != 0;
+    case RK_KIND_POSITION: return request->position.history != 0;
+    case RK_KIND_HEADERS: return message->headers.count != 0;
+    case RK_KIND_UNIQUE: return message->unique_key.data != NULL;
+    case RK_KIND_U64:
+    case RK_KIND_I64: return *(const uint64_t *)at != 0;
+    case RK_KIND_I32: return *(const int32_t *)at != 0;
+    default: return *(const uint8_t *)at != 0;
+    }
+}
+
+FOLDED uint64_t rules_in_use(const struct rk_field_rule *rules, uint32_t count,
+                             enum rk_owner owner, const void *base)
+{
+    const struct rk_request *request = base;
+    uint64_t used = 0;
+#pragma GCC unroll 32
+    for (uint32_t i = 0; i < count; i++) {
+        const struct rk_field_rule *rule = &rules[i];
+        if (rule->flags != 0 || rule->fallback != 0 ||
+            (rk_field_is_tracked(rule->field) &&
+             rk_fields_have(request->given, rule->field)) ||
+            (rk_field_owner(rule->field) == owner && is_valued(rk_rule_info(rule), base)))
+            used |= UINT64_C(1) << i;
+    }
+    return used;
+}
+
+uint64_t rk_op_rules_in_use(const struct rk_request *request)
+{
+    switch (request->op) {
+#define RK_OPERATION(id, ...)                                                              \
+    case RK_OP_##id:                                                                       \
+        return rules_in_use(rules_##id, COUNT_OF(rules_##id), RK_OWNER_REQUEST, request);
+#include "api/operations.def"
+    default: return 0;
+    }
+}
+
+uint64_t rk_rules_in_use(struct rk_rules list, const void *base)
+{
+    if (list.rules == call_rules)
+        return rules_in_use(call_rules, COUNT_OF(call_rules), RK_OWNER_REQUEST, base);
+    if (list.rules == message_rules)
+        return rules_in_use(message_rules, COUNT_OF(message_rules), RK_OWNER_MESSAGE, base);
+    return (UINT64_C(1) << list.count) - 1;
+}
+
+FOLDED enum rk_status check_fields(const struct rk_field_rule *rules, uint32_t count,
+                                   const uint64_t fields[RK_FIELD_WORDS])
+{
+    uint64_t known[RK_FIELD_WORDS] = {0}, unknown = 0;
+    uint8_t found = 0, missing = 0; /* RK_RULE_* */
+#pragma GCC unroll 32
+    for (uint32_t i = 0; i < count; i++) {
+        if (!rk_field_is_tracked(rules[i].field)) continue;
+        rk_fields_add(known, rules[i].field);
+        if (rk_fields_have(fields, rules[i].field))
+            found |= rules[i].flags;
+        else
+            missing |= rules[i].flags;
+    }
+    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++)
+        unknown |= fields[i] & ~known[i];
+    if (unknown != 0) return RK_EUNSUPPORTED;
+    return (missing & ~(found & RK_RULE_ONE_OF)) != 0 ? RK_EPROTO : RK_OK;
+}
+
+enum rk_status rk_op_check_fields(enum rk_op op, const uint64_t fields[RK_FIELD_WORDS])
+{
+    switch (op) {
+#define RK_OPERATION(id, ...)                                                              \
+    case RK_OP_##id:                                                                       \
+        return check_fields(rules_##id, COUNT_OF(rules_##id), fields);
+#include "api/operations.def"
+    default: return RK_EUNSUPPORTED;
+    }
+}
+
 bool rk_request_carries(const struct rk_request *request, enum rk_field field)
 {
     return rk_fields_have(request->given, field) ||
@@ -291,21 +385,7 @@ bool rk_field_is_number(const struct rk_field_info *info)
 
 bool rk_field_is_valued(const struct rk_field_info *info, const void *base)
 {
-    const void *at = (const uint8_t *)base + info->offset;
-    const struct rk_request *request = base;
-    const struct rk_message_in *message = base;
-    switch (info->kind) {
-    case RK_KIND_TEXT: return ((const struct rk_slice *)at)->data != NULL;
-    case RK_KIND_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
-    case RK_KIND_STRINGS: return ((const struct rk_strings *)at)->count != 0;
-    case RK_KIND_MESSAGES: return request->message_count != 0;
-    case RK_KIND_RESOURCES: return request->resource_count != 0;
-    case RK_KIND_DUE: return request->due_count != 0;
-    case RK_KIND_POSITION: return request->position.history != 0;
-    case RK_KIND_HEADERS: return message->headers.count != 0;
-    case RK_KIND_UNIQUE: return message->unique_key.data != NULL;
-    default: return rk_field_number(info, base) != 0;
-    }
+    return is_valued(info, base);
 }
 
 int rk_field_word(const struct rk_field_info *info, struct rk_slice text)

@@ -242,7 +242,11 @@ static enum rk_status check_field(const struct rk_place *place,
 static inline enum rk_status check_rule(const struct rk_place *place,
                                         const struct rk_field_rule *rule, void *base)
 {
-    if (is_given(place, rule, base)) return check_field(place, rule, base);
+    if (is_given(place, rule, base)) {
+        /* The reader has checked the range of each number. */
+        bool is_checked = place->is_read && rk_rule_info(rule)->kind == RK_KIND_U64;
+        return is_checked ? RK_OK : check_field(place, rule, base);
+    }
     if ((rule->flags & RK_RULE_REQUIRED) != 0)
         return rk_fault(place, RK_EINVAL, rk_rule_info(rule)->name,
                         "required field is missing");
@@ -257,8 +261,9 @@ static enum rk_status check_rules(const struct rk_place *place, struct rk_rules 
                                   void *base)
 {
     enum rk_status status = RK_OK;
-    for (uint32_t i = 0; status == RK_OK && i < list.count; i++)
-        status = check_rule(place, &list.rules[i], base);
+    for (uint64_t left = rk_rules_in_use(list, base); status == RK_OK && left != 0;
+         left &= left - 1)
+        status = check_rule(place, &list.rules[__builtin_ctzll(left)], base);
     return status;
 }
 
@@ -268,9 +273,10 @@ static enum rk_status check_request_rules(const struct rk_place *place,
                                           const struct rk_op_info *info,
                                           struct rk_request *request)
 {
-    for (uint32_t i = 0; i < info->rule_count; i++) {
-        if (rk_field_owner(info->rules[i].field) != RK_OWNER_REQUEST) continue;
-        enum rk_status status = check_rule(place, &info->rules[i], request);
+    for (uint64_t left = rk_op_rules_in_use(request); left != 0; left &= left - 1) {
+        const struct rk_field_rule *rule = &info->rules[__builtin_ctzll(left)];
+        if (rk_field_owner(rule->field) != RK_OWNER_REQUEST) continue;
+        enum rk_status status = check_rule(place, rule, request);
         if (status != RK_OK) return status;
     }
     return check_rules(place, rk_rules_call, request);
@@ -409,7 +415,9 @@ enum rk_status rk_request_check_at(const struct rk_place *place, struct rk_reque
     enum rk_status status = check_one_of(place, info, request);
     if (status != RK_OK) return status;
 
-    if (has_plural(info)) fill_plural(request);
+    bool has_single = request->id.data != NULL || request->key.data != NULL ||
+                      request->resource.data != NULL;
+    if (has_single && has_plural(info)) fill_plural(request);
     note_plural(request);
     status = check_request_rules(place, info, request);
     if (status != RK_OK) return status;

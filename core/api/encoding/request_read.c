@@ -306,19 +306,27 @@ static bool is_text_name(const struct rk_field_info *info, struct rk_slice key,
            memcmp(key.data + info->name_size, end.data, end.size) == 0;
 }
 
-/* Nearly every key is a field's main name, so those are compared first. */
+static const struct rk_field_rule *find_by_name(struct rk_rules list, struct rk_slice key)
+{
+    const struct rk_field_rule *rule = list.rules;
+    for (uint32_t left = list.count; left > 0; left--, rule++)
+        if (is_named(key, rk_rule_info(rule)->name, rk_rule_info(rule)->name_size))
+            return rule;
+    return NULL;
+}
+
+/* Nearly every key is a field's main name, so those are compared first. The second list is
+ * short and has the request ID. No name is in both lists. */
 static const struct rk_field_rule *find_rule(const struct rk_rules lists[static LISTS],
                                              struct rk_slice key, bool is_json,
                                              uint32_t *place, bool *is_text)
 {
     *is_text = false;
-    for (uint32_t i = 0, first = 0; i < LISTS; first += lists[i++].count) {
-        for (uint32_t j = 0; j < lists[i].count; j++) {
-            const struct rk_field_info *info = rk_rule_info(&lists[i].rules[j]);
-            if (!is_named(key, info->name, info->name_size)) continue;
-            *place = first + j;
-            return &lists[i].rules[j];
-        }
+    for (uint32_t i = LISTS; i-- > 0;) {
+        const struct rk_field_rule *rule = find_by_name(lists[i], key);
+        if (rule == NULL) continue;
+        *place = (uint32_t)(rule - lists[i].rules) + (i > 0 ? lists[0].count : 0);
+        return rule;
     }
     for (uint32_t i = 0, first = 0; i < LISTS; first += lists[i++].count) {
         for (uint32_t j = 0; j < lists[i].count; j++) {
@@ -372,16 +380,13 @@ static enum rk_status read_object(struct read *read, const struct rk_in *in,
  */
 static enum rk_status take_single(struct read *read, const struct rk_op_info *info)
 {
-    const struct rk_field_info *first = NULL;
-    for (uint32_t i = 0; i < info->rule_count && first == NULL; i++) {
+    for (uint32_t i = 0; read->out->is_bulk && i < info->rule_count; i++) {
         bool is_seen = (read->seen >> i & 1) != 0;
         if (is_seen && rk_field_owner(info->rules[i].field) == RK_OWNER_MESSAGE)
-            first = rk_rule_info(&info->rules[i]);
+            return rk_fault(
+                &read->place, RK_EINVAL, rk_rule_info(&info->rules[i])->name,
+                "cannot be combined with messages; set it in each item of messages");
     }
-    if (read->out->is_bulk && first != NULL)
-        return rk_fault(
-            &read->place, RK_EINVAL, first->name,
-            "cannot be combined with messages; set it in each item of messages");
     if (read->out->is_bulk) return RK_OK;
     if (read->single->data.encoding == RK_ENCODING_NONE && info->op == RK_OP_SCHEDULE_SET)
         read->single->data = (struct rk_value){RK_SLICE_LITERAL("null"), RK_ENCODING_JSON};
@@ -401,7 +406,8 @@ static enum rk_status make_plural(struct read *read)
     struct rk_request *out = read->out;
     bool has_ids = false, has_keys = false;
     const struct rk_op_info *info = rk_op_info(out->op);
-    for (uint32_t i = 0; i < info->rule_count; i++) {
+    bool has_single = out->id.data != NULL || out->key.data != NULL;
+    for (uint32_t i = 0; has_single && !has_ids && !has_keys && i < info->rule_count; i++) {
         has_ids |= info->rules[i].field == RK_FIELD_IDS;
         has_keys |= info->rules[i].field == RK_FIELD_KEYS;
     }

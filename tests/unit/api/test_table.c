@@ -93,6 +93,20 @@ static void test_rules_are_sound(void **state)
     check_rules(rk_rules_unique.rules, rk_rules_unique.count);
 }
 
+/* The reader looks among the fields of the call first, so they would hide the others. */
+static void test_no_field_has_the_name_of_a_call_field(void **state)
+{
+    (void)state;
+    body_each_op(info)
+    {
+        if (info->op == RK_OP_LOCK_CANCEL) continue; /* it has no request ID of its own */
+        for (uint32_t i = 0; i < info->rule_count; i++)
+            for (uint32_t j = 0; j < rk_rules_call.count; j++)
+                assert_string_not_equal(rk_rule_info(&info->rules[i])->name,
+                                        rk_rule_info(&rk_rules_call.rules[j])->name);
+    }
+}
+
 static void test_every_operation_has_a_reply(void **state)
 {
     (void)state;
@@ -122,6 +136,7 @@ int main(void)
         cmocka_unit_test(test_nothing_else_is_found),
         cmocka_unit_test(test_field_numbers_are_fixed),
         cmocka_unit_test(test_rules_are_sound),
+        cmocka_unit_test(test_no_field_has_the_name_of_a_call_field),
         cmocka_unit_test(test_every_operation_has_a_reply),
         cmocka_unit_test(test_writes),
     };
