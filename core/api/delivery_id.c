@@ -8,16 +8,30 @@ enum {
     CHECK_SIZE = 3,
     BODY_MAX = 1 + 3 + 10 + 10 + 5 + CHECK_SIZE,
     TEXT_MAX = 1 + (BODY_MAX * 8 + 4) / 5,
+    GROUPS_MAX = (BODY_MAX + 4) / 5,
     PARTS_MAX = 4,
 };
 
-_Static_assert((int)TEXT_MAX < (int)RK_DELIVERY_ID_SIZE, "the longest text fits");
+_Static_assert(1 + 8 * GROUPS_MAX < (int)RK_DELIVERY_ID_SIZE, "the longest text fits");
 
 static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567";
 
-static uint32_t check_of(char kind, const uint8_t *body, size_t size)
+/* The check covers the kind, which therefore precedes the body. The body is converted in
+ * groups of five bytes and eight digits, and is padded with zeros to a whole group. */
+struct binary {
+    uint8_t kind;
+    uint8_t body[5 * GROUPS_MAX + 3]; /* a group is accessed as eight bytes */
+};
+
+/* The value of each digit plus one. Other bytes have 0. */
+static const uint8_t digit_values[256] = {
+    ['a'] = 1, 2,  3,  4,  5,  6,  7,  8,  9,  10, 11,         12, 13, 14, 15, 16,
+    17,        18, 19, 20, 21, 22, 23, 24, 25, 26, ['2'] = 27, 28, 29, 30, 31, 32,
+};
+
+static uint32_t check_of(const struct binary *binary, size_t size)
 {
-    return rk_crc32c(rk_crc32c(0, &kind, 1), body, size) & 0xffffff;
+    return rk_crc32c(0, binary, 1 + size) & 0xffffff;
 }
 
 static size_t put_varint(uint8_t *out, uint64_t value)
@@ -31,74 +45,59 @@ static size_t put_varint(uint8_t *out, uint64_t value)
 
 static size_t print(char *out, char kind, const uint64_t *parts, size_t part_count)
 {
-    uint8_t body[BODY_MAX];
-    size_t size = 0;
-    body[size++] = RK_DELIVERY_ID_VERSION;
+    struct binary binary = {.kind = (uint8_t)kind, .body = {RK_DELIVERY_ID_VERSION}};
+    size_t size = 1;
     for (size_t i = 0; i < part_count; i++)
-        size += put_varint(body + size, parts[i]);
-    uint32_t check = check_of(kind, body, size);
-    for (int i = 0; i < CHECK_SIZE; i++)
-        body[size++] = (uint8_t)(check >> (8 * i));
-    RK_ASSERT(size <= BODY_MAX);
+        size += put_varint(binary.body + size, parts[i]);
+    RK_ASSERT(size + CHECK_SIZE <= BODY_MAX);
+    rk_put_u32(binary.body + size, check_of(&binary, size));
+    size += CHECK_SIZE;
 
-    size_t text_size = 0;
-    out[text_size++] = kind;
-    uint32_t bits = 0;
-    int bit_count = 0;
-    for (size_t i = 0; i < size; i++) {
-        bits = bits << 8 | body[i];
-        for (bit_count += 8; bit_count >= 5; bit_count -= 5)
-            out[text_size++] = digits[bits >> (bit_count - 5) & 31];
+    out[0] = kind;
+    for (size_t group = 0; 5 * group < size; group++) {
+        uint64_t bits = __builtin_bswap64(rk_take_u64(binary.body + 5 * group));
+#pragma GCC unroll 8
+        for (size_t i = 0; i < 8; i++)
+            out[1 + 8 * group + i] = digits[bits >> (59 - 5 * i) & 31];
     }
-    if (bit_count > 0) out[text_size++] = digits[bits << (5 - bit_count) & 31];
+    size_t text_size = 1 + (size * 8 + 4) / 5;
     out[text_size] = '\0';
     return text_size;
 }
 
-static int digit_value(uint8_t digit)
+/* Returns the size of the body, or 0 if the text is not the only way to write one. */
+static size_t decode_text(struct binary *out, struct rk_slice text)
 {
-    if (digit >= 'a' && digit <= 'z') return digit - 'a';
-    if (digit >= '2' && digit <= '7') return digit - '2' + 26;
-    return -1;
-}
-
-/* The base32 part into body; returns its size, or 0 if it is not the one way to write it.
- */
-static size_t decode_text(uint8_t body[BODY_MAX], struct rk_slice text)
-{
+    uint8_t padded[8 * GROUPS_MAX];
     if (text.size < 2 || text.size > TEXT_MAX) return 0;
-    size_t size = 0;
-    uint32_t bits = 0;
-    int bit_count = 0;
-    for (size_t i = 1; i < text.size; i++) {
-        int value = digit_value(text.data[i]);
-        if (value < 0) return 0;
-        bits = bits << 5 | (uint32_t)value;
-        bit_count += 5;
-        if (bit_count < 8) continue;
-        bit_count -= 8;
-        if (size == BODY_MAX) return 0;
-        body[size++] = (uint8_t)(bits >> bit_count);
+    size_t digit_count = text.size - 1, size = digit_count * 5 / 8;
+    memset(padded, digits[0], sizeof(padded));
+    memcpy(padded, text.data + 1, digit_count);
+    out->kind = text.data[0];
+    for (size_t group = 0; 8 * group < digit_count; group++) {
+        /* A byte that is no digit sets the highest bits. */
+        uint64_t bits = 0;
+#pragma GCC unroll 8
+        for (size_t i = 0; i < 8; i++)
+            bits = bits << 5 | (digit_values[padded[8 * group + i]] - UINT64_C(1));
+        if (bits >> 40 != 0) return 0;
+        rk_put_u64(out->body + 5 * group, __builtin_bswap64(bits << 24));
     }
-    bool is_canonical = bit_count < 5 && (bits & ((1u << bit_count) - 1)) == 0;
-    return is_canonical ? size : 0;
+    return digit_count * 5 % 8 < 5 && out->body[size] == 0 ? size : 0;
 }
 
 static enum rk_status parse(uint64_t *parts, size_t part_count, char kind,
                             struct rk_slice text)
 {
-    uint8_t body[BODY_MAX];
+    struct binary binary;
     if (text.size == 0 || text.data[0] != (uint8_t)kind) return RK_ERANGE;
-    size_t size = decode_text(body, text);
+    size_t size = decode_text(&binary, text);
     if (size <= CHECK_SIZE) return RK_ERANGE;
     size -= CHECK_SIZE;
-    uint32_t check = 0;
-    for (int i = 0; i < CHECK_SIZE; i++)
-        check |= (uint32_t)body[size + (size_t)i] << (8 * i);
-    if (check != check_of(kind, body, size)) return RK_ERANGE;
+    if (rk_take_u32(binary.body + size) != check_of(&binary, size)) return RK_ERANGE;
 
     struct rk_reader reader;
-    rk_reader_init(&reader, rk_slice_of(body, size));
+    rk_reader_init(&reader, rk_slice_of(binary.body, size));
     if (rk_read_u8(&reader) != RK_DELIVERY_ID_VERSION) return RK_ERANGE;
     for (size_t i = 0; i < part_count; i++)
         parts[i] = rk_read_varint(&reader);

@@ -115,13 +115,19 @@ void rk_buf_u64(struct rk_buf *buf, uint64_t value)
     if (at != NULL) rk_put_u64(at, value);
 }
 
-void rk_buf_varint_long(struct rk_buf *buf, uint64_t value)
+/* Returns the position after it. */
+static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
 {
-    uint8_t *at = rk_buf_extend(buf, (size_t)(70 - __builtin_clzll(value)) / 7);
-    if (at == NULL) return;
     for (; value >= 0x80; value >>= 7)
         *at++ = (uint8_t)(value | 0x80);
     *at = (uint8_t)value;
+    return at + 1;
+}
+
+void rk_buf_varint_long(struct rk_buf *buf, uint64_t value)
+{
+    uint8_t *at = rk_buf_extend(buf, (size_t)(70 - __builtin_clzll(value)) / 7);
+    if (at != NULL) put_varint(at, value);
 }
 
 void rk_buf_zigzag(struct rk_buf *buf, int64_t value)
@@ -133,12 +139,14 @@ void rk_buf_zigzag(struct rk_buf *buf, int64_t value)
 void rk_buf_blob(struct rk_buf *buf, struct rk_slice slice)
 {
     /* Both or neither: a size without its bytes would be worse than nothing. */
-    if (slice.size > SIZE_MAX / 2 || rk_buf_reserve(buf, slice.size + VARINT_SIZE_MAX)) {
+    if (buf->is_failed || slice.size > SIZE_MAX / 2 ||
+        rk_buf_reserve(buf, slice.size + VARINT_SIZE_MAX) != RK_OK) {
         buf->is_failed = true;
         return;
     }
-    rk_buf_varint(buf, slice.size);
-    rk_buf_append_slice(buf, slice);
+    uint8_t *at = put_varint(buf->data + buf->size, slice.size);
+    buf->size = (size_t)(at - buf->data) + slice.size;
+    if (slice.size != 0) memcpy(at, slice.data, slice.size);
 }
 
 enum rk_status rk_buf_check(const struct rk_buf *buf)
@@ -200,15 +208,21 @@ uint64_t rk_read_u64(struct rk_reader *reader)
 
 uint64_t rk_read_varint_long(struct rk_reader *reader)
 {
+    const uint8_t *at = reader->at;
+    size_t left = reader->is_failed ? 0 : rk_reader_left(reader);
     uint64_t value = 0;
-    const uint8_t *at = reader->is_failed ? reader->end : reader->at;
-    for (unsigned shift = 0; shift < 64 && at != reader->end; shift += 7) {
-        uint8_t byte = *at++;
+#pragma GCC unroll 10
+    for (unsigned i = 0; i < VARINT_SIZE_MAX; i++) {
+        if (i == left) break;
+        uint64_t byte = at[i];
+        value += byte << 7 * i;
+        if (byte >= 0x80) {
+            value -= UINT64_C(0x80) << 7 * i;
+            continue;
+        }
         /* The tenth byte holds one bit; a last byte of zero is an overlong form. */
-        if ((shift == 63 && byte > 1) || (shift > 0 && byte == 0)) break;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte >= 0x80) continue;
-        reader->at = at;
+        if ((i == VARINT_SIZE_MAX - 1 && byte > 1) || (i > 0 && byte == 0)) break;
+        reader->at = at + i + 1;
         return value;
     }
     fail(reader);
@@ -334,25 +348,28 @@ static bool is_plain_block(const uint8_t *at)
     return !has_any(found);
 }
 
-bool rk_slice_is_utf8(struct rk_slice slice)
+/* The size of its beginning that is ASCII without NUL. */
+static size_t ascii_size(struct rk_slice slice)
 {
     size_t at = 0;
-    while (at < slice.size) {
-        while (slice.size - at >= BLOCK && is_ascii_block(slice.data + at))
-            at += BLOCK;
-        if (at == slice.size) break;
-        if (slice.size - at >= 8) {
-            uint64_t bytes = take_eight(slice.data + at);
-            if (((bytes & EACH_BYTE(0x80)) | find_below(bytes, 1)) == 0) {
-                at += 8;
-                continue;
-            }
-        }
-        uint8_t byte = slice.data[at];
-        if (byte == 0) return false;
-        size_t size = byte < 0x80 ? 1 : sequence_size(slice.data + at, slice.size - at);
+    while (slice.size - at >= BLOCK && is_ascii_block(slice.data + at))
+        at += BLOCK;
+    for (; slice.size - at >= 8; at += 8) {
+        uint64_t bytes = take_eight(slice.data + at);
+        if (((bytes | (bytes - EACH_BYTE(1))) & EACH_BYTE(0x80)) != 0) break;
+    }
+    while (at < slice.size && (int8_t)slice.data[at] > 0)
+        at++;
+    return at;
+}
+
+bool rk_slice_is_utf8(struct rk_slice slice)
+{
+    while (slice.size > 0) {
+        size_t size = slice.data[0] < 0x80 ? ascii_size(slice)
+                                           : sequence_size(slice.data, slice.size);
         if (size == 0) return false;
-        at += size;
+        slice = rk_slice_from(slice, size);
     }
     return true;
 }
