@@ -16,8 +16,8 @@
 #define RK_STATE_DEDUP_H
 
 #include "api/kept.h"
-#include "state/kernel/names.h"
 #include "state/kernel/object.h"
+#include "state/kernel/tree.h"
 
 enum {
     RK_FORGET_STEP = 16, /* answers of one client that go in one entry, or in one timer */
@@ -26,8 +26,8 @@ enum {
 struct rk_client {
     struct rk_object object; /* its timer runs unless others' hold the client */
     struct rk_map_node node; /* machine->clients; key is the name */
-    struct rk_names answers; /* struct rk_answer by seq */
-    struct rk_names packs;   /* struct rk_pack by its last seq */
+    struct rk_tree answers;  /* struct rk_answer by seq */
+    struct rk_tree packs;    /* struct rk_pack by its last seq */
     struct rk_payer *owner;
     uint64_t first_unanswered;
     uint64_t active_ms; /* group time of its last request under machine version 1 */
@@ -45,23 +45,20 @@ enum rk_answer_state { /* fixed: stands in records */
                        RK_ANSWER_CANCELLED = 3, /* before the request was seen */
 };
 
-enum { RK_ANSWER_KEY_SIZE = 8 };
-
 struct rk_answer {
     struct rk_object object;   /* its timer runs while it is in machine->kept */
-    struct rk_name_node order; /* in client->answers */
-    struct rk_heap_node kept;  /* in machine->kept: given, and is_kept */
+    struct rk_tree_node order; /* in client->answers */
+    uint64_t seq;
+    struct rk_heap_node kept; /* in machine->kept: given, and is_kept */
     struct rk_client *client;
     struct rk_object *wait;     /* RK_ANSWER_PENDING: what waits */
     uint8_t *body;              /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
     struct rk_kept_reply *held; /* owned; in place of body, or NULL */
-    uint64_t seq;
     uint64_t until_ms;  /* group time until which it is needed; 0: of machine version 1 */
     uint32_t body_size; /* encoded, also of what is held */
     uint8_t state;
     bool is_kept;
-    uint8_t key[RK_ANSWER_KEY_SIZE]; /* seq, the highest byte first */
-    uint8_t own[];                   /* a body that was known from the beginning */
+    uint8_t own[]; /* a body that was known from the beginning */
 };
 
 /* What an answer is to say: one of the two, or neither where it is not given. */
@@ -104,7 +101,9 @@ RK_MUST_CHECK enum rk_status rk_dedup_close(struct rk_machine *machine,
 
 struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_slice name);
 struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq);
-void rk_answer_key(uint8_t key[RK_ANSWER_KEY_SIZE], uint64_t seq);
+/* In the order of seq. NULL if there is none. */
+struct rk_answer *rk_answer_first(const struct rk_client *client);
+struct rk_answer *rk_answer_after(const struct rk_client *client, uint64_t seq);
 /* Adds the bytes of answers or packs, modulo 2^64. */
 void rk_client_count(struct rk_machine *machine, struct rk_client *client, uint64_t bytes);
 /* NULL: no memory. id 0 unless restoring. */

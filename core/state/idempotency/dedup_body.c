@@ -101,12 +101,10 @@ enum rk_status rk_answers_strip(struct rk_machine *machine)
     enum rk_status status = RK_OK;
     rk_arena_init(&arena);
     rk_map_each (node, &machine->clients, &cursor) {
-        struct rk_names_walk walk;
-        rk_names_walk_begin(&walk, &RK_CONTAINER(node, struct rk_client, node)->answers,
-                            RK_SLICE_EMPTY, RK_SLICE_EMPTY);
-        for (struct rk_name_node *at;
-             status == RK_OK && (at = rk_names_walk_next(&walk)) != NULL;)
-            status = strip(machine, RK_CONTAINER(at, struct rk_answer, order), &arena);
+        const struct rk_client *client = RK_CONTAINER(node, struct rk_client, node);
+        for (struct rk_answer *at = rk_answer_first(client); status == RK_OK && at != NULL;
+             at = rk_answer_after(client, at->seq))
+            status = strip(machine, at, &arena);
     }
     rk_arena_fini(&arena);
     return status;

@@ -17,19 +17,24 @@ enum {
 
 struct rk_pack {
     struct rk_object object;   /* first */
-    struct rk_name_node order; /* in client->packs; the ranges do not overlap */
+    struct rk_tree_node order; /* in client->packs; the ranges do not overlap */
     struct rk_client *client;
     uint64_t last_seq, until_ms;
-    uint8_t key[RK_ANSWER_KEY_SIZE]; /* of last_seq */
     uint32_t size;
     uint8_t answers[]; /* each: varint seq minus the previous one, blob response */
 };
 
 _Static_assert(sizeof(struct rk_pack) <= PACK_BYTES, "logical bytes follow memory");
 
-static struct rk_pack *pack_at(struct rk_name_node *node)
+static struct rk_pack *pack_at(struct rk_tree_node *node)
 {
     return node != NULL ? RK_CONTAINER(node, struct rk_pack, order) : NULL;
+}
+
+static struct rk_tree_key pack_key(const struct rk_tree_node *node)
+{
+    return (struct rk_tree_key){
+        .a = RK_CONTAINER_CONST(node, struct rk_pack, order)->last_seq};
 }
 
 static enum rk_status pack_enter(struct rk_pack **out, struct rk_machine *machine,
@@ -46,9 +51,7 @@ static enum rk_status pack_enter(struct rk_pack **out, struct rk_machine *machin
     pack->last_seq = last_seq;
     pack->size = (uint32_t)answers.size;
     memcpy(pack->answers, answers.data, answers.size);
-    rk_answer_key(pack->key, last_seq);
-    pack->order.name = rk_slice_of(pack->key, sizeof(pack->key));
-    rk_names_insert(&client->packs, &pack->order);
+    rk_tree_insert(&client->packs, &pack->order, pack_key);
     rk_object_count(machine, &pack->object, PACK_BYTES + pack->size);
     rk_client_count(machine, client, pack->object.bytes);
     *out = pack;
@@ -61,7 +64,7 @@ static enum rk_status pack_due(struct rk_machine *machine, struct rk_apply *appl
     struct rk_pack *pack = RK_CONTAINER(object, struct rk_pack, object);
     (void)apply;
     rk_client_count(machine, pack->client, -(uint64_t)object->bytes);
-    rk_names_remove(&pack->client->packs, &pack->order);
+    rk_tree_remove(&pack->client->packs, &pack->order, pack_key);
     rk_object_leave(machine, object);
     rk_free(pack);
     return RK_OK;
@@ -69,7 +72,7 @@ static enum rk_status pack_due(struct rk_machine *machine, struct rk_apply *appl
 
 static struct rk_pack *last_pack(const struct rk_client *client)
 {
-    struct rk_name_node *node = client->packs.root;
+    struct rk_tree_node *node = client->packs.root;
     while (node != NULL && node->right != NULL)
         node = node->right;
     return pack_at(node);
@@ -89,16 +92,13 @@ enum rk_status rk_client_pack(struct rk_machine *machine, struct rk_client *clie
 
     struct rk_buf *answers = &machine->scratch;
     struct rk_pack *pack = last_pack(client);
-    uint8_t after[RK_ANSWER_KEY_SIZE];
+    uint64_t after = pack != NULL ? pack->last_seq : 0;
     uint64_t last_seq = 0, until_ms = machine->time_ms;
-    rk_answer_key(after, pack != NULL ? pack->last_seq : 0);
     rk_buf_reset(answers);
     for (int looks = 0; looks < PACK_LOOKS && answers->size < PACK_SIZE; looks++) {
-        struct rk_name_node *node = rk_names_next(&client->answers, RK_SLICE_EMPTY,
-                                                  rk_slice_of(after, sizeof(after)));
-        if (node == NULL) break;
-        struct rk_answer *answer = RK_CONTAINER(node, struct rk_answer, order);
-        memcpy(after, answer->key, sizeof(after));
+        struct rk_answer *answer = rk_answer_after(client, after);
+        if (answer == NULL) break;
+        after = answer->seq;
         if (!is_packable(answer)) continue;
         rk_buf_varint(answers, answer->seq - last_seq);
         rk_buf_blob(answers, rk_slice_of(answer->body, answer->body_size));
@@ -118,12 +118,10 @@ enum rk_status rk_client_pack(struct rk_machine *machine, struct rk_client *clie
 struct rk_pack *rk_pack_find(const struct rk_client *client, uint64_t seq,
                              struct rk_slice *response)
 {
-    uint8_t before[RK_ANSWER_KEY_SIZE];
     struct rk_reader reader;
     if (client == NULL || client->packs.root == NULL || seq == 0) return NULL;
-    rk_answer_key(before, seq - 1);
-    struct rk_pack *pack = pack_at(
-        rk_names_next(&client->packs, RK_SLICE_EMPTY, rk_slice_of(before, sizeof(before))));
+    struct rk_pack *pack =
+        pack_at(rk_tree_seek(&client->packs, (struct rk_tree_key){.a = seq}, pack_key));
     if (pack == NULL) return NULL;
 
     rk_reader_init(&reader, rk_slice_of(pack->answers, pack->size));
@@ -150,7 +148,7 @@ enum rk_status rk_packs_forget(struct rk_machine *machine, struct rk_client *cli
 {
     enum rk_status status = RK_OK;
     for (; status == RK_OK && max > 0 && client->packs.root != NULL; max--) {
-        struct rk_pack *pack = pack_at(rk_names_first(&client->packs));
+        struct rk_pack *pack = pack_at(rk_tree_first(&client->packs));
         if (pack->last_seq >= client->first_unanswered) break;
         status = rk_object_touch(machine, &pack->object);
         if (status == RK_OK) status = pack_due(machine, NULL, &pack->object);

@@ -10,15 +10,15 @@ enum {
     ANSWER_BYTES = 128, /* logical, beside the body */
 };
 
-static struct rk_answer *answer_at(struct rk_name_node *node)
+static struct rk_answer *answer_at(struct rk_tree_node *node)
 {
-    return RK_CONTAINER(node, struct rk_answer, order);
+    return node != NULL ? RK_CONTAINER(node, struct rk_answer, order) : NULL;
 }
 
-void rk_answer_key(uint8_t key[RK_ANSWER_KEY_SIZE], uint64_t seq)
+static struct rk_tree_key answer_key(const struct rk_tree_node *node)
 {
-    for (int i = 0; i < RK_ANSWER_KEY_SIZE; i++)
-        key[i] = (uint8_t)(seq >> (8 * (RK_ANSWER_KEY_SIZE - 1 - i)));
+    return (struct rk_tree_key){.a =
+                                    RK_CONTAINER_CONST(node, struct rk_answer, order)->seq};
 }
 
 struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_slice name)
@@ -29,11 +29,20 @@ struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_sli
 
 struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq)
 {
-    uint8_t key[RK_ANSWER_KEY_SIZE];
-    rk_answer_key(key, seq);
-    struct rk_name_node *node =
-        rk_names_next(&client->answers, rk_slice_of(key, sizeof(key)), RK_SLICE_EMPTY);
-    return node != NULL ? answer_at(node) : NULL;
+    struct rk_answer *answer = answer_at(
+        rk_tree_seek(&client->answers, (struct rk_tree_key){.a = seq}, answer_key));
+    return answer != NULL && answer->seq == seq ? answer : NULL;
+}
+
+struct rk_answer *rk_answer_first(const struct rk_client *client)
+{
+    return answer_at(rk_tree_first(&client->answers));
+}
+
+struct rk_answer *rk_answer_after(const struct rk_client *client, uint64_t seq)
+{
+    return answer_at(
+        rk_tree_seek(&client->answers, (struct rk_tree_key){.a = seq, .b = 1}, answer_key));
 }
 
 /* --- entering and leaving ------------------------------------------------------------- */
@@ -112,13 +121,11 @@ struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *
                                  .body_size = size_of(body),
                                  .state = (uint8_t)state};
     if (body.bytes.size > 0) memcpy(answer->own, body.bytes.data, body.bytes.size);
-    rk_answer_key(answer->key, seq);
-    answer->order.name = rk_slice_of(answer->key, sizeof(answer->key));
     if (rk_object_enter(machine, &answer->object, RK_OBJECT_ANSWER, id) != RK_OK) {
         rk_answer_free(answer);
         return NULL;
     }
-    rk_names_insert(&client->answers, &answer->order);
+    rk_tree_insert(&client->answers, &answer->order, answer_key);
     client->answer_count++;
     if (state == RK_ANSWER_PENDING) client->pending_count++;
     answer_count(machine, answer);
@@ -157,16 +164,10 @@ enum rk_status rk_answer_drop(struct rk_machine *machine, struct rk_answer *answ
     }
     rk_client_count(machine, client, -(uint64_t)answer->object.bytes);
     rk_object_leave(machine, &answer->object);
-    rk_names_remove(&client->answers, &answer->order);
+    rk_tree_remove(&client->answers, &answer->order, answer_key);
     client->answer_count--;
     rk_answer_free(answer);
     return RK_OK;
-}
-
-static struct rk_answer *first_answer(const struct rk_client *client)
-{
-    struct rk_name_node *node = rk_names_first(&client->answers);
-    return node != NULL ? answer_at(node) : NULL;
 }
 
 enum rk_status rk_client_forget(struct rk_machine *machine, struct rk_apply *apply,
@@ -176,7 +177,7 @@ enum rk_status rk_client_forget(struct rk_machine *machine, struct rk_apply *app
     if (first_unanswered > client->first_unanswered)
         client->first_unanswered = first_unanswered;
     for (; max > 0; max--) {
-        struct rk_answer *answer = first_answer(client);
+        struct rk_answer *answer = rk_answer_first(client);
         if (answer == NULL || answer->seq >= client->first_unanswered) break;
         enum rk_status status = RK_OK;
         if (answer->state == RK_ANSWER_PENDING)
@@ -194,7 +195,7 @@ enum rk_status rk_client_drop(struct rk_machine *machine, struct rk_apply *apply
     enum rk_status status =
         rk_client_forget(machine, apply, client, UINT64_MAX, UINT32_MAX);
     if (status == RK_OK && client->answer_count != 0) /* the one of the highest seq */
-        status = rk_answer_drop(machine, first_answer(client));
+        status = rk_answer_drop(machine, rk_answer_first(client));
     if (status == RK_OK) client_remove(machine, client);
     return status;
 }
@@ -316,16 +317,14 @@ enum rk_status rk_answers_give(struct rk_machine *machine, uint64_t now, uint64_
 static enum rk_status drop_over(struct rk_machine *machine, struct rk_client *client,
                                 uint64_t now, bool *has_more)
 {
-    uint8_t seq[RK_ANSWER_KEY_SIZE];
-    struct rk_slice after = RK_SLICE_EMPTY;
+    uint64_t seq = 0;
     uint32_t dropped = 0;
     for (uint32_t i = 0; i < rk_machine_step(machine, RK_FORGET_STEP); i++) {
-        struct rk_name_node *node = rk_names_next(&client->answers, RK_SLICE_EMPTY, after);
-        *has_more = node != NULL && dropped > 0;
-        if (node == NULL) break;
-        struct rk_answer *answer = answer_at(node);
-        memcpy(seq, node->name.data, RK_ANSWER_KEY_SIZE);
-        after = rk_slice_of(seq, RK_ANSWER_KEY_SIZE);
+        struct rk_answer *answer =
+            i == 0 ? rk_answer_first(client) : rk_answer_after(client, seq);
+        *has_more = answer != NULL && dropped > 0;
+        if (answer == NULL) break;
+        seq = answer->seq;
         if (answer->state == RK_ANSWER_PENDING || rk_heap_has(&answer->kept) ||
             answer_end(answer) > now)
             continue;
