@@ -194,14 +194,17 @@ bool rk_rights_are_wide(const struct rk_rights *rights)
 {
     /* Later operations do not count, so that an upgrade changes nothing for a role. */
     enum { LAST_VERSION = 7 };
-    /* Every request with an ID asks this, so the compiler selects the operations. */
+    /* Every request with an ID asks this, so the compiler computes the set. */
+    uint64_t needed[RK_RIGHT_WORDS] = {0}, missing = 0;
 #define IS_OLD_SINCE(version)                 ((version) <= LAST_VERSION)
 #define HAS_NAMES_PERMISSION(role, kind, ...) (RK_NAMES_##kind != RK_NAMES_NONE)
 #define RK_OPERATION(id, number, area, verb, since, effect, route, permission, ...)        \
-    if (IS_OLD_##since && HAS_NAMES_##permission && !rk_rights_have(rights->all, number))  \
-        return false;
+    if (IS_OLD_##since && HAS_NAMES_##permission)                                          \
+        needed[(number) / 64] |= UINT64_C(1) << (number) % 64;
 #include "api/operations.def"
-    return true;
+    for (size_t i = 0; i < RK_RIGHT_WORDS; i++)
+        missing |= needed[i] & ~rights->all[i];
+    return missing == 0;
 }
 
 /* --- names --------------------------------------------------------------------------- */

@@ -16,6 +16,7 @@ static const struct rk_broker_module *const modules[] = {
 };
 _Static_assert(sizeof(modules) / sizeof(modules[0]) <= RK_BROKER_MODULES_MAX,
                "every module has a state");
+_Static_assert(RK_BROKER_MODULES_MAX <= 32, "every module has a bit");
 
 enum rk_status rk_broker_new(struct rk_broker **out,
                              const struct rk_broker_options *options)
@@ -29,8 +30,13 @@ enum rk_status rk_broker_new(struct rk_broker **out,
     broker->wake_ms = UINT64_MAX;
     rk_broker_requests_init(broker);
     enum rk_status status = RK_OK;
-    for (size_t i = 0; modules[i] != NULL && status == RK_OK; i++)
+    for (size_t i = 0; modules[i] != NULL && status == RK_OK; i++) {
+        if (modules[i]->intercept != NULL) broker->intercept_set |= 1u << i;
+        if (modules[i]->responded != NULL) broker->responded_set |= 1u << i;
+        if (modules[i]->intercept_response != NULL)
+            broker->intercept_response_set |= 1u << i;
         status = modules[i]->open(&broker->states[i], broker);
+    }
     if (status == RK_OK)
         *out = broker;
     else
@@ -86,10 +92,11 @@ static bool reject_too_new(struct rk_broker *broker, uint64_t number,
 static bool intercept_from(struct rk_broker *broker, size_t first, uint64_t number,
                            const struct rk_request *request)
 {
-    for (size_t i = first; modules[i] != NULL; i++)
-        if (modules[i]->intercept != NULL &&
-            modules[i]->intercept(broker->states[i], number, request))
-            return true;
+    for (uint32_t left = broker->intercept_set >> first << first; left != 0;
+         left &= left - 1) {
+        int i = __builtin_ctz(left);
+        if (modules[i]->intercept(broker->states[i], number, request)) return true;
+    }
     return false;
 }
 
@@ -147,14 +154,15 @@ static void respond_info(struct rk_broker *broker, uint64_t number,
 void rk_broker_respond(struct rk_broker *broker, uint64_t number,
                        const struct rk_reply *reply)
 {
-    for (size_t i = 0; modules[i] != NULL; i++)
-        if (modules[i]->responded != NULL)
-            modules[i]->responded(broker->states[i], number, reply);
+    for (uint32_t left = broker->responded_set; left != 0; left &= left - 1) {
+        int i = __builtin_ctz(left);
+        modules[i]->responded(broker->states[i], number, reply);
+    }
     if (!rk_broker_is_own(number)) {
-        for (size_t i = 0; modules[i] != NULL; i++)
-            if (modules[i]->intercept_response != NULL &&
-                modules[i]->intercept_response(broker->states[i], number, reply))
-                return;
+        for (uint32_t left = broker->intercept_response_set; left != 0; left &= left - 1) {
+            int i = __builtin_ctz(left);
+            if (modules[i]->intercept_response(broker->states[i], number, reply)) return;
+        }
         if (reply->op == RK_OP_QUEUE_INFO && reply->status == RK_OK)
             respond_info(broker, number, reply);
         else

@@ -224,15 +224,16 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
 enum rk_status rk_call_enter(struct rk_call *call)
 {
     struct rk_map *map = &call->group->calls;
-    struct rk_map_node *node = rk_map_find(map, id_key(call));
-    if (node != NULL) {
-        struct rk_call *first = RK_CONTAINER(node, struct rk_call, id_node);
+    call->id_node.key = id_key(call);
+    enum rk_status status = rk_map_insert(map, &call->id_node);
+    if (status == RK_EEXIST) {
+        struct rk_call *first =
+            RK_CONTAINER(rk_map_find(map, id_key(call)), struct rk_call, id_node);
+        call->id_node.key = RK_SLICE_EMPTY; /* only the first has one */
         call->next_same = first->next_same;
         first->next_same = call;
-    } else {
-        call->id_node.key = id_key(call);
-        enum rk_status status = rk_map_insert(map, &call->id_node);
-        if (status != RK_OK) return status;
+    } else if (status != RK_OK) {
+        return status;
     }
     call->in_map = true;
     return RK_OK;
@@ -243,7 +244,8 @@ static void map_leave(struct rk_call *call)
     struct rk_map *map = &call->group->calls;
     if (!call->in_map) return;
     call->in_map = false;
-    struct rk_map_node *node = rk_map_find(map, id_key(call));
+    struct rk_map_node *node =
+        call->id_node.key.size != 0 ? &call->id_node : rk_map_find(map, id_key(call));
     if (node == NULL) return;
     struct rk_call *first = RK_CONTAINER(node, struct rk_call, id_node);
     if (first != call) {
