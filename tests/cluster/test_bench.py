@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -21,6 +22,14 @@ def test_profile_names_the_threads() -> None:
     text = bench("profile", "--works", "lock", "--seconds", "0.3", "--workers", "4", "--top", "0")
     assert re.search(r"^lock, this build +[1-9][0-9.]* us", text, re.MULTILINE), text
     assert re.search(r"leader +loop +[0-9.]+ us", text), text
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
+def test_instructions_are_counted_by_directory() -> None:
+    text = bench("instructions", "--works", "lock", "--seconds", "0.3")
+    assert re.search(r"^  core/api +[1-9][0-9]+ ", text, re.MULTILINE), text
+    assert re.search(r"^  core/state +[1-9][0-9]+ +[1-9]\.[0-9]+$", text, re.MULTILINE), text
 
 
 def test_rivals_compare_what_is_installed(tmp_path: pathlib.Path) -> None:
