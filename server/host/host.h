@@ -273,6 +273,18 @@ void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu);
 enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
                                     uint64_t bound);
 
+/* Keeps flushes short for a while, because a latency-sensitive client is active. Requests
+ * and entries of group 0 have the same effect. */
+void rk_host_expedite(struct rk_host *host);
+/* How much input the node should take from bulk clients before the next flush. */
+enum rk_host_intake {
+    RK_INTAKE_ALL,     /* the host is not expediting */
+    RK_INTAKE_SOME,    /* enough for one short flush */
+    RK_INTAKE_BUSY,    /* none: the next flush has other work */
+    RK_INTAKE_BLOCKED, /* none until a write to storage completes */
+};
+enum rk_host_intake rk_host_intake(const struct rk_host *host);
+
 /* Ends the turn. */
 void rk_host_flush(struct rk_host *host);
 

@@ -112,6 +112,24 @@ static void read_input(struct rk_worker *worker, bool is_busy)
     }
 }
 
+static enum rk_host_intake intake_of(struct rk_worker *worker)
+{
+    struct rk_engine *engine = &worker->engine;
+    if (engine->ops->is_backlogged != NULL && engine->ops->is_backlogged(engine))
+        return RK_INTAKE_BLOCKED;
+    return rk_host_intake(worker->host);
+}
+
+/* Serves the input that earlier iterations left in the buffers. */
+static void read_buffered(struct rk_worker *worker)
+{
+    struct rk_reactor *reactor = &worker->reactor;
+    if (reactor->has_light_input) rk_host_expedite(worker->host);
+    reactor->has_light_input = false;
+    rk_streams_look(&worker->streams, &reactor->is_late,
+                    rk_reactor_bulk_max(reactor, intake_of(worker)));
+}
+
 /* Access control and the broker react to what the first flush applied. */
 static void flush(struct rk_worker *worker)
 {
@@ -125,25 +143,30 @@ static void flush(struct rk_worker *worker)
 
 /* The slowest path starts first: peer frames, then the local disk, whose thread may take
  * over this CPU when it wakes, then responses. */
-static void write_output(struct rk_worker *worker)
+static void write_output(struct rk_worker *worker, enum rk_host_intake intake)
 {
     rk_streams_flush_first(&worker->streams);
     if (worker->batch != NULL) rk_disk_write(worker->disk, worker->wal, worker->batch);
     worker->batch = NULL;
-    rk_streams_flush(&worker->streams);
+    if (intake == RK_INTAKE_SOME || intake == RK_INTAKE_BUSY)
+        rk_streams_flush_due(&worker->streams);
+    else
+        rk_streams_flush(&worker->streams);
 }
 
 void rk_worker_loop(struct rk_worker *worker)
 {
     worker->cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
+    enum rk_host_intake intake = RK_INTAKE_ALL;
     while (!worker->reactor.is_over) {
         bool is_busy =
             rk_alloc_turn(FREE_SIZE) || rk_streams_have_input(&worker->streams) ||
             rk_calls_have_more(&worker->calls) || rk_listeners_have_more(worker->listeners);
+        is_busy |= intake != RK_INTAKE_BLOCKED && rk_streams_have_bulk(&worker->streams);
         is_busy |= arm_timer(worker);
         read_input(worker, is_busy);
         rk_reactor_touch(&worker->reactor);
-        rk_streams_look(&worker->streams, &worker->reactor.is_late);
+        read_buffered(worker);
         rk_listeners_prepare(worker->listeners);
         run_slices(worker);
         rk_calls_prepare(&worker->calls);
@@ -154,7 +177,8 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_listeners_run(worker->listeners);
         if (worker->engine.ops->flush != NULL) worker->engine.ops->flush(&worker->engine);
         worker->reactor.is_open = worker->reactor.is_late = false;
-        write_output(worker);
+        intake = intake_of(worker);
+        write_output(worker, intake);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
         end_iteration(worker);
         if (worker->listeners->is_throttled) rk_listeners_resume(worker->listeners);

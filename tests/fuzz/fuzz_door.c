@@ -129,7 +129,7 @@ static void turn(void)
     worker.reactor.start_us = rk_clock_us();
     worker.reactor.is_late = false;
     (void)event_base_loop(worker.reactor.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    rk_streams_look(&worker.streams, &worker.reactor.is_late);
+    rk_streams_look(&worker.streams, &worker.reactor.is_late, UINT32_MAX);
     settle();
     rk_listeners_run(worker.listeners);
     rk_streams_flush(&worker.streams);

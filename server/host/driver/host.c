@@ -9,6 +9,8 @@
 enum {
     PASSES = 8,        /* over all groups in one flush */
     START_DIVISOR = 4, /* of a log segment: the free space that a starting node wants */
+    SLOW_SYNC_MS = 20,
+    SLOW_BYTES_PER_MS = 32 << 10,
 };
 
 static bool set_text(char *out, size_t size, const char *text)
@@ -437,7 +439,8 @@ void rk_host_flush(struct rk_host *host)
         rk_files_pace(host->files);
         rk_node_review(host->node);
         rk_node_readiness_check(host->node);
-        for (int i = 0; i < PASSES && has_more && !rk_loop_is_sated(loop); i++)
+        int passes = rk_shard_priority_pass(host->shard) ? 1 : PASSES;
+        for (int i = 0; i < passes && has_more && !rk_loop_is_sated(loop); i++)
             has_more = rk_shard_pass(host->shard);
         if (!loop->is_dead) rk_files_run(host->files);
         if (!loop->is_dead) rk_node_readiness_check(host->node);
@@ -454,6 +457,30 @@ void rk_host_flush(struct rk_host *host)
     loop->metrics.calls_waiting = rk_shard_call_count(host->shard);
     rk_arena_reset(&loop->arena);
     rk_arena_reset(&loop->replies);
+}
+
+void rk_host_expedite(struct rk_host *host)
+{
+    rk_loop_expedite(&host->loop);
+}
+
+/* A lock waits for the batch in flight and then for its own, so both must stay small. A
+ * disk that is very slow holds nothing up, because a majority can commit without it. */
+static bool is_batch_full(const struct rk_loop *loop)
+{
+    return loop->writing != NULL &&
+           rk_wal_batch_size(loop->filling) >= RK_HOST_EXPEDITE_BATCH_SIZE &&
+           rk_loop_now(loop) - loop->writing_ms <
+               SLOW_SYNC_MS + loop->writing_bytes / SLOW_BYTES_PER_MS;
+}
+
+enum rk_host_intake rk_host_intake(const struct rk_host *host)
+{
+    const struct rk_loop *loop = &host->loop;
+    if (!rk_loop_is_expediting(loop) || !loop->is_running) return RK_INTAKE_ALL;
+    if (is_batch_full(loop)) return RK_INTAKE_BLOCKED;
+    return loop->has_more || rk_shard_has_priority_work(host->shard) ? RK_INTAKE_BUSY
+                                                                     : RK_INTAKE_SOME;
 }
 
 void rk_host_stop(struct rk_host *host)

@@ -18,6 +18,10 @@ enum {
     RK_HOST_WHY_SIZE = 256,        /* of a text that says why */
     RK_HOST_APPLY_SIZE = 64 << 10, /* applied in one flush; a millisecond or two */
     RK_HOST_CARRY_MAX = 16 * RK_HOST_APPLY_SIZE, /* copied in one flush; likewise */
+    /* See rk_host_expedite. */
+    RK_HOST_EXPEDITE_MS = 50,                /* how long it lasts */
+    RK_HOST_EXPEDITE_ENTRIES = 40,           /* of data groups, applied in one flush */
+    RK_HOST_EXPEDITE_BATCH_SIZE = 512 << 10, /* of a WAL batch that stops bulk input */
 };
 
 struct rk_backlog;
@@ -36,11 +40,12 @@ struct rk_loop {
     struct rk_host_time now;
     uint64_t started_ms; /* boot time at which it began to take part */
     bool has_time;
-    bool is_running;     /* born or adopted: its groups take part */
-    bool is_dead;        /* fatal was reported */
-    bool has_more;       /* the last flush left work */
-    uint64_t flush_size; /* bytes applied in this turn, and of large proposals */
-    uint64_t applying;   /* see rk_host_applying */
+    bool is_running;            /* born or adopted: its groups take part */
+    bool is_dead;               /* fatal was reported */
+    bool has_more;              /* the last flush left work */
+    uint64_t flush_size;        /* bytes applied in this turn, and of large proposals */
+    uint64_t expedite_until_ms; /* see rk_host_expedite */
+    uint64_t applying;          /* see rk_host_applying */
 
     struct rk_wal_batch *filling;
     struct rk_wal_batch *writing; /* NULL: none at the disk */
@@ -63,6 +68,15 @@ void rk_loop_fini(struct rk_loop *loop);
 static inline uint64_t rk_loop_now(const struct rk_loop *loop)
 {
     return loop->now.boot_ms;
+}
+/* See rk_host_expedite. */
+static inline void rk_loop_expedite(struct rk_loop *loop)
+{
+    loop->expedite_until_ms = rk_loop_now(loop) + RK_HOST_EXPEDITE_MS;
+}
+static inline bool rk_loop_is_expediting(const struct rk_loop *loop)
+{
+    return rk_loop_now(loop) < loop->expedite_until_ms;
 }
 /* This turn has done as much as one may: the rest is for the next one. */
 bool rk_loop_is_sated(const struct rk_loop *loop);

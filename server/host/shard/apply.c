@@ -12,7 +12,9 @@
 #include <inttypes.h>
 
 enum {
-    OBJECT_COST = 32, /* changing an object takes as long as applying this many bytes */
+    OBJECT_COST = 32,  /* changing an object takes as long as applying this many bytes */
+    ENTRY_OBJECTS = 8, /* a single request changes fewer */
+    EXPEDITED_COST = RK_HOST_APPLY_SIZE / RK_HOST_EXPEDITE_ENTRIES,
     CAUGHT_UP_ENTRIES = 1024,
 };
 
@@ -159,7 +161,10 @@ static enum outcome apply_one(struct rk_group *group, const struct rk_raft_entry
     uint64_t size = rk_raft_entry_size(entry);
     group->applied_bytes += size;
     group->applied_entries++;
-    rk_loop_applied(loop, size + OBJECT_COST * rk_machine_work(group->machine));
+    uint64_t work = rk_machine_work(group->machine);
+    rk_loop_applied(loop, size + OBJECT_COST * work);
+    if (group->id != 0 && rk_loop_is_expediting(loop))
+        loop->flush_size += EXPEDITED_COST * (1 + work / ENTRY_OBJECTS);
     return APPLIED;
 }
 
@@ -199,7 +204,8 @@ bool rk_group_apply(struct rk_group *group)
 {
     struct rk_shard *shard = group->shard;
     uint64_t applied = 0;
-    while (group->committed_count > 0) {
+    bool must_yield = shard->had_priority && group->id != 0;
+    while (group->committed_count > 0 && !must_yield) {
         uint64_t index = group->committed->index;
         enum outcome outcome = apply_next(group);
         if (outcome == FAILED) return false;

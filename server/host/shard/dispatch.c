@@ -16,6 +16,7 @@ void rk_call_route(struct rk_call *call)
     call->retry_ms = 0;
     rk_list_push_back(&call->group->routing, &call->link);
     call->group->is_dirty = true;
+    if (call->group->id == 0) rk_loop_expedite(call->group->loop);
 }
 
 void rk_call_sent(struct rk_call *call)

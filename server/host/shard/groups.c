@@ -309,6 +309,7 @@ static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
         status = outside->install(outside->context, group, ready->snapshot);
     if (status == RK_OK && ready->entry_count > 0) {
         uint64_t from = ready->entries[0].index;
+        if (group->id == 0) rk_loop_expedite(loop);
         if (from <= rk_entry_log_last(group->log)) {
             rk_entry_log_truncate(group->log, from);
             status = rk_wal_batch_truncate(loop->filling, group->id, from);

@@ -167,6 +167,40 @@ static bool dispatch(struct rk_group *group)
     return !group->is_laden;
 }
 
+/* Returns true if the group may have more to do. */
+static bool group_pass(struct rk_group *group)
+{
+    struct rk_keeper *keeper = group->id == 0 ? group->shard->keeper : NULL;
+    rk_group_store_poll(group);
+    if (keeper == NULL && rk_group_is_idle(group)) return false;
+    if (!dispatch(group)) return true;
+    if (keeper != NULL) rk_keeper_run(keeper);
+    rk_group_reads_start(group);
+    bool has_worked = rk_group_run(group);
+    rk_group_topics_wake(group);
+    rk_group_fills_run(group);
+    return has_worked || group->is_dirty;
+}
+
+bool rk_shard_has_priority_work(const struct rk_shard *shard)
+{
+    return !shard->had_priority && !rk_group_is_idle(shard->groups[0]);
+}
+
+bool rk_shard_priority_pass(struct rk_shard *shard)
+{
+    enum { PASSES = 3 };
+    const struct rk_loop *loop = shard->loop;
+    shard->had_priority = rk_loop_is_expediting(loop) && !rk_loop_is_sated(loop) &&
+                          rk_shard_has_priority_work(shard);
+    uint32_t pass_at = shard->pass_at;
+    bool has_more = shard->had_priority;
+    for (int i = 0; i < PASSES && has_more && !rk_loop_is_sated(loop); i++)
+        has_more = group_pass(shard->groups[0]);
+    shard->pass_at = pass_at;
+    return shard->had_priority;
+}
+
 bool rk_shard_pass(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
@@ -175,16 +209,7 @@ bool rk_shard_pass(struct rk_shard *shard)
     for (uint32_t i = 0; i <= loop->group_count && !rk_loop_is_sated(loop); i++) {
         struct rk_group *group = shard->groups[shard->pass_at];
         shard->pass_at = shard->pass_at < loop->group_count ? shard->pass_at + 1 : 0;
-        bool has_keeper = group->id == 0 && shard->keeper != NULL;
-        rk_group_store_poll(group);
-        if (!has_keeper && rk_group_is_idle(group)) continue;
-        if (!dispatch(group)) break;
-        if (has_keeper) rk_keeper_run(shard->keeper);
-        rk_group_reads_start(group);
-        if (rk_group_run(group)) has_worked = true;
-        rk_group_topics_wake(group);
-        rk_group_fills_run(group);
-        if (group->is_dirty) has_worked = true;
+        has_worked |= group_pass(group);
     }
     if (rk_shard_lock_rounds_run(shard)) has_worked = true;
     return has_worked || rk_loop_is_sated(loop);

@@ -133,6 +133,11 @@ uint64_t rk_shard_due_ms(const struct rk_shard *shard); /* boot time of the next
  * apply, as after a start, does so over many turns: the next one begins where this one
  * stopped. */
 bool rk_shard_pass(struct rk_shard *shard);
+/* Before the passes of a flush. Runs group 0 if it has work and the loop is expediting, and
+ * then returns true. In such a flush the data groups apply nothing, so that the output of
+ * group 0 is sent soon. The next flush is a normal one, so that they cannot starve. */
+bool rk_shard_priority_pass(struct rk_shard *shard);
+bool rk_shard_has_priority_work(const struct rk_shard *shard);
 void rk_shard_wake(struct rk_shard *shard); /* calls may have somewhere to go now */
 /* The batch goes to the disk; it is durable; it is of no use any more. */
 void rk_shard_writing(struct rk_shard *shard);

@@ -215,6 +215,7 @@ struct rk_shard {
     struct rk_shard_outside outside;
     struct rk_group *groups[RK_HOST_GROUPS_MAX + 1];
     uint32_t pass_at;                         /* the group that is next */
+    bool had_priority;                        /* see rk_shard_priority_pass */
     bool is_paused;                           /* see rk_shard_pause */
     bool has_new_table;                       /* group 0 has applied one */
     uint64_t uncommitted_bytes, memory_bytes; /* see rk_shard_options */

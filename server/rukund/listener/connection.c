@@ -8,7 +8,9 @@
 #include <unistd.h>
 
 enum {
-    REQUESTS_PER_ITERATION = 32, /* of one connection */
+    REQUESTS_PER_ITERATION = 32,    /* of one connection */
+    BYTES_PER_ITERATION = 32 << 10, /* likewise, plus the rest of the last request */
+    BULK_US = 100000,  /* how long a connection that exceeded these counts as bulk */
     REJECTED_MAX = 64, /* that are sent the reason at a time; others are closed at once */
     RETRY_AFTER_MS = 1000,
     CROWD_COUNT = 256, /* of connections; see rk_streams.is_crowded */
@@ -173,17 +175,34 @@ enum rk_status rk_connection_login_ended(struct rk_connection *connection,
     return status;
 }
 
+static void defer(struct rk_connection *connection)
+{
+    struct rk_reactor *reactor = connection->listener->services->reactor;
+    reactor->bulk_until_us = connection->bulk_until_us = reactor->start_us + BULK_US;
+    rk_stream_defer(&connection->stream);
+}
+
 static size_t on_data(struct rk_stream *stream, struct rk_slice in)
 {
     struct rk_connection *connection = connection_of(stream);
     const struct rk_listener *listener = connection->listener;
+    struct rk_reactor *reactor = listener->services->reactor;
     size_t at = 0;
     listener->listeners->unread_count -= !connection->has_input;
     connection->has_input = true;
+    /* If the bottleneck is behind this node, a bulk client sends few requests at a time. */
+    if (reactor->is_bulk_limited && !stream->is_deferred &&
+        connection->busy_count >= REQUESTS_PER_ITERATION) {
+        defer(connection);
+        return 0;
+    }
     for (int count = 0; at < in.size && !connection->is_closing && !stream->is_paused;
          count++) {
-        if (count == REQUESTS_PER_ITERATION ||
-            (count > 0 && listener->services->reactor->is_late)) {
+        if (count == REQUESTS_PER_ITERATION || at >= BYTES_PER_ITERATION) {
+            defer(connection);
+            break;
+        }
+        if (count > 0 && reactor->is_late) {
             rk_stream_again(stream);
             break;
         }
@@ -195,6 +214,10 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
         if (used == 0) break;
         at += used;
     }
+    if (at > 0 && connection->busy_count < REQUESTS_PER_ITERATION &&
+        reactor->start_us >= connection->bulk_until_us &&
+        reactor->start_us < reactor->bulk_until_us)
+        reactor->has_light_input = true;
     return connection->is_closing ? in.size : at;
 }
 

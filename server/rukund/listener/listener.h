@@ -143,6 +143,8 @@ struct rk_connection {
     struct rk_list behind;    /* for rk_call.behind; released when the output drains */
     struct rk_list silent;    /* in listener->silent, until rk_connection_heard */
     uint64_t deadline_us;     /* for the first request */
+    uint64_t bulk_until_us;   /* until then, its requests do not count as light */
+    uint32_t busy_count;      /* requests in flight that do not wait; set by the protocol */
     struct rk_source *source; /* the address it counts against while unauthenticated */
     struct rk_login login;    /* the protocol may hold one here; closing logs it out */
     struct rk_doubt doubt;    /* while rk_connection_login waits */

@@ -36,6 +36,18 @@ void rk_reactor_count(struct rk_reactor *reactor)
     rk_reactor_pace(reactor, rk_clock_us());
 }
 
+uint32_t rk_reactor_bulk_max(struct rk_reactor *reactor, enum rk_host_intake intake)
+{
+    reactor->is_bulk_limited = intake != RK_INTAKE_ALL;
+    if (intake == RK_INTAKE_BUSY && reactor->bulk_skips++ < RK_REACTOR_BULK_SKIPS) return 0;
+    if (intake == RK_INTAKE_BLOCKED &&
+        reactor->start_us - reactor->bulk_us < RK_REACTOR_BULK_WAIT_US)
+        return 0;
+    reactor->bulk_skips = 0;
+    reactor->bulk_us = reactor->start_us;
+    return intake == RK_INTAKE_ALL ? UINT32_MAX : 1;
+}
+
 /* A group sends no heartbeat while it waits, so a long iteration is better than a long
  * wait. */
 bool rk_reactor_prefault(struct rk_reactor *reactor, struct rk_prefault *prefault,

@@ -33,6 +33,7 @@ void rk_streams_init(struct rk_streams *streams, struct event_base *base)
     rk_list_init(&streams->urgent);
     rk_list_init(&streams->dirty);
     rk_list_init(&streams->left);
+    rk_list_init(&streams->bulk);
 }
 
 static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
@@ -180,11 +181,19 @@ static bool choose(struct rk_stream *stream)
     return error_number == 0;
 }
 
+/* The stream is deferred, and was not served in the last iteration. */
+static bool awaits_turn(const struct rk_stream *stream)
+{
+    return stream->is_deferred && stream->left_in + 1 < stream->streams->turn;
+}
+
 static void on_read(evutil_socket_t fd, short what, void *context)
 {
     struct rk_stream *stream = context;
     (void)fd;
     (void)what;
+    /* Otherwise every poll would report the socket again. */
+    if (awaits_turn(stream)) (void)event_del(stream->read_event);
     if (rk_list_is_linked(&stream->left)) return;
     if (stream->door == NULL || choose(stream)) receive(stream);
 }
@@ -330,32 +339,55 @@ static void on_write(evutil_socket_t fd, short what, void *context)
     write_out(context);
 }
 
-void rk_stream_again(struct rk_stream *stream)
+static void queue_input(struct rk_stream *stream, struct rk_list *list)
 {
-    if (!rk_stream_is_open(stream) || rk_list_is_linked(&stream->left)) return;
-    rk_list_push_back(&stream->streams->left, &stream->left);
+    if (rk_list_is_linked(&stream->left)) return;
+    rk_list_push_back(list, &stream->left);
     stream->left_in = stream->streams->turn;
+    stream->is_deferred = list == &stream->streams->bulk;
 }
 
-void rk_streams_look(struct rk_streams *streams, const bool *is_late)
+void rk_stream_again(struct rk_stream *stream)
 {
-    do {
-        struct rk_list *first = rk_list_first(&streams->left);
+    if (rk_stream_is_open(stream)) queue_input(stream, &stream->streams->left);
+}
+
+void rk_stream_defer(struct rk_stream *stream)
+{
+    if (rk_stream_is_open(stream)) queue_input(stream, &stream->streams->bulk);
+}
+
+static void serve_queue(struct rk_list *list, const bool *is_late, uint32_t count_max)
+{
+    for (uint32_t count = 0; count < count_max && (count == 0 || !*is_late); count++) {
+        struct rk_list *first = rk_list_first(list);
         if (first == NULL) break;
         struct rk_stream *stream = RK_CONTAINER(first, struct rk_stream, left);
-        if (stream->left_in == streams->turn) break; /* it had its share of this turn */
+        if (stream->left_in == stream->streams->turn) break; /* it had its share */
         rk_list_remove(first);
         show_input(stream);
-        if (rk_stream_is_open(stream) && !rk_list_is_linked(&stream->left) &&
-            has_more(stream))
-            receive(stream);
-    } while (!*is_late);
+        if (!rk_stream_is_open(stream) || rk_list_is_linked(&stream->left)) continue;
+        stream->is_deferred = false;
+        if (!stream->is_paused) (void)event_add(stream->read_event, NULL);
+        if (has_more(stream)) receive(stream);
+    }
+}
+
+void rk_streams_look(struct rk_streams *streams, const bool *is_late, uint32_t bulk_max)
+{
+    serve_queue(&streams->left, is_late, UINT32_MAX);
+    serve_queue(&streams->bulk, is_late, bulk_max);
     streams->turn++;
 }
 
 bool rk_streams_have_input(const struct rk_streams *streams)
 {
     return !rk_list_is_empty(&streams->left);
+}
+
+bool rk_streams_have_bulk(const struct rk_streams *streams)
+{
+    return !rk_list_is_empty(&streams->bulk);
 }
 
 /* For the first streams of the list. Returns how many it has looked at. */
@@ -393,16 +425,38 @@ void rk_streams_flush_first(struct rk_streams *streams)
     flush(&streams->urgent);
 }
 
+static void flush_unless(struct rk_streams *streams,
+                         bool (*may_wait)(const struct rk_stream *stream))
+{
+    struct rk_list due;
+    rk_list_init(&due);
+    rk_list_each_safe (at, &streams->dirty) {
+        if (may_wait(RK_CONTAINER(at, struct rk_stream, dirty))) continue;
+        rk_list_remove(at);
+        rk_list_push_back(&due, at);
+    }
+    flush(&due);
+}
+
+static bool expects_output(const struct rk_stream *stream)
+{
+    return stream->expects_output;
+}
+
 void rk_streams_flush_early(struct rk_streams *streams)
 {
-    struct rk_list complete;
-    rk_list_init(&complete);
-    rk_list_each_safe (at, &streams->dirty) {
-        if (RK_CONTAINER(at, struct rk_stream, dirty)->expects_output) continue;
-        rk_list_remove(at);
-        rk_list_push_back(&complete, at);
-    }
-    flush(&complete);
+    flush_unless(streams, expects_output);
+}
+
+static bool may_await_turn(const struct rk_stream *stream)
+{
+    return awaits_turn(stream) && rk_stream_pending(stream) < GIVE_BYTES;
+}
+
+void rk_streams_flush_due(struct rk_streams *streams)
+{
+    flush(&streams->urgent);
+    flush_unless(streams, may_await_turn);
 }
 
 void rk_streams_flush(struct rk_streams *streams)

@@ -39,6 +39,7 @@ struct rk_streams { /* of one loop */
     struct event_base *base;
     struct rk_list urgent, dirty; /* streams that have something to write */
     struct rk_list left; /* streams whose input is to be shown again, in that order */
+    struct rk_list bulk; /* likewise, after those; see rk_stream_defer */
     uint64_t turn;       /* its number */
     uint64_t bytes_in;
     bool is_crowded; /* there are many clients, so they keep no empty buffers */
@@ -52,13 +53,14 @@ struct rk_stream {
     struct rk_streams *streams;
     const struct rk_stream_handler *handler;
     struct rk_list dirty; /* in one of those while out waits for the end of the turn */
-    struct rk_list left;  /* in streams->left */
+    struct rk_list left;  /* in streams->left or streams->bulk */
     uint64_t left_in;     /* the turn in which it came there */
     struct event *read_event;
     struct event *write_event;
     struct event *closed_event; /* watched while paused */
     int fd;                     /* -1: closed */
     bool is_paused;
+    bool is_deferred; /* in streams->bulk, or served from it */
     bool is_write_armed;
     bool is_filled;                    /* the last read took all the room there was */
     bool is_busy;                      /* more follows at once: out keeps its memory */
@@ -85,11 +87,17 @@ void rk_streams_flush_first(struct rk_streams *streams);
 void rk_streams_flush_early(struct rk_streams *streams);
 /* Writes what every dirty stream has: the end of the turn. */
 void rk_streams_flush(struct rk_streams *streams);
+/* The same, but a deferred stream keeps a small output until it is served again. Its client
+ * has enough requests queued, and one write then carries more responses. */
+void rk_streams_flush_due(struct rk_streams *streams);
 /* Shows, once each, what streams left in earlier turns. *is_late ends it for this turn,
- * after one at least, so that none waits for ever. Once a turn, after new input. */
-void rk_streams_look(struct rk_streams *streams, const bool *is_late);
+ * after one at least, so that none waits for ever. Once a turn, after new input. Deferred
+ * streams come last and follow the same rules, but at most bulk_max of them are served. */
+void rk_streams_look(struct rk_streams *streams, const bool *is_late, uint32_t bulk_max);
 /* Some are left: the next turn is to begin at once. */
 bool rk_streams_have_input(const struct rk_streams *streams);
+/* Whether a stream is deferred, which rk_streams_have_input does not report. */
+bool rk_streams_have_bulk(const struct rk_streams *streams);
 
 /* Takes over a connected non-blocking socket and starts to read. RK_ENOMEM: fd is the
  * caller's still. */
@@ -128,6 +136,9 @@ static inline size_t rk_stream_pending(const struct rk_stream *stream)
 /* What is in the buffer and not used yet is shown in the next turn, after other streams'
  * input and before more is read: so nobody gets more than a share of a turn. */
 void rk_stream_again(struct rk_stream *stream);
+/* Like rk_stream_again, for a client that has sent more requests than one iteration takes.
+ * Such streams take turns, after all others. */
+void rk_stream_defer(struct rk_stream *stream);
 /* Responds to a TLS hello that has already arrived. This may end the stream. */
 void rk_stream_shake_now(struct rk_stream *stream);
 /* Stops reading; only the end of the connection is still noticed. */

@@ -39,7 +39,7 @@ static struct rpc_call *new_call(struct rk_rpc *rpc)
 
 static void set_busy_count(struct rpc_connection *connection, uint32_t count)
 {
-    connection->busy_count = count;
+    connection->base.busy_count = count;
     connection->base.stream.expects_output = count > 0;
 }
 
@@ -85,13 +85,13 @@ static enum rk_flow flow(struct rk_connection *base)
     uint64_t most = connection->rpc->services->config->max_in_flight;
     uint32_t busy_most = busy_max(connection);
     if (connection->reading != NULL) return RK_FLOW_KEEP;
-    if (connection->in_flight >= most || connection->busy_count >= busy_most ||
+    if (connection->in_flight >= most || connection->base.busy_count >= busy_most ||
         rk_stream_pending(&base->stream) + connection->answers.size +
                 connection->answers.own_size >
             RK_OUTPUT_PAUSE)
         return RK_FLOW_PAUSE;
     bool is_low =
-        connection->in_flight <= most / 2 && connection->busy_count <= busy_most / 2;
+        connection->in_flight <= most / 2 && connection->base.busy_count <= busy_most / 2;
     return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
@@ -106,7 +106,7 @@ static enum wait_right wait_right_of(const struct rpc_connection *connection)
     if (rk_memory_admits(memory, (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0))
         return WAIT_ALLOWED;
     return rk_waiters_reserve_admits(memory->bound, connection->rpc->reserve_count,
-                                     connection->in_flight - connection->busy_count)
+                                     connection->in_flight - connection->base.busy_count)
                ? WAIT_IN_RESERVE
                : WAIT_DENIED;
 }
@@ -119,7 +119,7 @@ static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     connection->in_flight--;
-    if (!call->is_wait) set_busy_count(connection, connection->busy_count - 1);
+    if (!call->is_wait) set_busy_count(connection, connection->base.busy_count - 1);
     free_call(connection->rpc, call);
     rk_connection_update(&connection->base);
 }
@@ -264,7 +264,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     connection->in_flight++;
     call->is_in_reserve = right == WAIT_IN_RESERVE;
     rpc->reserve_count += call->is_in_reserve;
-    if (!call->is_wait) set_busy_count(connection, connection->busy_count + 1);
+    if (!call->is_wait) set_busy_count(connection, connection->base.busy_count + 1);
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);
     rk_calls_start(rpc->services->calls, &call->call, &connection->base.listener->metrics,

@@ -43,8 +43,7 @@ struct rpc_connection {
     uint32_t right_count;
     struct rk_answers answers;
     uint32_t in_flight;
-    uint32_t busy_count; /* of them, those that do not wait for something to happen */
-    size_t reply_size;   /* of the largest answers of late */
+    size_t reply_size;           /* of the largest answers of late */
     struct rk_msgpack_scan scan; /* of the message that is coming in */
     struct rpc_reading *reading; /* a large one, or NULL */
     bool is_greeted;

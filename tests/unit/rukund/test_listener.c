@@ -104,7 +104,8 @@ static struct node {
     struct rk_services services;
     struct rk_listeners *listeners;
     struct rk_listener *echo;
-    uint64_t skew_us; /* added to the time of each iteration */
+    uint64_t skew_us;  /* added to the time of each iteration */
+    uint32_t bulk_max; /* for rk_streams_look */
 } node;
 
 static void begin(void *context)
@@ -119,6 +120,7 @@ static void open_node(bool has_tls)
     char error[RK_CONFIG_ERROR_MAX];
     memset(&node, 0, sizeof(node));
     lost_count = closed_count = 0;
+    node.bulk_max = UINT32_MAX;
     write_certificate(path);
     assert_int_equal(
         rk_config_load(&node.config, has_tls ? 3 : 1, arguments, environment, error),
@@ -168,7 +170,7 @@ static void iterate(void)
 {
     (void)event_base_loop(node.reactor.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
     node.reactor.start_us = rk_clock_us() + node.skew_us;
-    rk_streams_look(&node.streams, &node.reactor.is_late);
+    rk_streams_look(&node.streams, &node.reactor.is_late, node.bulk_max);
     rk_listeners_run(node.listeners);
     node.reactor.is_open = node.reactor.is_late = false;
     rk_streams_flush(&node.streams);
@@ -295,6 +297,78 @@ static void test_a_slow_reader_is_not_read(void **state)
     (void)close(fd);
 }
 
+static void send_lines(int fd, size_t count, size_t size)
+{
+    static char text[60000];
+    memset(text, 'x', count * size);
+    for (size_t i = 1; i <= count; i++)
+        text[i * size - 1] = '\n';
+    assert_int_equal(send(fd, text, count * size, 0), count * size);
+}
+
+static struct rk_connection *first_connection(void)
+{
+    return RK_CONTAINER(node.echo->connections.next, struct rk_connection, link);
+}
+
+static void test_a_light_client_passes_a_bulk_client(void **state)
+{
+    (void)state;
+    open_node(false);
+    const struct echo *echo = node.echo->state;
+    int bulk = connect_client(), light = connect_client();
+    expect_echo(light, "alone\n");
+    assert_false(node.reactor.has_light_input);
+    node.bulk_max = 0;
+    send_lines(bulk, 100, 2);
+    ITERATE_UNTIL(rk_streams_have_bulk(&node.streams));
+    assert_false(node.reactor.has_light_input);
+    node.reactor.bulk_until_us = UINT64_MAX; /* however slowly the test runs */
+    expect_echo(light, "beside\n");
+    assert_true(node.reactor.has_light_input);
+    assert_int_equal(echo->lines, 2 + 32);
+    node.bulk_max = 1;
+    iterate();
+    assert_int_equal(echo->lines, 2 + 64);
+    ITERATE_UNTIL(echo->lines == 2 + 100);
+    (void)close(bulk);
+    (void)close(light);
+}
+
+static void test_few_large_requests_are_bulk(void **state)
+{
+    (void)state;
+    open_node(false);
+    node.bulk_max = 0;
+    int fd = connect_client();
+    send_lines(fd, 3, 20000);
+    ITERATE_UNTIL(rk_streams_have_bulk(&node.streams));
+    assert_int_equal(((struct echo *)node.echo->state)->lines, 2);
+    (void)close(fd);
+}
+
+static void test_many_requests_in_flight_are_bulk(void **state)
+{
+    (void)state;
+    open_node(false);
+    const struct echo *echo = node.echo->state;
+    int fd = connect_client();
+    expect_echo(fd, "hello\n");
+    node.bulk_max = 0;
+    first_connection()->busy_count = 32;
+    expect_echo(fd, "unlimited\n");
+    node.reactor.is_bulk_limited = true;
+    send_text(fd, "deferred\n");
+    ITERATE_UNTIL(rk_streams_have_bulk(&node.streams));
+    assert_int_equal(echo->lines, 2);
+    node.bulk_max = 1;
+    expect_text(fd, "deferred\n");
+    node.bulk_max = 0;
+    first_connection()->busy_count = 31;
+    expect_echo(fd, "light\n");
+    (void)close(fd);
+}
+
 static void test_finish_sends_the_response_and_discards_input(void **state)
 {
     (void)state;
@@ -367,6 +441,9 @@ int main(void)
         cmocka_unit_test_teardown(test_a_slow_reader_is_not_read, tear_down),
         cmocka_unit_test_teardown(test_finish_sends_the_response_and_discards_input,
                                   tear_down),
+        cmocka_unit_test_teardown(test_a_light_client_passes_a_bulk_client, tear_down),
+        cmocka_unit_test_teardown(test_few_large_requests_are_bulk, tear_down),
+        cmocka_unit_test_teardown(test_many_requests_in_flight_are_bulk, tear_down),
         cmocka_unit_test_teardown(test_shutdown, tear_down),
         cmocka_unit_test_teardown(test_metrics_are_labelled_by_the_row, tear_down),
         cmocka_unit_test_teardown(test_an_empty_address_disables_a_row, tear_down),

@@ -66,6 +66,29 @@ static void test_a_large_copy_is_postponed_for_a_limited_time(void **state)
     rk_prefault_end(&prefault);
 }
 
+static void test_a_busy_host_delays_bulk_input_for_a_few_iterations(void **state)
+{
+    struct rk_reactor reactor = {0};
+    (void)state;
+    assert_int_equal(rk_reactor_bulk_max(&reactor, RK_INTAKE_ALL), UINT32_MAX);
+    assert_false(reactor.is_bulk_limited);
+    assert_int_equal(rk_reactor_bulk_max(&reactor, RK_INTAKE_SOME), 1);
+    assert_true(reactor.is_bulk_limited);
+    for (int i = 1; i <= 3 * (RK_REACTOR_BULK_SKIPS + 1); i++)
+        assert_int_equal(rk_reactor_bulk_max(&reactor, RK_INTAKE_BUSY),
+                         i % (RK_REACTOR_BULK_SKIPS + 1) == 0);
+}
+
+static void test_blocked_storage_delays_bulk_input_for_a_limited_time(void **state)
+{
+    struct rk_reactor reactor = {0};
+    (void)state;
+    for (int i = 1; i <= 30; i++) {
+        reactor.start_us += RK_REACTOR_BULK_WAIT_US / 10;
+        assert_int_equal(rk_reactor_bulk_max(&reactor, RK_INTAKE_BLOCKED), i % 10 == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -73,6 +96,8 @@ int main(void)
         cmocka_unit_test(test_no_iteration_begins_during_teardown),
         cmocka_unit_test(test_input_ends_when_the_budget_is_spent),
         cmocka_unit_test(test_a_large_copy_is_postponed_for_a_limited_time),
+        cmocka_unit_test(test_a_busy_host_delays_bulk_input_for_a_few_iterations),
+        cmocka_unit_test(test_blocked_storage_delays_bulk_input_for_a_limited_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

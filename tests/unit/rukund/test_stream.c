@@ -25,6 +25,8 @@ static struct bench {
     char order[MOST + 1]; /* a letter for each byte that was taken */
     size_t taken;
     bool is_late;
+    bool defers;       /* instead of rk_stream_again */
+    uint32_t bulk_max; /* for rk_streams_look */
 } bench;
 
 static char letter_of(const struct rk_stream *stream)
@@ -41,7 +43,7 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
         assert_true(bench.taken < MOST);
         bench.order[bench.taken++] = letter_of(stream);
     }
-    if (used < in.size) rk_stream_again(stream);
+    if (used < in.size) (bench.defers ? rk_stream_defer : rk_stream_again)(stream);
     return used;
 }
 
@@ -92,7 +94,7 @@ static void send_bytes(int client, size_t count)
 static void turn(void)
 {
     (void)event_base_loop(bench.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    rk_streams_look(&bench.streams, &bench.is_late);
+    rk_streams_look(&bench.streams, &bench.is_late, bench.bulk_max);
 }
 
 /* One that has hundreds of calls there gets a share of each turn, and so do all others. */
@@ -131,6 +133,69 @@ static void test_late_turns(void **state)
         assert_int_equal(bench.order[bench.taken - 1], first[i % CLIENTS]);
     }
     assert_false(rk_streams_have_input(&bench.streams));
+}
+
+/* Clients a and b are deferred, in that order, and each has three shares left. */
+static void defer_two(void)
+{
+    bench.defers = true;
+    for (int i = 0; i < 2; i++) {
+        send_bytes(i, 4 * SHARE);
+        turn();
+    }
+    assert_string_equal(bench.order, "aaaabbbb");
+    memset(bench.order, 0, sizeof(bench.order));
+    bench.taken = 0;
+}
+
+static void test_deferred_streams_take_turns_after_the_others(void **state)
+{
+    (void)state;
+    defer_two();
+    assert_true(rk_streams_have_bulk(&bench.streams));
+    assert_false(rk_streams_have_input(&bench.streams));
+    bench.bulk_max = 1;
+    for (int i = 0; i < 3; i++) {
+        send_bytes(2, 1);
+        turn();
+    }
+    assert_string_equal(bench.order, "caaaacbbbbcaaaa");
+    bench.bulk_max = UINT32_MAX;
+    turn();
+    assert_string_equal(bench.order, "caaaacbbbbcaaaabbbbaaaa");
+}
+
+static void test_a_deferred_socket_is_not_polled_until_its_buffer_is_empty(void **state)
+{
+    (void)state;
+    defer_two();
+    const struct event *event = bench.clients[0].stream.read_event;
+    send_bytes(0, 1);
+    turn();
+    assert_false(event_pending(event, EV_READ, NULL));
+    bench.bulk_max = UINT32_MAX;
+    for (int i = 0; i < 4; i++)
+        turn();
+    assert_int_equal(bench.taken, 6 * SHARE + 1);
+    assert_false(rk_streams_have_bulk(&bench.streams));
+}
+
+static void test_a_deferred_stream_is_written_in_its_turn(void **state)
+{
+    (void)state;
+    defer_two();
+    bench.bulk_max = 1;
+    for (int i = 0; i < CLIENTS; i++) {
+        rk_buf_u8(&bench.clients[i].stream.out, 'x');
+        rk_stream_touch(&bench.clients[i].stream);
+    }
+    turn();
+    rk_streams_flush_due(&bench.streams);
+    for (int i = 0; i < CLIENTS; i++)
+        assert_int_equal(rk_stream_pending(&bench.clients[i].stream), i == 1);
+    turn();
+    rk_streams_flush_due(&bench.streams);
+    assert_int_equal(bench.streams.bytes_out, CLIENTS);
 }
 
 /* What a paused stream left is not shown; it is after it was resumed, without new bytes. */
@@ -233,6 +298,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_shares, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_late_turns, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_deferred_streams_take_turns_after_the_others,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            test_a_deferred_socket_is_not_polled_until_its_buffer_is_empty, set_up,
+            tear_down),
+        cmocka_unit_test_setup_teardown(test_a_deferred_stream_is_written_in_its_turn,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_first_leave_by_themselves, set_up,
                                         tear_down),
