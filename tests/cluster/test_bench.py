@@ -75,6 +75,12 @@ def test_growth_has_each_kind_at_each_size() -> None:
     assert len(re.findall(r"^\| \w+ \|( [0-9.]+ us \|){2}$", text, re.MULTILINE)) == 4, text
 
 
+def test_isolation_compares_two_clusters() -> None:
+    text = bench("isolation", "--rounds", "1", "--seconds", "1", "--depth", "40", "--workers", "1")
+    for title in r"Mean lock time \(ms\)", "Bulk publishes per second":
+        assert re.search(rf"^\| {title} \|( [0-9.,]+ \(.*?\) \|){{3}}$", text, re.MULTILINE), text
+
+
 def test_tenants_has_a_row_for_each_count() -> None:
     text = bench("tenants", "--tenants", "0,500", "--backlog", "1000", "--messages", "500",
                  "--rounds", "1")
