@@ -459,7 +459,9 @@ void sim_node_kill(struct sim_node *node, enum rk_memfs_crash_mode mode, bool is
     sim->counts.snapshots_sent += metrics->snapshots_sent;
     sim->counts.holds += metrics->snapshot_holds;
     sim->counts.elections += metrics->elections;
-    if (metrics->damaged != 0) sim_fail(sim, "%s takes sound data for damaged", node->name);
+    /* On a failing disk, a snapshot can really be neither read nor rewritten. */
+    if (metrics->damaged != 0 && !node->may_fail)
+        sim_fail(sim, "%s takes sound data for damaged", node->name);
     sim_segments_count(node);
     sim->counts.crashes++;
     if (mode != RK_MEMFS_CRASH_KEEP_ALL) sim->counts.powers++;
