@@ -112,14 +112,6 @@ static void read_input(struct rk_worker *worker, bool is_busy)
     }
 }
 
-static enum rk_host_intake intake_of(struct rk_worker *worker)
-{
-    struct rk_engine *engine = &worker->engine;
-    if (engine->ops->is_backlogged != NULL && engine->ops->is_backlogged(engine))
-        return RK_INTAKE_BLOCKED;
-    return rk_host_intake(worker->host);
-}
-
 /* Serves the input that earlier iterations left in the buffers. */
 static void read_buffered(struct rk_worker *worker)
 {
@@ -127,7 +119,7 @@ static void read_buffered(struct rk_worker *worker)
     if (reactor->has_light_input) rk_host_expedite(worker->host);
     reactor->has_light_input = false;
     rk_streams_look(&worker->streams, &reactor->is_late,
-                    rk_reactor_bulk_max(reactor, intake_of(worker)));
+                    rk_reactor_bulk_max(reactor, rk_host_intake(worker->host)));
 }
 
 /* Access control and the broker react to what the first flush applied. */
@@ -177,7 +169,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_listeners_run(worker->listeners);
         if (worker->engine.ops->flush != NULL) worker->engine.ops->flush(&worker->engine);
         worker->reactor.is_open = worker->reactor.is_late = false;
-        intake = intake_of(worker);
+        intake = rk_host_intake(worker->host);
         write_output(worker, intake);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
         end_iteration(worker);

@@ -85,8 +85,6 @@ def from_constants():
         "Requests in flight per RPC": setting("max_in_flight")[:1],
         "Input that one connection": constants("server/rukund/listener/connection.c")(
             "REQUESTS_PER_ITERATION", "BYTES_PER_ITERATION"),
-        "Commands in flight per Redis": [
-            constant("server/rukund/engine/redis_metrics.h", "RK_REDIS_BACKLOG_COUNT")],
         "Requests in flight per node": shard("RK_HOST_CALLS_MAX"),
         "Waiting requests": shard("RK_HOST_WAITS_MAX"),
         "Locks, topics or caches": [

@@ -54,8 +54,6 @@ struct rk_engine_ops {
     /* Why the engine cannot serve although the nodes have a quorum, or "". */
     const char *(*reason)(struct rk_engine *engine);
     bool (*is_store_full)(struct rk_engine *engine);
-    /* Locks are in use, and would wait behind many commands in flight to the store. */
-    bool (*is_backlogged)(struct rk_engine *engine);
     void (*print_metrics)(struct rk_engine *engine, struct rk_buf *out);
     /* These replace rk_host_feed, rk_machine_index, rk_host_fresh_ask and
      * rk_host_fresh_seen for data groups. `feed` returns NULL if the store cannot report

@@ -24,7 +24,6 @@ struct rk_redis_engine {
     struct rk_redis_caches *caches;
     struct rk_store *store; /* of queues */
     struct rk_lock_store *locks;
-    uint64_t locks_until_us;
     struct rk_redis_events events;
     char client_name[RK_NODE_NAME_MAX + 8];
     char policy[512];     /* why Redis must not be used: it evicts; "": it does not */
@@ -403,12 +402,6 @@ static bool is_store_full(struct rk_engine *base)
     return false;
 }
 
-static bool is_backlogged(struct rk_engine *base)
-{
-    return base->reactor->start_us < redis_of(base)->locks_until_us &&
-           rk_redis_is_backlogged(redis_of(base)->redis);
-}
-
 static enum rk_status open_caches(struct rk_redis_engine *engine)
 {
     struct rk_engine *base = engine->base;
@@ -496,7 +489,6 @@ static void store_claim(struct rk_engine *base, const struct rk_host_store_claim
 
 static void store_write(struct rk_engine *base, const struct rk_host_store_batch *batch)
 {
-    redis_of(base)->locks_until_us = base->reactor->start_us + RK_REDIS_LOCKS_US;
     rk_lock_store_write(redis_of(base)->locks, batch);
 }
 
@@ -570,8 +562,17 @@ static void print_durability(struct rk_engine *base, struct rk_buf *out)
 
 static void figures(struct rk_engine *base, struct rk_figures *out, uint32_t max)
 {
+    struct rk_store_figures topics;
     want_known(redis_of(base));
-    rk_redis_figures(redis_of(base)->store, redis_of(base)->caches, out, max);
+    rk_store_figures(redis_of(base)->store, max, &topics);
+    for (uint32_t i = 0; i < topics.topic_count; i++) {
+        out->topics[i] = topics.topics[i];
+        if (out->topics[i].oldest_ms != 0) out->topics[i].oldest_ms += topics.age_ms;
+    }
+    out->topic_count = topics.topic_count;
+    out->topic_totals = topics.totals;
+    out->topics_all = topics.topics_all;
+    out->cache_count = rk_redis_caches_figures(redis_of(base)->caches, max, out->caches);
 }
 
 static void print_metrics(struct rk_engine *base, struct rk_buf *out)
@@ -591,7 +592,6 @@ const struct rk_engine_ops rk_engine_redis = {
     .drop = drop,
     .reason = reason,
     .is_store_full = is_store_full,
-    .is_backlogged = is_backlogged,
     .print_durability = print_durability,
     .feed = feed,
     .feed_index = feed_index,

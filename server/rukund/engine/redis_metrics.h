@@ -5,7 +5,6 @@
 
 #include "host/host.h"
 
-struct rk_figures;
 struct rk_lock_store;
 struct rk_redis;
 struct rk_redis_caches;
@@ -24,14 +23,4 @@ struct rk_redis_sources { /* all borrowed */
 void rk_redis_print_durability(const struct rk_redis_sources *from, struct rk_buf *out);
 /* The engine's part of /metrics. */
 void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *out);
-/* Implements rk_engine_ops.figures. */
-void rk_redis_figures(struct rk_store *store, struct rk_redis_caches *caches,
-                      struct rk_figures *out, uint32_t max);
-
-/* Locks share each master's connection with all other commands. This many per master keep
- * Redis busy, and still allow 25,000 per second if a round trip takes 10 ms. */
-enum { RK_REDIS_BACKLOG_COUNT = 256 };
-enum { RK_REDIS_LOCKS_US = 60000000 }; /* the limit applies so long after a lock write */
-/* Whether more commands than that are in flight. */
-bool rk_redis_is_backlogged(const struct rk_redis *redis);
 #endif
