@@ -52,7 +52,7 @@ sqsall         3600 all     front build
 sqsclients     3600 all     front build
 releasedall    3600 all     front build
 frameworks     $((3600 * scale)) all front build
-kubernetes     900  all     front build
+kubernetes     3600 all     front build
 docker         1800 all     front build
 packages       3600 all     front build
 fuzz           $((1800 * scale)) all front build-clang

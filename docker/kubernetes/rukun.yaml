@@ -6,59 +6,84 @@ kind: PodDisruptionBudget
 metadata:
   name: rukun
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: rukun
+      app.kubernetes.io/name: "rukun"
       app.kubernetes.io/instance: "rukun"
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: rukun
+  name: "rukun"
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
+automountServiceAccountToken: true
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: rukun-member
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 data:
+  replicas: "3"
+  api: |
+    # Functions for the Kubernetes API, which the scripts `member` and `restore` share.
+    # shellcheck shell=sh disable=SC2154
+
+    api_host=${KUBERNETES_SERVICE_HOST:-}
+    case $api_host in *:*) api_host="[$api_host]" ;; esac
+    account=/var/run/secrets/kubernetes.io/serviceaccount
+    scale=apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$set_name/scale
+
+    # api PATH [CURL-OPTION...]. The token is kept out of the process list.
+    api() {
+        url=https://$api_host:${KUBERNETES_SERVICE_PORT:-}/$1
+        shift
+        printf 'header = "Authorization: Bearer %s"\n' "$(cat "$account/token")" |
+            curl -gs -m 5 --noproxy '*' --cacert "$account/ca.crt" -K - "$@" "$url"
+    }
+
+    # Prints the desired replica count, or nothing if Kubernetes does not report it. Kubernetes omits
+    # a count of 0.
+    wanted() {
+        api "$scale" -f --retry 2 | tr -d ' \n' |
+            sed -n 's/.*"spec":{"replicas":\([0-9]*\)}.*/\1/p; s/.*"spec":{}.*/0/p'
+    }
   member: |
     #!/bin/sh
-    # Manages the membership of a pod. `member run` is the main process, `member leave` the preStop
-    # hook, and `member probe PATH` the probe when client certificates are required.
-    # A new pod joins the cluster, a pod that lost its volume is replaced, and a pod that is scaled
-    # away leaves. A plain restart does not change the membership, and waits until it is safe.
+    # Keeps the members of the cluster equal to the pods. `member run` is the main process, `member
+    # leave` the preStop hook, and `member probe PATH` the probe when client certificates are required.
+    # A new pod joins, a pod that lost its volume is replaced, and any pod removes the members that
+    # were scaled away. A plain restart does not change the membership, and waits until it is safe.
+    # During an upgrade, this script also runs in pods of the previous chart, with the previous CLI.
     set -eu
 
     data=${RUKUND_DATA:?}
     name=${POD_NAME:?}
     set_name=${name%-*}
     number=${name##*-}
-    api_host=${KUBERNETES_SERVICE_HOST:-}
-    case $api_host in *:*) api_host="[$api_host]" ;; esac
-    api=https://$api_host:${KUBERNETES_SERVICE_PORT:-}
-    account=/var/run/secrets/kubernetes.io/serviceaccount
+    here=${0%/*}
+    # shellcheck source=docker/kubernetes/rukun/files/api
+    . "$here/api"
 
     say() { printf 'member: %s\n' "$*" >&2; }
     host_of() { printf '%s.%s' "$1" "$RUKUN_DOMAIN"; }
 
-    if [ -n "${RUKUN_TOKEN_FILE:-}" ]; then
-        RUKUN_TOKEN=$(cat "$RUKUN_TOKEN_FILE")
-        export RUKUN_TOKEN
-    fi
+    # The token is read for each request, because its Secret can change.
+    token() { cat "${RUKUN_TOKEN_FILE:-/dev/null}"; }
+    cli() { RUKUN_TOKEN=$(token) rukun "$@"; }
 
     # curl with the pod's token and certificate. The token is kept out of the process list.
     request() {
-        printf '%s\n' "${RUKUN_TOKEN:+header = \"Authorization: Bearer $RUKUN_TOKEN\"}" |
+        secret=$(token)
+        printf '%s\n' "${secret:+header = \"Authorization: Bearer $secret\"}" |
             curl -s -m 2 --noproxy '*' -K - ${RUKUN_CERT:+--cert "$RUKUN_CERT" --key "$RUKUN_KEY"} "$@"
     }
 
@@ -66,6 +91,8 @@ data:
 
     # The state that a node reports to clients with a token: "running", "joining", "refused: ...".
     state() { request "$@" | sed -n 's/.*"state":"\([^"]*\)".*/\1/p'; }
+
+    own_state() { state -k "$RUKUN_HERE/readyz"; }
 
     is_member() {
         url=${RUKUN_HERE%%:*}://$(host_of "$1"):7400/readyz
@@ -76,17 +103,19 @@ data:
     }
 
     # The pods that bootstrap the cluster, this pod, and every pod that is a member now. A node does
-    # not bootstrap unless all of these are empty. `kubectl scale` does not change RUKUN_BIRTH.
+    # not bootstrap unless all of these are empty. `kubectl scale` does not change the file `replicas`.
+    # After a restore, this pod has the only copy and bootstraps alone.
     peers() {
-        first=$RUKUN_BIRTH
+        printf '%s=%s:7600' "$name" "$(host_of "$name")"
+        if [ -e "$data.restored" ]; then return; fi
+        first=$(cat "$here/replicas")
         if [ "$first" -lt 3 ]; then
             replicas=$(wanted)
-            if [ "${replicas:-0}" -gt "$first" ]; then first=$((replicas < 3 ? replicas : 3)); fi
+            if [ "${replicas:-0}" -gt "$first" ]; then first=$replicas; fi
         fi
-        printf '%s=%s:7600' "$name" "$(host_of "$name")"
         for i in 0 1 2 3 4 5 6; do
             [ "$i" -ne "$number" ] || continue
-            if [ "$i" -lt "$first" ] || is_member "$set_name-$i"; then
+            if [ "$i" -lt $((first < 3 ? first : 3)) ] || is_member "$set_name-$i"; then
                 printf ',%s=%s:7600' "$set_name-$i" "$(host_of "$set_name-$i")"
             fi &
         done
@@ -98,45 +127,95 @@ data:
         printf '%s' "$1" | sed "s|^[^,]*||; s|,[^=]*=|,${RUKUN_CA:+tls://}|g; s|:7600|:7500|g"
     }
 
-    is_listed() { printf '%s' "$1" | tr -d ' \n' | grep -q "\"name\":\"$name\""; }
+    # Prints one line of JSON per member. Fails if no member responds.
+    members() {
+        cli cluster info -o json 2>/dev/null | tr -d ' \n' | grep -o '{"name":[^}]*}' |
+            grep -v '"role":""'
+    }
 
-    # Loops until the node is a member. Before bootstrap, no node responds and all pods wait.
+    is_listed() { printf '%s' "$1" | grep -q "\"name\":\"$name\""; }
+
+    # surplus MEMBERS REPLICAS: the names of the members that were scaled away.
+    surplus() {
+        for i in $(printf '%s\n' "$1" | sed -n "s/.*\"name\":\"$set_name-\([0-9]*\)\".*/\1/p"); do
+            if [ "$i" -ge "$2" ]; then printf '%s\n' "$set_name-$i"; fi
+        done
+    }
+
+    # Whether the leader rejects a removal that would cost the majority. It does from version 12 on.
+    has_safety_check() {
+        ! printf '%s\n' "$1" | grep '"up":true' | grep -Eqv '"knows_version":(1[2-9]|[2-9][0-9])'
+    }
+
+    # remove_surplus MEMBERS REPLICAS. The cluster rejects an unsafe removal, which is repeated later.
+    # Without that check, a pod removes only itself.
+    remove_surplus() {
+        for other in $(surplus "$(printf '%s\n' "$1" | grep -v '"role":"leaving"')" "$2"); do
+            if [ "$other" = "$name" ] || has_safety_check "$1"; then
+                say "removing $other from the cluster: scaled down to $2 replicas"
+                cli cluster remove "$other" || true
+            fi
+        done
+    }
+
+    add() {
+        say "adding $name to the cluster"
+        cli cluster add "$name" --peer "$(host_of "$name"):7600"
+    }
+
+    # A missing count or 0 means that the whole cluster may be stopping, so no member is removed.
+    # A node that was removed while it was down still reports "running". Once its name is added again,
+    # the cluster notifies it, and it starts again without data.
+    reconcile() {
+        if cluster=$(members) && replicas=$(wanted) && [ "${replicas:-0}" -gt 0 ]; then
+            remove_surplus "$cluster" "$replicas"
+            if ! is_listed "$cluster" && [ "$number" -lt "$replicas" ]; then add; fi
+        fi
+    }
+
+    is_wanted() {
+        replicas=$(wanted)
+        [ -z "$replicas" ] || [ "$number" -lt "$replicas" ]
+    }
+
+    # Runs for as long as the node. Before bootstrap, no node responds and all pods wait.
     # The patterns must also match the states that older versions report.
-    join() {
-        while kill -0 "$node" 2>/dev/null; do
-            case $(state -k "$RUKUN_HERE/readyz") in
-            running) return ;;
+    supervise() {
+        while sleep 1; do
+            case $(own_state) in
+            running)
+                rm -f "$data.restored"
+                reconcile
+                sleep 4
+                ;;
             joining | refused*is\ not\ a\ member*)
-                if cluster=$(rukun cluster info -o json 2>/dev/null) && ! is_listed "$cluster"; then
-                    say "adding $name to the cluster"
-                    rukun cluster add "$name" --peer "$(host_of "$name"):7600" || true
-                fi
+                if cluster=$(members) && ! is_listed "$cluster" && is_wanted; then add; fi
                 ;;
             refused*different\ data\ directory* | refused*known\ with\ another\ disk*)
                 say "replacing $name, which has lost its data"
-                rukun cluster replace "$name" || true
+                cli cluster replace "$name"
                 ;;
             removed*)
-                say "$name was removed earlier; restarting it with an empty data directory"
                 : >"$data.left"
-                kill "$node"
+                if is_wanted; then
+                    say "$name was removed; restarting it with an empty data directory"
+                    kill "$node"
+                fi
                 ;;
             esac
-            sleep 1 &
-            wait $! || true
         done
     }
 
     run() {
         if [ -e "$data.left" ]; then rm -rf "$data" "$data.left"; fi
-        here=$(host_of "$name")
+        host=$(host_of "$name")
         list=$(peers)
-        rukund --name "$name" --peers "$list" --advertise-http "$here:7400" \
-            --advertise-rpc "$here:7500" --advertise-peer "$here:7600" &
+        rukund --name "$name" --peers "$list" --advertise-http "$host:7400" \
+            --advertise-rpc "$host:7500" --advertise-peer "$host:7600" &
         node=$!
         trap 'kill "$node" 2>/dev/null || true' TERM INT
         RUKUN_ENDPOINTS=$RUKUN_ENDPOINTS$(endpoints "$list")
-        join
+        (set +e && supervise) &
         # A signal interrupts `wait` while the node is still running.
         while :; do
             status=0
@@ -145,58 +224,50 @@ data:
         done
     }
 
-    # Prints the desired replica count, or nothing if Kubernetes does not report it.
-    wanted() {
-        curl -gsf -m 5 --cacert "$account/ca.crt" -H "Authorization: Bearer $(cat "$account/token")" \
-            "$api/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$set_name/scale" |
-            tr -d ' \n' | sed -n 's/.*"spec":{"replicas":\([0-9]*\)}.*/\1/p'
+    # Succeeds when this pod is not a member, or stays one and may stop. A pod that stays first waits
+    # for those that leave, because they may need its vote. Fewer than three pods never have a majority
+    # without one of them.
+    may_stop() {
+        latest=$(wanted)
+        replicas=${latest:-${replicas:-0}}
+        if [ "$replicas" -eq 0 ]; then return 0; fi
+        case $(own_state) in
+        removed*) : >"$data.left" && return 0 ;;
+        esac
+        if [ "$number" -lt "$replicas" ] && ! probe /readyz; then return 0; fi
+        cluster=$(members) || return 1
+        is_listed "$cluster" || return 0
+        remove_surplus "$cluster" "$replicas"
+        [ "$number" -lt "$replicas" ] || return 1
+        [ -z "$(surplus "$(printf '%s\n' "$cluster" | grep '"up":true')" "$replicas")" ] || return 1
+        [ "$replicas" -ge 3 ] || return 0
+        # An older CLI does not have this command, and exits with 64.
+        cli cluster can-stop "$name" || [ $? -eq 64 ]
     }
 
     # Kubernetes stops the pod whatever the hook returns, so the hook can only delay that.
-    await_majority() {
-        if probe /readyz; then rukun cluster can-stop "$name" --wait 90s || true; fi
-    }
-
-    # The cluster rejects the removal with 64 while the other nodes would have no majority.
-    remove() {
-        deadline=$(($(date +%s) + 90))
-        status=64
-        while [ "$status" -eq 64 ] && left=$((deadline - $(date +%s))) && [ "$left" -gt 0 ]; do
-            status=0
-            rukun cluster remove "$name" --wait "${left}s" || status=$?
-            [ "$status" -ne 64 ] || sleep 1
-        done
-        # 75: the removal continues in the background.
-        case $status in
-        0 | 75) : >"$data.left" ;;
-        64) say "$name is still a member; remove it with: rukun cluster remove $name" ;;
-        esac
-    }
-
-    # A missing count or 0 means that the whole cluster is stopping, so no pod leaves it.
-    # Fewer than three pods never have a majority without one of them.
     leave() {
-        replicas=$(wanted)
-        if [ "${replicas:-0}" -eq 0 ]; then return; fi
         # The service may route to no pod, or to one that has just failed.
         RUKUN_ENDPOINTS=$RUKUN_ENDPOINTS,${RUKUN_CA:+tls://}$(host_of "$name"):7500
-        if [ "$number" -ge "$replicas" ]; then
-            say "removing $name from the cluster: scaled down to $replicas replicas"
-            remove
-        elif [ "$replicas" -ge 3 ]; then
-            await_majority
-        fi
+        deadline=$(($(date +%s) + 90))
+        until may_stop; do
+            if [ "$(date +%s)" -ge "$deadline" ]; then
+                say "stopping $name, although the cluster may still need it"
+                return
+            fi
+            sleep 1
+        done
     }
 
     "$@"
 ---
-# A stopping pod reads the replica count to decide whether to leave the cluster.
+# The pods read the replica count to decide which members to remove.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rukun
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 rules:
   - apiGroups: [apps]
@@ -209,11 +280,11 @@ kind: RoleBinding
 metadata:
   name: rukun
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rukun}
 subjects:
-  - {kind: ServiceAccount, name: rukun, namespace: "default"}
+  - {kind: ServiceAccount, name: "rukun", namespace: "default"}
 
 ---
 # The Service for clients. Any ready node can serve any request.
@@ -222,11 +293,12 @@ kind: Service
 metadata:
   name: rukun
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 spec:
+  type: ClusterIP
   selector:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
   ports:
     - {name: http, port: 7400, targetPort: http}
@@ -238,14 +310,15 @@ kind: Service
 metadata:
   name: rukun-nodes
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
     rukun/part: nodes
+    rukun/job: rukun
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
   ports:
     - {name: http, port: 7400, targetPort: http}
@@ -257,7 +330,7 @@ kind: StatefulSet
 metadata:
   name: rukun
   labels:
-    app.kubernetes.io/name: rukun
+    app.kubernetes.io/name: "rukun"
     app.kubernetes.io/instance: "rukun"
 spec:
   replicas: 3
@@ -267,48 +340,57 @@ spec:
   minReadySeconds: 5
   selector:
     matchLabels:
-      app.kubernetes.io/name: rukun
+      app.kubernetes.io/name: "rukun"
       app.kubernetes.io/instance: "rukun"
+  # Nothing in the template may depend on the replica count, or scaling would restart the pods.
   template:
     metadata:
       labels:
+        app.kubernetes.io/instance: rukun
         app.kubernetes.io/name: rukun
-        app.kubernetes.io/instance: "rukun"
       annotations:
-        checksum/member: 6416a9e30c8a2a989a02bc25df85871db2d740dc84d4c6150960189bb53fdac7
+        checksum/member: 5101dceb2aac2665c73fca3ad0add350aea308fe524794de6f523c6a70ae0019
     spec:
-      serviceAccountName: rukun
+      serviceAccountName: "rukun"
+      automountServiceAccountToken: true
       # Time to wait for a majority of the others, or to leave the cluster when scaling down.
       terminationGracePeriodSeconds: 120
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
         fsGroup: 7400
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 7400
+        runAsNonRoot: true
+        runAsUser: 7400
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/name: rukun
-                    app.kubernetes.io/instance: "rukun"
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/instance: rukun
+                  app.kubernetes.io/name: rukun
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: rukun
+              app.kubernetes.io/name: "rukun"
               app.kubernetes.io/instance: "rukun"
       containers:
         - name: rukund
           image: "rukun:0.3.0"
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command: [sh, /etc/rukun/member/member, run]
           lifecycle:
             preStop:
@@ -320,9 +402,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: RUKUN_DOMAIN
               value: rukun-nodes.default.svc
-            # The first pods bootstrap the cluster. The others join it.
-            - name: RUKUN_BIRTH
-              value: "3"
             - name: RUKUN_HERE
               value: http://localhost:7400
             - name: RUKUN_ENDPOINTS
@@ -344,26 +423,28 @@ spec:
             - {name: rpc, containerPort: 7500}
             - {name: peer, containerPort: 7600}
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            httpGet:
+              path: /readyz
+              port: http
+              scheme: HTTP
             periodSeconds: 2
             timeoutSeconds: 2
+          # Loading a large state at startup takes time.
           livenessProbe:
-            httpGet: {path: /livez, port: http, scheme: HTTP}
-            # Loading a large state at startup takes time.
+            failureThreshold: 6
+            httpGet:
+              path: /livez
+              port: http
+              scheme: HTTP
             initialDelaySeconds: 60
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
           resources:
             limits:
               memory: 2Gi
             requests:
               cpu: 250m
               memory: 512Mi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/rukun}
             - {name: member, mountPath: /etc/rukun/member, readOnly: true}

@@ -1,36 +1,27 @@
-"""Renders the chart with Helm where it is installed, and with render.go elsewhere."""
+"""Renders the chart with Helm."""
 
-import os
-import pathlib
-import shutil
 import subprocess
 
 import pytest
+import tools
 import yaml
+from harness.paths import ROOT
 
-HERE = pathlib.Path(__file__).resolve().parent
-CHART = HERE.parents[1] / "docker/kubernetes/rukun"
+pytest.register_assert_rewrite("kube")
 
 
 @pytest.fixture(scope="session")
-def template(tmp_path_factory):
-    """A function from values, as YAML text, to the finished process."""
-    folder = tmp_path_factory.mktemp("render")
-    has_helm = shutil.which("helm")
-    if not has_helm:
-        if not (shutil.which("go") and os.path.exists("/usr/share/gocode/src/gopkg.in/yaml.v3")):
-            pytest.skip("neither helm nor Go with sprig and yaml.v3 is installed")
-        own = dict(os.environ, GO111MODULE="off", GOPATH="/usr/share/gocode",
-                   GOCACHE=str(folder / "cache"))
-        subprocess.run(["go", "build", "-o", folder / "render", HERE / "render.go"], env=own,
-                       check=True)
+def programs():
+    return tools.find()
 
+
+@pytest.fixture(scope="session")
+def template(programs):
+    """A function from values, as YAML text, to the finished process."""
     def run(text, release="rukun", namespace="default"):
-        file = folder / "values.yaml"
-        file.write_text(text)
-        command = (["helm", "template", release, CHART, "--namespace", namespace, "--values", file]
-                   if has_helm else [folder / "render", CHART, release, namespace, file])
-        return subprocess.run(command, text=True, capture_output=True)
+        return subprocess.run([programs / "helm", "template", release,
+                               ROOT / "docker/kubernetes/rukun", "--namespace", namespace,
+                               "--values", "-"], input=text, text=True, capture_output=True)
     return run
 
 

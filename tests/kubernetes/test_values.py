@@ -3,7 +3,6 @@
 import itertools
 import re
 import runpy
-import shutil
 import subprocess
 
 import pytest
@@ -18,6 +17,12 @@ SECURED = "tls: {secret: own}, adminTokenSecret: admin"
 
 def of_kind(documents, kind):
     (found,) = [one for one in documents if one["kind"] == kind]
+    return found
+
+
+def backup_job(documents):
+    (found,) = [one for one in documents
+                if (one["kind"], one["metadata"]["name"]) == ("CronJob", "rukun-backup")]
     return found
 
 
@@ -62,7 +67,7 @@ def test_the_sqs_port(render):
     assert {"name": "sqs", "containerPort": 7700} in container(documents)["ports"]
     assert any({"name": "sqs", "port": 7700, "targetPort": "sqs"} in one["spec"]["ports"]
                for one in documents if one["kind"] == "Service")
-    assert "/etc/rukun/sqs" not in str(of_kind(documents, "CronJob"))
+    assert "/etc/rukun/sqs" not in str(backup_job(documents))
 
 
 def test_the_documented_values(render):
@@ -87,8 +92,6 @@ def test_the_documented_values(render):
     ("groups", "null", "9"),
 ])
 def test_a_setting_arrives_as_meant(render, name, typed, meant):
-    if typed in ("off", "yes") and not shutil.which("helm"):
-        typed = str(typed == "yes").lower()  # Helm reads YAML 1.1, render.go YAML 1.2
     settings = settings_of(render(f"settings: {{{name}: {typed}}}"))
     assert settings[name.replace("_", "-")] == meant
 
@@ -157,6 +160,8 @@ def test_every_combination_of_security_values(template):
     ("tls: {issuer: own}", "adminTokenSecret"),
     ("settings: {max-conections: 200}", "max-conections"),
     ("settings: {log-level: verbose}", "log-level.*debug, info"),
+    ("autoscaling: {enabled: true}", "add no capacity"),
+    ("ingress: {enabled: true}", "ingress.hosts"),
     ("settings: {forward: maybe}", "forward"),
     ("settings: {http: ':80'}", "settings.http"),
     ("settings: {data: /tmp/node}", "settings.data"),
@@ -178,10 +183,11 @@ def test_a_mistake_is_named(template, values, cause):
     assert done.returncode != 0 and re.search(cause, done.stderr), done.stderr
 
 
-@pytest.mark.skipif(not shutil.which("helm"), reason="only helm applies values.schema.json")
 @pytest.mark.parametrize("values, cause", [
     ("replicas: 9", "replicas"),
     ("replica: 5", "replica"),
+    ("replicaCount: 9", "replicaCount"),
+    ("service: {port: 7500}", "port"),
     ("tls: {secrets: own}", "secrets"),
     ("tls: off", "tls"),
     ("antiAffinity: hard", "antiAffinity"),
@@ -198,7 +204,7 @@ def test_the_schema_names_a_mistake(template, values, cause):
 
 
 def test_failed_backups_do_not_displace_good_ones(render, tmp_path):
-    job = of_kind(render("backup: {enabled: true, keep: 2}"), "CronJob")["spec"]["jobTemplate"]
+    job = backup_job(render("backup: {enabled: true, keep: 2}"))["spec"]["jobTemplate"]
     *shell, script = job["spec"]["template"]["spec"]["containers"][0]["command"]
     good = [f"rukun-2020010{day}T031700Z" for day in (1, 2)]
     invalid = [f"rukun-2020010{day}T031700Z.invalid" for day in (3, 4)]

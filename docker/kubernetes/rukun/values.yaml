@@ -1,9 +1,12 @@
 # Number of nodes: an odd number, at most 7. Pods join and leave the cluster automatically when
-# this changes, including with `kubectl scale`.
-replicas: 3
+# this changes, including with `kubectl scale`. If unset, an installation has 3, and an upgrade
+# keeps the current number.
+replicas:
+replicaCount: # another name for replicas, which takes precedence
 
 image:
   name: rukun
+  repository: "" # another name for image.name, which takes precedence
   tag: 0.3.0
   pullPolicy: IfNotPresent
 
@@ -26,6 +29,57 @@ resources:
 
 # required: never put two pods on one machine. preferred: allow it if no other machine fits.
 antiAffinity: preferred
+
+# These values apply to every pod, including those of the backup and restore jobs.
+imagePullSecrets: []
+nodeSelector: {}
+tolerations: []
+affinity: {} # podAntiAffinity replaces antiAffinity, and does not apply to jobs
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+# Each key replaces a default, and null removes it. The defaults meet the `restricted` policy.
+podSecurityContext: {}
+securityContext: {}
+
+# These values apply to the nodes. Each key of a probe replaces a default.
+livenessProbe: {}
+readinessProbe: {}
+volumes: []
+volumeMounts: []
+
+# Objects are named after the release. Do not change these two values after the installation.
+nameOverride: ""
+fullnameOverride: ""
+
+# The account of the nodes. They always mount its token, to read the replica count.
+serviceAccount:
+  create: true
+  automount: true
+  annotations: {}
+  name: ""
+
+service:
+  type: ClusterIP
+  port: 7400 # HTTP
+  annotations: {}
+
+# Routes to the HTTP port. Enable authentication before you expose it.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  hosts: [] # such as [{host: rukun.example.com, paths: [{path: /, pathType: Prefix}]}]
+  tls: []
+httpRoute:
+  enabled: false
+  annotations: {}
+  parentRefs: []
+  hostnames: []
+  rules: []
+
+# The DNS domain of the Kubernetes cluster, for the names in the certificate of tls.issuer.
+clusterDomain: cluster.local
 
 tls:
   # A secret with tls.crt, tls.key and ca.crt. Empty: plaintext, for a trusted network only.
@@ -53,6 +107,11 @@ backup:
   keep: 14
   size: 20Gi
   class: ""
+
+# The backup that the restore job uses. These values do not start a restore.
+restore:
+  file: "" # empty for the newest
+  claim: "" # the volume claim with the file; empty for that of the backup job
 
 # A ServiceMonitor for the Prometheus Operator.
 serviceMonitor:

@@ -1,18 +1,49 @@
+{{- /* After `helm upgrade --reuse-values` from an older chart, the values that it did not have are
+missing. The templates therefore supply the defaults of those values. */}}
+
+{{- /* The name of the StatefulSet and the Service, and the prefix of all other names. */}}
+{{- define "rukun.name" -}}
+{{- if .Values.fullnameOverride }}{{ .Values.fullnameOverride }}
+{{- else if contains (.Values.nameOverride | default "") .Release.Name }}{{ .Release.Name }}
+{{- else }}{{ .Release.Name }}-{{ .Values.nameOverride }}
+{{- end }}
+{{- end }}
+
+{{- /* Services select the nodes by these labels, so the pods of jobs must not have them. */}}
 {{- define "rukun.labels" -}}
-app.kubernetes.io/name: rukun
+app.kubernetes.io/name: {{ .Values.nameOverride | default "rukun" | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "rukun.image" -}}
-image: "{{ .Values.image.name }}:{{ include "rukun.text" .Values.image.tag }}"
+image: "{{ .Values.image.repository | default .Values.image.name }}:{{ include "rukun.text" .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
-{{- define "rukun.tls" -}}
-{{ if .Values.tls.issuer }}{{ .Release.Name }}-tls{{ else }}{{ .Values.tls.secret | default "" }}{{ end }}
+{{- /* The count in the values, or else that of the running StatefulSet, or else 3. */}}
+{{- define "rukun.replicas" -}}
+{{- if not (kindIs "invalid" .Values.replicaCount) }}{{ .Values.replicaCount }}
+{{- else if not (kindIs "invalid" .Values.replicas) }}{{ .Values.replicas }}
+{{- else }}{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "rukun.name" .) | dig "spec" "replicas" 3 }}
+{{- end }}
 {{- end }}
 
-{{- /* After `helm upgrade --reuse-values` from an older chart, .Values.sqs is missing. */}}
+{{- define "rukun.createsAccount" -}}
+{{ if dig "create" true (.Values.serviceAccount | default dict) }}yes{{ end }}
+{{- end }}
+
+{{- define "rukun.account" -}}
+{{ (.Values.serviceAccount).name | default (ternary (include "rukun.name" .) "default" (not (empty (include "rukun.createsAccount" .)))) }}
+{{- end }}
+
+{{- define "rukun.httpPort" -}}
+{{ (.Values.service).port | default 7400 }}
+{{- end }}
+
+{{- define "rukun.tls" -}}
+{{ if .Values.tls.issuer }}{{ include "rukun.name" . }}-tls{{ else }}{{ .Values.tls.secret | default "" }}{{ end }}
+{{- end }}
+
 {{- define "rukun.hasSqs" -}}
 {{ with .Values.sqs }}{{ if .enabled }}yes{{ end }}{{ end }}
 {{- end }}
@@ -24,7 +55,7 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- /* What a client in a pod needs: addresses, authorities, token. */}}
 {{- define "rukun.client" -}}
 - name: RUKUN_ENDPOINTS
-  value: {{ if include "rukun.requiresTls" . }}tls://{{ end }}{{ .Release.Name }}:7500
+  value: {{ if include "rukun.requiresTls" . }}tls://{{ end }}{{ include "rukun.name" . }}:7500
 {{- if include "rukun.requiresTls" . }}
 - name: RUKUN_CA
   value: /etc/rukun/tls/ca.crt
@@ -33,49 +64,4 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 - name: RUKUN_KEY
   value: /etc/rukun/tls/tls.key
 {{- end }}
-{{- end }}
-
-{{- /* (list $ PATH). A kubelet's own HTTP probe cannot present a client certificate. */}}
-{{- define "rukun.probe" -}}
-{{- $top := index . 0 }}
-{{- if include "rukun.requiresClientCert" $top -}}
-exec: {command: [sh, /etc/rukun/member/member, probe, {{ index . 1 }}]}
-{{- else -}}
-httpGet: {path: {{ index . 1 }}, port: http, scheme: {{ if include "rukun.requiresTls" $top }}HTTPS{{ else }}HTTP{{ end }}}
-{{- end }}
-{{- end }}
-
-{{- define "rukun.secrets" -}}
-{{- if include "rukun.tls" . }}
-- name: tls
-  secret: {secretName: {{ include "rukun.tls" . | quote }}, defaultMode: 0440}
-{{- end }}
-{{- if .Values.adminTokenSecret }}
-- name: token
-  secret: {secretName: {{ .Values.adminTokenSecret | quote }}, defaultMode: 0440}
-{{- end }}
-{{- end }}
-
-{{- define "rukun.secretMounts" -}}
-{{- if include "rukun.tls" . }}
-- {name: tls, mountPath: /etc/rukun/tls, readOnly: true}
-{{- end }}
-{{- if .Values.adminTokenSecret }}
-- {name: token, mountPath: /etc/rukun/token, readOnly: true}
-{{- end }}
-{{- end }}
-
-{{- define "rukun.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 7400
-runAsGroup: 7400
-fsGroup: 7400
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: {type: RuntimeDefault}
-{{- end }}
-
-{{- define "rukun.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities: {drop: [ALL]}
 {{- end }}

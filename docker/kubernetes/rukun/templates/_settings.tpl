@@ -121,7 +121,7 @@ also reaches the pods that have no certificate yet. */}}
 {{- /* All settings of a pod as YAML. [::] listens on IPv4 too. */}}
 {{- define "rukun.settings" -}}
 {{- $all := dict "data" "/var/lib/rukun/node" "http" "[::]:7400" "rpc" "[::]:7500" "peer" "[::]:7600" }}
-{{- $_ := set $all "cluster" (printf "%s.%s" .Release.Namespace .Release.Name | trunc 64) }}
+{{- $_ := set $all "cluster" (printf "%s.%s" .Release.Namespace (include "rukun.name" .) | trunc 64) }}
 {{- if include "rukun.tls" . }}
   {{- $_ := merge $all (dict "tls-cert" "/etc/rukun/tls/tls.crt" "tls-key" "/etc/rukun/tls/tls.key" "tls-ca" "/etc/rukun/tls/ca.crt") }}
 {{- end }}

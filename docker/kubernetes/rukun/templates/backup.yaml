@@ -1,8 +1,9 @@
+{{- $name := include "rukun.name" . }}
 {{- if .Values.backup.enabled }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $name }}-backup
   labels: {{- include "rukun.labels" . | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 spec:
@@ -15,22 +16,21 @@ spec:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $name }}-backup
   labels: {{- include "rukun.labels" . | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      backoffLimit: 3
+      # The retries outlast the minutes in which the nodes pick up a new admin token.
+      backoffLimit: 5
       template:
-        spec:
-          restartPolicy: Never
+        {{- include "rukun.jobPod" (list . dict) | nindent 8 }}
           automountServiceAccountToken: false
-          securityContext: {{- include "rukun.podSecurity" . | nindent 12 }}
           containers:
             - name: backup
-              {{- include "rukun.image" . | nindent 14 }}
+              {{- include "rukun.container" . | nindent 14 }}
               command:
                 - sh
                 - -ec
@@ -46,12 +46,39 @@ spec:
                   ls -r /backup/rukun-*Z.invalid 2>/dev/null | tail -n +2 | xargs -r rm --
                   rm -f /backup/rukun-*Z.part
               env: {{- include "rukun.client" . | nindent 16 }}
-              securityContext: {{- include "rukun.containerSecurity" . | nindent 16 }}
               volumeMounts:
                 - {name: backup, mountPath: /backup}
                 {{- include "rukun.secretMounts" . | nindent 16 }}
           volumes:
             - name: backup
-              persistentVolumeClaim: {claimName: {{ .Release.Name }}-backup}
+              persistentVolumeClaim: {claimName: {{ $name }}-backup}
             {{- include "rukun.secrets" . | nindent 12 }}
+---
+{{- $first := dict "matchLabels" (dict "statefulset.kubernetes.io/pod-name" (print $name "-0")) }}
+{{- $near := list }}
+{{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+  {{- $near = append $near (dict "weight" 100 "podAffinityTerm" (dict "topologyKey" . "labelSelector" $first)) }}
+{{- end }}
+{{- $pod := include "rukun.jobPod" (list . (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $near))) }}
+# Many StorageClasses bind a claim only when a pod uses it, and `helm --wait` waits for the claim.
+# This job uses it at once, near the first pod, because a restore mounts both volumes.
+# A Job cannot be changed, so its name changes instead.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-bind-{{ print .Release.Revision $pod (include "rukun.container" .) | sha256sum | trunc 8 }}
+  labels: {{- include "rukun.labels" . | nindent 4 }}
+spec:
+  template:
+    {{- $pod | nindent 4 }}
+      automountServiceAccountToken: false
+      containers:
+        - name: bind
+          {{- include "rukun.container" . | nindent 10 }}
+          command: [test, -w, /backup]
+          volumeMounts:
+            - {name: backup, mountPath: /backup}
+      volumes:
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ $name }}-backup}
 {{- end }}

@@ -9,8 +9,12 @@
 
 {{- /* Kubernetes allows 52 characters in the name of a StatefulSet or CronJob. */}}
 {{- $longest := ternary 45 52 .Values.backup.enabled }}
-{{- if or (gt (len .Release.Name) $longest) (not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name)) }}
-  {{- fail (printf "release name %q: it must start with a letter, contain no dots and have at most %d characters" .Release.Name $longest) }}
+{{- $fullname := include "rukun.name" . }}
+{{- if or (gt (len $fullname) $longest) (not (regexMatch "^[a-z][-a-z0-9]*$" $fullname)) }}
+  {{- fail (printf "release name %q: it must start with a letter, contain no dots and have at most %d characters; change it or set fullnameOverride" $fullname $longest) }}
+{{- end }}
+{{- if (.Values.autoscaling).enabled }}
+  {{- fail "autoscaling.enabled: every node holds all data, so more nodes add no capacity; raise resources instead" }}
 {{- end }}
 
 {{- if and (ne $mode "off") (not $hasCert) }}

@@ -1,13 +1,18 @@
+{{- $name := include "rukun.name" . -}}
 # The Service for clients. Any ready node can serve any request.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  type: {{ (.Values.service).type | default "ClusterIP" }}
   selector: {{- include "rukun.labels" . | nindent 4 }}
   ports:
-    - {name: http, port: 7400, targetPort: http}
+    - {name: http, port: {{ include "rukun.httpPort" . }}, targetPort: http}
     - {name: rpc, port: 7500, targetPort: rpc}
     {{- if include "rukun.hasSqs" . }}
     - {name: sqs, port: 7700, targetPort: sqs}
@@ -17,9 +22,10 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ $name }}-nodes
   labels: {{- include "rukun.labels" . | nindent 4 }}
     rukun/part: nodes
+    rukun/job: rukun
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -32,7 +38,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
@@ -42,35 +48,45 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-member
+  name: {{ $name }}-member
   labels: {{- include "rukun.labels" . | nindent 4 }}
 data:
-  member: |
-{{ .Files.Get "files/member" | indent 4 }}
+  replicas: {{ include "rukun.replicas" . | quote }}
+  api: | {{- .Files.Get "files/api" | trim | nindent 4 }}
+  member: | {{- .Files.Get "files/member" | trim | nindent 4 }}
+  {{- if .Values.backup.enabled }}
+  restore: | {{- .Files.Get "files/restore" | trim | nindent 4 }}
+  {{- end }}
+{{- if include "rukun.createsAccount" . }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "rukun.account" . | quote }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+automountServiceAccountToken: {{ dig "automount" true (.Values.serviceAccount | default dict) }}
+{{- end }}
 ---
-# A stopping pod reads the replica count to decide whether to leave the cluster.
+# The pods read the replica count to decide which members to remove.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
-    resourceNames: [{{ .Release.Name }}]
+    resourceNames: [{{ $name }}]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ .Release.Name }}, namespace: {{ .Release.Namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ include "rukun.account" . | quote }}, namespace: {{ .Release.Namespace | quote }}}

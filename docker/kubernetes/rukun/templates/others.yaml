@@ -1,12 +1,13 @@
+{{- $name := include "rukun.name" . }}
 {{- if .Values.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- merge (dict) (.Values.serviceMonitor.labels | default dict) (include "rukun.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   # The alert rules expect the job "rukun". The default would be the name of the service.
-  jobLabel: app.kubernetes.io/name
+  jobLabel: rukun/job
   selector:
     matchLabels: {{- include "rukun.labels" . | nindent 6 }}
       rukun/part: nodes
@@ -18,7 +19,7 @@ spec:
       scheme: https
       tlsConfig:
         ca: {secret: {name: {{ include "rukun.tls" . }}, key: ca.crt}}
-        serverName: {{ .Release.Name }}
+        serverName: {{ $name }}
         {{- if include "rukun.requiresClientCert" . }}
         cert: {secret: {name: {{ include "rukun.tls" . }}, key: tls.crt}}
         keySecret: {name: {{ include "rukun.tls" . }}, key: tls.key}
@@ -31,7 +32,7 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 spec:
   secretName: {{ include "rukun.tls" . }}
@@ -40,10 +41,15 @@ spec:
   privateKey: {algorithm: ECDSA, size: 256}
   dnsNames:
     - localhost
-    - {{ .Release.Name }}
-    - {{ .Release.Name }}.{{ .Release.Namespace }}.svc
-    - "*.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc"
+    {{- $space := printf ".%s" .Release.Namespace }}
+    {{- range list "" $space (print $space ".svc") (print $space ".svc." (.Values.clusterDomain | default "cluster.local")) }}
+    - {{ $name }}{{ . }}
+    - {{ $name }}-nodes{{ . }}
+    {{- if . }}
+    - "*.{{ $name }}-nodes{{ . }}"
+    {{- end }}
+    {{- end }}
     {{- range $i := until 7 }}
-    - {{ $.Release.Name }}-{{ $i }}
+    - {{ $name }}-{{ $i }}
     {{- end }}
 {{- end }}

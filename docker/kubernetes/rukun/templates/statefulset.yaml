@@ -1,41 +1,36 @@
+{{- $name := include "rukun.name" . -}}
+{{- $labels := include "rukun.labels" . | fromYaml }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) }}
+{{- $antiAffinity := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $apart)) }}
+{{- if eq .Values.antiAffinity "required" }}
+  {{- $antiAffinity = dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart) }}
+{{- end }}
+{{- $checksum := dict "checksum/member" (print (.Files.Get "files/member") (.Files.Get "files/api") | sha256sum) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
-  serviceName: {{ .Release.Name }}-nodes
+  replicas: {{ include "rukun.replicas" . }}
+  serviceName: {{ $name }}-nodes
   # Bootstrap needs all initial nodes, so the pods must start in parallel.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   selector:
     matchLabels: {{- include "rukun.labels" . | nindent 6 }}
+  # Nothing in the template may depend on the replica count, or scaling would restart the pods.
   template:
     metadata:
-      labels: {{- include "rukun.labels" . | nindent 8 }}
-      annotations:
-        checksum/member: {{ .Files.Get "files/member" | sha256sum }}
+      labels: {{- merge (dict) $labels (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations: {{- merge $checksum (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ .Release.Name }}
+      serviceAccountName: {{ include "rukun.account" . | quote }}
+      automountServiceAccountToken: true
       # Time to wait for a majority of the others, or to leave the cluster when scaling down.
       terminationGracePeriodSeconds: 120
-      securityContext: {{- include "rukun.podSecurity" . | nindent 8 }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "rukun.labels" . | nindent 18 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "rukun.labels" . | nindent 20 }}
-          {{- end }}
+      {{- include "rukun.pod" . | nindent 6 }}
+      affinity: {{- include "rukun.override" (list (dict "podAntiAffinity" $antiAffinity) .Values.affinity) | nindent 8 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -44,7 +39,7 @@ spec:
             matchLabels: {{- include "rukun.labels" . | nindent 14 }}
       containers:
         - name: rukund
-          {{- include "rukun.image" . | nindent 10 }}
+          {{- include "rukun.container" . | nindent 10 }}
           command: [sh, /etc/rukun/member/member, run]
           lifecycle:
             preStop:
@@ -55,10 +50,7 @@ spec:
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: RUKUN_DOMAIN
-              value: {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc
-            # The first pods bootstrap the cluster. The others join it.
-            - name: RUKUN_BIRTH
-              value: {{ min .Values.replicas 3 | max 1 | quote }}
+              value: {{ $name }}-nodes.{{ .Release.Namespace }}.svc
             - name: RUKUN_HERE
               value: {{ if include "rukun.requiresTls" . }}https{{ else }}http{{ end }}://localhost:7400
             {{- include "rukun.client" . | nindent 12 }}
@@ -78,18 +70,11 @@ spec:
             - {name: sqs, containerPort: 7700}
             {{- end }}
           readinessProbe:
-            {{- include "rukun.probe" (list . "/readyz") | nindent 12 }}
-            periodSeconds: 2
-            timeoutSeconds: 2
+            {{- include "rukun.probe" (list . "/readyz" (dict "periodSeconds" 2 "timeoutSeconds" 2) .Values.readinessProbe) | nindent 12 }}
+          # Loading a large state at startup takes time.
           livenessProbe:
-            {{- include "rukun.probe" (list . "/livez") | nindent 12 }}
-            # Loading a large state at startup takes time.
-            initialDelaySeconds: 60
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            {{- include "rukun.probe" (list . "/livez" (dict "initialDelaySeconds" 60 "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) .Values.livenessProbe) | nindent 12 }}
           resources: {{- toYaml (.Values.resources | default dict) | nindent 12 }}
-          securityContext: {{- include "rukun.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/rukun}
             - {name: member, mountPath: /etc/rukun/member, readOnly: true}
@@ -97,14 +82,16 @@ spec:
             {{- if include "rukun.sqsKey" . }}
             - {name: sqs, mountPath: /etc/rukun/sqs, readOnly: true}
             {{- end }}
+            {{- with .Values.volumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: member
-          configMap: {name: {{ .Release.Name }}-member}
+          configMap: {name: {{ $name }}-member}
         {{- include "rukun.secrets" . | nindent 8 }}
         {{- with include "rukun.sqsKey" . }}
         - name: sqs
           secret: {secretName: {{ . | quote }}, defaultMode: 0440}
         {{- end }}
+        {{- with .Values.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data
