@@ -19,7 +19,8 @@ static const struct unit durations[] = {
 };
 static const struct unit sizes[] = {
     {"b", 1},        {"kb", 1e3},     {"mb", 1e6},     {"gb", 1e9},     {"tb", 1e12},
-    {"kib", 0x1p10}, {"mib", 0x1p20}, {"gib", 0x1p30}, {"tib", 0x1p40}, {NULL, 0},
+    {"kib", 0x1p10}, {"mib", 0x1p20}, {"gib", 0x1p30}, {"tib", 0x1p40}, {"ki", 0x1p10},
+    {"mi", 0x1p20},  {"gi", 0x1p30},  {"ti", 0x1p40},  {NULL, 0},
 };
 static const double most = 0x1p53;
 

@@ -12,8 +12,8 @@
 RK_MUST_CHECK enum rk_status rk_duration_parse(uint64_t *ms, const char *text,
                                                uint64_t unit_ms);
 
-/* "64MB" (millions), "64MiB" (of 1024 times 1024), "1.5 GB"; a number without a unit is one
- * of bytes. RK_EINVAL: no such thing, or "64M", which some take for one and some for the
- * other. RK_ERANGE: beyond 2^53. */
+/* Parses "64MB" (decimal), "64MiB" or "64Mi" (binary), "1.5 GB" or a number of bytes.
+ * RK_EINVAL: not a size, or "64M", which is decimal in Kubernetes and binary in Docker.
+ * RK_ERANGE: above 2^53. */
 RK_MUST_CHECK enum rk_status rk_size_parse(uint64_t *bytes, const char *text);
 #endif

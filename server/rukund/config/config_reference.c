@@ -22,8 +22,9 @@ static const char introduction[] =
     "flag\n"
     "or key is an error. An unknown `RUKUND_` variable is ignored with a warning.\n"
     "\n"
-    "A `SIZE` is a number of bytes or has a unit: `64MB` (decimal) or `64MiB` (binary). A\n"
-    "`DURATION` has a unit, as in `250ms`, `30s` or `1h30m`. A plain number is in the "
+    "A `SIZE` is a number of bytes or has a unit: `64MB` (decimal), or `64MiB` or "
+    "`64Mi`\n(binary). A `DURATION` has a unit, as in `250ms`, `30s` or `1h30m`. A plain "
+    "number is in the "
     "unit\n"
     "that the setting's name ends with.\n";
 

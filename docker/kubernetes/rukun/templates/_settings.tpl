@@ -17,8 +17,8 @@ that follow from other values. A mistake fails here instead of in a pod that can
 {{- $factors := dict }}
 {{- $pattern := "^[0-9]+$" }}
 {{- if eq $unit "BYTES" }}
-  {{- $factors = dict "b" 1 "kb" 1e3 "mb" 1e6 "gb" 1e9 "tb" 1e12 "kib" 1024 "mib" 1048576 "gib" 1073741824 "tib" 1099511627776 }}
-  {{- $pattern = printf "^%s([kmgt]i?b|b)?$" $decimal }}
+  {{- $factors = dict "b" 1 "kb" 1e3 "mb" 1e6 "gb" 1e9 "tb" 1e12 "kib" 1024 "mib" 1048576 "gib" 1073741824 "tib" 1099511627776 "ki" 1024 "mi" 1048576 "gi" 1073741824 "ti" 1099511627776 }}
+  {{- $pattern = printf "^%s([kmgt](i?b|i)|b)?$" $decimal }}
 {{- else if has $unit (list "MS" "S") }}
   {{- $factors = dict "ms" 1 "s" 1e3 "m" 6e4 "h" 36e5 "d" 864e5 "w" 6048e5 }}
   {{- range $long, $short := dict "sec(onds?)?" "s" "min(utes?)?" "m" "hours?" "h" "days?" "d" "weeks?" "w" }}
