@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import pathlib
 import shutil
 import time
 import zoneinfo
@@ -190,6 +191,31 @@ def test_a_bad_definition_is_rejected_with_its_cause(cluster, fields, field, tex
     assert answer.status in (400, 413, 422) and answer["field"] == field, answer
     assert text in answer["detail"]
     assert ok(cluster["n1"], "/schedule/list", prefix="bad")["schedules"] == []
+
+
+def test_older_zone_names_need_no_files_of_their_own(fresh, tmp_path):
+    """As on Debian 13 without tzdata-legacy. Other nodes of the cluster may have the files."""
+    zones = tmp_path / "zones"
+    links = {"US/Eastern": "America/New_York", "Asia/Calcutta": "Asia/Kolkata"}
+    for name in ("UTC", *links.values()):
+        (zones / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(f"/usr/share/zoneinfo/{name}", zones / name)
+    (zones / "tzdata.zi").write_text(
+        pathlib.Path("/usr/share/zoneinfo/tzdata.zi").read_text() +
+        "L US/Eastern Chained\nL Loop Loop\nL ../zones/UTC Outside\nL Short\n")
+    cluster = fresh(size=1, start=False)
+    node = cluster["n1"]
+    node.prefix = ["env", f"TZDIR={zones}"]
+    cluster.start()
+    cluster.wait_ready()
+
+    def set_in(zone):
+        return node.post("/schedule/set", {"name": zone, "topic": "t", **YEARLY, "timezone": zone})
+
+    for name, target in {**links, "Chained": "America/New_York"}.items():
+        assert set_in(name)["next_at"] == set_in(target)["next_at"] != set_in("UTC")["next_at"]
+    for name in ("US/East", "US/Pacific", "Loop", "Outside", "Short"):
+        assert "unknown time zone" in set_in(name)["detail"]
 
 
 def test_a_leader_without_the_zone_reports_it_and_catches_up(fresh, tmp_path):
