@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 
 enum {
@@ -220,7 +221,8 @@ static int measure(struct bench *bench, size_t what, uint32_t count, struct resu
     for (uint32_t i = 0; i < started; i++)
         (void)pthread_join(callers[i].thread, NULL);
     if (started < count) {
-        fprintf(stderr, "rukun: cannot start %u threads; lower --concurrency\n", count);
+        fprintf(rk_stderr(), "rukun: cannot start %u threads; lower --concurrency\n",
+                count);
         code = EXIT_ERROR;
     } else {
         sum_up(out, callers, count, (double)(now_us() - began_us) / 1e6);
@@ -302,13 +304,13 @@ int cli_bench(struct cli *cli)
                           .lasting_ms = CLI_HAS(cli, FOR) ? cli->lasting_ms : LASTING_MS};
     int code = EXIT_DONE;
     if (callers == 0 || callers > CALLERS_MAX) {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: invalid value \"%llu\" for --concurrency: expected 1 to %d\n",
                 (unsigned long long)callers, CALLERS_MAX);
         return EXIT_USAGE;
     }
     if (bench.lasting_ms == 0) {
-        fprintf(stderr, "rukun: --duration must be at least 1ms\n");
+        fprintf(rk_stderr(), "rukun: --duration must be at least 1ms\n");
         return EXIT_USAGE;
     }
     if (cli_client(cli, &code) == NULL) return code;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/screen.h"
 
 static int cache_get(struct cli *cli)
@@ -20,7 +21,7 @@ static int cache_get(struct cli *cli)
     if (rukun_cache_get(&value, client, cli->cache, cli->arguments[0], &err) != RUKUN_OK)
         return cli_fail(&err);
     if (value == NULL) {
-        fprintf(stderr, "rukun: cache key \"%s\" not found\n", cli->arguments[0]);
+        fprintf(rk_stderr(), "rukun: cache key \"%s\" not found\n", cli->arguments[0]);
         return EXIT_ERROR;
     }
     size_t size = 0;
@@ -93,7 +94,7 @@ static int cache_add(struct cli *cli)
     errno = 0;
     long long delta = strtoll(cli->arguments[1], &end, 10);
     if (end == cli->arguments[1] || *end != '\0' || errno != 0) {
-        fprintf(stderr, "rukun: invalid number \"%s\": expected a 64-bit integer\n",
+        fprintf(rk_stderr(), "rukun: invalid number \"%s\": expected a 64-bit integer\n",
                 cli->arguments[1]);
         return EXIT_USAGE;
     }

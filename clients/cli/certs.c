@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli.h"
 #include "pem/pem.h"
 
@@ -39,7 +40,7 @@ static bool is_name(const char *name)
                    strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
                                 "0123456789._-") == size;
     if (!is_good)
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: invalid name \"%s\": use 1 to 63 letters, digits, '.', '_' or '-', "
                 "without a leading '.'; \"ca\" and \"revoked\" are reserved\n",
                 name);
@@ -60,7 +61,7 @@ static const char *name_of(const struct cli *cli, char *typed)
 static bool is_life(const struct cli *cli)
 {
     if (!CLI_HAS(cli, DAYS) || (cli->days > 0 && cli->days <= DAYS_MOST)) return true;
-    fprintf(stderr, "rukun: invalid value \"%llu\" for --days: expected 1 to %d\n",
+    fprintf(rk_stderr(), "rukun: invalid value \"%llu\" for --days: expected 1 to %d\n",
             (unsigned long long)cli->days, DAYS_MOST);
     return false;
 }
@@ -120,7 +121,7 @@ static bool add_empty_list(const char *folder, const struct certs_pair *issuer)
 static bool load_authority(struct certs_pair *out, const char *folder)
 {
     if (certs_has(folder, "ca", "key")) return certs_load(out, folder, "ca");
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: %s/ca.key does not exist; run this where the CA was created, or pass "
             "its directory with --dir\n",
             folder);
@@ -133,11 +134,11 @@ static bool load_issuer(struct certs_pair *out, const char *folder)
     if (!load_authority(out, folder)) return false;
     int64_t left = rk_pem_seconds(X509_get0_notAfter(out->cert)) - (int64_t)time(NULL);
     if (left <= 0) {
-        fprintf(stderr, "rukun: the CA in %s/ca.pem has expired; run rukun certs rotate\n",
-                folder);
+        fprintf(rk_stderr(),
+                "rukun: the CA in %s/ca.pem has expired; run rukun certs rotate\n", folder);
         certs_pair_fini(out);
     } else if (left < (int64_t)DAYS * DAY_SECONDS) {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: the CA in %s/ca.pem expires in %d days; run rukun certs rotate\n",
                 folder, (int)(left / DAY_SECONDS));
     }
@@ -149,11 +150,11 @@ static bool open_authority(struct certs_pair *out, const char *folder)
     if (certs_has(folder, "ca", "pem") || certs_has(folder, "ca", "key"))
         return load_issuer(out, folder);
     if (mkdir(folder, 0755) != 0 && errno != EEXIST) {
-        fprintf(stderr, "rukun: %s: %s\n", folder, strerror(errno));
+        fprintf(rk_stderr(), "rukun: %s: %s\n", folder, strerror(errno));
         return false;
     }
     if (!make_authority(out, folder, false)) return false;
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: created a new CA in %s/ca.pem\nrukun: keep %s/ca.key off the nodes: it "
             "can issue node and client certificates\n",
             folder, folder);
@@ -190,7 +191,7 @@ static int certs_rotate(struct cli *cli)
     if (!is_good || !make_authority(&issuer, folder, true)) return EXIT_ERROR;
     is_good = add_empty_list(folder, &issuer);
     certs_pair_fini(&issuer);
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: %s/ca.pem now contains the new and the previous CA\nrukun: copy it to "
             "all nodes and clients, and revoked.pem to the nodes that use "
             "--tls-crl\nrukun: then run \"rukun certs renew\"\n",
@@ -237,7 +238,7 @@ static bool reissue(const struct cli *cli, const char *name, X509 *old,
 static int count_missing(GENERAL_NAMES *names, const GENERAL_NAMES *in, const char *prefix)
 {
     int count = 0;
-    BIO *out = prefix != NULL ? BIO_new_fp(stderr, BIO_NOCLOSE) : NULL;
+    BIO *out = prefix != NULL ? BIO_new_fp(rk_stderr(), BIO_NOCLOSE) : NULL;
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
         if (certs_has_name(in, sk_GENERAL_NAME_value(names, i))) continue;
         count++;
@@ -260,14 +261,14 @@ static bool change_hosts(const struct cli *cli, GENERAL_NAMES *names)
     GENERAL_NAMES *former = X509_get_ext_d2i(old, NID_subject_alt_name, NULL, NULL);
     bool is_good = false;
     if (is_node(old) != (names != NULL))
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: %s/%s.pem already exists and is a %s certificate; choose another "
                 "name, or run "
                 "rukun certs revoke %s first\n",
                 folder, name, is_node(old) ? "node" : "client", name);
     else if (cli->argument_count == 1 ||
              count_missing(names, former, NULL) + count_missing(former, names, NULL) == 0)
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: %s/%s.pem already exists; to extend it, run rukun certs renew "
                 "%s%s; for a new key, run rukun certs revoke %s first\n",
                 folder, name, name,
@@ -276,8 +277,8 @@ static bool change_hosts(const struct cli *cli, GENERAL_NAMES *names)
         is_good = load_issuer(&issuer, folder) && reissue(cli, name, old, names, &issuer);
     if (is_good) {
         (void)count_missing(former, names, "rukun: the certificate no longer lists ");
-        fprintf(stderr, "rukun: copy %s/%s.pem to the node; its key is unchanged\n", folder,
-                name);
+        fprintf(rk_stderr(), "rukun: copy %s/%s.pem to the node; its key is unchanged\n",
+                folder, name);
     }
     certs_pair_fini(&issuer);
     GENERAL_NAMES_free(former);
@@ -308,11 +309,12 @@ static int make(struct cli *cli, const char *usage, GENERAL_NAMES *names)
                    (has_key || certs_store_key(folder, name, pair.key)) &&
                    certs_store_cert(folder, name, pair.cert, false);
     if (is_good && isatty(STDERR_FILENO))
-        fprintf(stderr, "rukun: created %s/%s.pem%s\n", folder, name,
+        fprintf(rk_stderr(), "rukun: created %s/%s.pem%s\n", folder, name,
                 has_key ? "" : " and its key");
     if (is_good && has_cert)
-        fprintf(stderr, "rukun: %s/%s.key is a new key; copy it together with %s.pem\n",
-                folder, name, name);
+        fprintf(rk_stderr(),
+                "rukun: %s/%s.key is a new key; copy it together with %s.pem\n", folder,
+                name, name);
     X509_free(old);
     certs_pair_fini(&pair);
     certs_pair_fini(&issuer);
@@ -370,7 +372,7 @@ static bool is_managed(const char *folder, const char *name)
 static int find_names(struct dirent ***out, const char *folder)
 {
     int all = scandir(folder, out, is_certificate_file, alphasort), count = 0;
-    if (all < 0) fprintf(stderr, "rukun: %s: %s\n", folder, strerror(errno));
+    if (all < 0) fprintf(rk_stderr(), "rukun: %s: %s\n", folder, strerror(errno));
     for (int i = 0; i < all; i++) {
         struct dirent *entry = (*out)[i];
         entry->d_name[strlen(entry->d_name) - 4] = '\0';
@@ -421,7 +423,7 @@ static int certs_renew(struct cli *cli)
         const char *name = is_forced ? name_of(cli, cli->arguments[i]) : names[i]->d_name;
         bool is_known = strcmp(name, "ca") != 0 && certs_has(folder, name, "pem");
         if (!is_known)
-            fprintf(stderr,
+            fprintf(rk_stderr(),
                     "rukun: %s has no node or client named %s; rukun certs node NAME "
                     "HOST... sets a node's hosts, and rukun certs rotate replaces the CA\n",
                     folder, name);
@@ -429,7 +431,7 @@ static int certs_renew(struct cli *cli)
     }
     if (!is_forced) free_names(names, count);
     if (is_good && count >= 0 && json_array_size(files) == 0 && isatty(STDERR_FILENO))
-        fprintf(stderr, "rukun: no certificate is due for renewal\n");
+        fprintf(rk_stderr(), "rukun: no certificate is due for renewal\n");
     certs_pair_fini(&issuer);
     return report(cli, is_good && count >= 0, files);
 }
@@ -445,7 +447,7 @@ static int certs_retire(struct cli *cli)
         X509 *cert = certs_load_cert(folder, names[i]->d_name);
         if (cert != NULL && !is_issued_by(issuer.cert, cert))
             fprintf(
-                stderr,
+                rk_stderr(),
                 "rukun: %s.pem was issued by a previous CA; run rukun certs renew %s and "
                 "install the result before you distribute ca.pem\n",
                 names[i]->d_name, names[i]->d_name);
@@ -493,11 +495,11 @@ static int certs_revoke_one(struct cli *cli)
     certs_free_all(certs);
     certs_pair_fini(&issuer);
     if (!is_good) return EXIT_ERROR;
-    fprintf(stderr, "rukun: copy %s/revoked.pem to all nodes and set --tls-crl to it\n",
-            folder);
+    fprintf(rk_stderr(),
+            "rukun: copy %s/revoked.pem to all nodes and set --tls-crl to it\n", folder);
     if (has_former)
         fprintf(
-            stderr,
+            rk_stderr(),
             "rukun: %s was removed, but its certificate from a previous CA stays valid "
             "until you finish the rotation: rukun certs renew, then rukun certs retire\n",
             name);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/node/stop.h"
 #include "cli/terminal/progress.h"
 #include "diagnosis.h"
@@ -96,7 +97,7 @@ static int wait_for(struct cli *cli, const struct goal *goal)
     struct node_state state;
     if (!CLI_HAS(cli, WAIT)) {
         fprintf(
-            stderr,
+            rk_stderr(),
             "rukun: membership change started; follow it with \"rukun cluster info\"\n");
         print_change(cli, goal, false);
         return EXIT_DONE;
@@ -115,7 +116,7 @@ static int wait_for(struct cli *cli, const struct goal *goal)
     progress_end();
     print_change(cli, goal, is_done);
     if (is_done) return EXIT_DONE;
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: timed out waiting for node %s (role: %s); the change continues in the "
             "background\n",
             goal->name, state.is_known ? state.role : "unknown");
@@ -169,11 +170,11 @@ static int cluster_can_stop(struct cli *cli)
     cli_print_object(cli, json_pack("{s:b, s:s, s:s*}", "ok", code == EXIT_DONE, "name",
                                     name, "reason", code == EXIT_DONE ? NULL : why));
     if (code != EXIT_DONE)
-        fprintf(stderr, "rukun: do not stop node %s: %s\n", name, why);
+        fprintf(rk_stderr(), "rukun: do not stop node %s: %s\n", name, why);
     else if (!cli->is_json)
         printf("Node %s can be stopped safely.\n", name);
     if (is_final)
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: waiting cannot help with fewer than three voters; to accept "
                 "an outage until the node is back, stop it without this check\n");
     return code;
@@ -207,13 +208,13 @@ static int cluster_add(struct cli *cli)
 {
     const struct goal goal = {cli->arguments[0], cli->is_learner ? "learner" : "voter", 0};
     if (cli->peer == NULL) {
-        fprintf(stderr, "rukun: cluster add needs --peer HOST:PORT\n");
+        fprintf(rk_stderr(), "rukun: cluster add needs --peer HOST:PORT\n");
         return EXIT_USAGE;
     }
     int code = change(cli, "cluster.add", true);
     if (code == EXIT_DONE && !cli->is_learner) code = change(cli, "cluster.promote", false);
     if (code != EXIT_DONE) return code;
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: node %s can join: start it with an empty data directory and all nodes "
             "in --peers\n",
             goal.name);
@@ -243,7 +244,7 @@ static int cluster_replace(struct cli *cli)
     /* An older leader accepts a replacement even if it costs the majority. */
     if (before.has_old_leader && strcmp(before.role, "voter") == 0 &&
         judge_stop(cli, true, why, NULL) == EXIT_BUSY) {
-        fprintf(stderr, "rukun: cannot replace node %s: %s\n", cli->arguments[0], why);
+        fprintf(rk_stderr(), "rukun: cannot replace node %s: %s\n", cli->arguments[0], why);
         return EXIT_USAGE; /* as when the leader rejects it */
     }
     bool is_learner = strcmp(before.role, "learner") == 0;
@@ -252,7 +253,8 @@ static int cluster_replace(struct cli *cli)
                               strcmp(before.role, "joining") == 0 ? 0 : before.number};
     code = change(cli, "cluster.replace", true);
     if (code != EXIT_DONE) return code;
-    fprintf(stderr, "rukun: node %s can rejoin: start it with an empty data directory\n",
+    fprintf(rk_stderr(),
+            "rukun: node %s can rejoin: start it with an empty data directory\n",
             goal.name);
     return wait_for(cli, &goal);
 }
@@ -265,13 +267,13 @@ static int cluster_info(struct cli *cli)
 static int cluster_transfer(struct cli *cli)
 {
     if (cli->to == NULL) {
-        fprintf(stderr, "rukun: cluster transfer needs --to NODE\n");
+        fprintf(rk_stderr(), "rukun: cluster transfer needs --to NODE\n");
         return EXIT_USAGE;
     }
     char *end = NULL;
     unsigned long group = strtoul(cli->arguments[0], &end, 10);
     if (end == cli->arguments[0] || *end != '\0') {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: invalid Raft group \"%s\": expected a number from \"rukun cluster "
                 "info\"\n",
                 cli->arguments[0]);

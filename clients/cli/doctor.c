@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/table.h"
 
@@ -63,8 +64,9 @@ int cli_doctor(struct cli *cli)
     int code = report(cli, &diagnosis, backlog) ? EXIT_DONE : EXIT_ERROR;
     json_decref(backlog);
     if (!diagnosis.is_reached) {
-        fprintf(stderr, "rukun: no node is reachable; start one, or correct --endpoints or "
-                        "RUKUN_ENDPOINTS\n");
+        fprintf(rk_stderr(),
+                "rukun: no node is reachable; start one, or correct --endpoints or "
+                "RUKUN_ENDPOINTS\n");
         code = EXIT_UNAVAILABLE;
     }
     diagnosis_fini(&diagnosis);

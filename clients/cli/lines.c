@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/encoding.h"
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 
 enum {
@@ -55,7 +56,7 @@ static int send_batch(struct lines *lines)
     if (rukun_queue_publish_many(client, cli->arguments[0], lines->batch, count, &opts, ids,
                                  &err) != RUKUN_OK) {
         code = cli_fail(&err);
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: %s: the lines before line %llu were published; the lines from "
                 "there to line %llu %s; later lines were not sent\n",
                 lines->place, (unsigned long long)lines->first,
@@ -110,8 +111,8 @@ static int take_lines(struct lines *lines, bool is_end)
     if (from > 0) memmove(input->data, input->data + from, input->size - from);
     input->size -= from;
     if (input->size <= LINE_SIZE_MAX || code != EXIT_DONE) return code;
-    fprintf(stderr, "rukun: %s: line %llu exceeds the maximum message size\n", lines->place,
-            (unsigned long long)lines->number + 1);
+    fprintf(rk_stderr(), "rukun: %s: line %llu exceeds the maximum message size\n",
+            lines->place, (unsigned long long)lines->number + 1);
     return EXIT_USAGE;
 }
 
@@ -163,7 +164,7 @@ static int run(struct lines *lines, int fd, bool is_file)
         ssize_t size = read(fd, lines->input.data + lines->input.size, PIECE);
         if (size < 0 && errno == EINTR) continue;
         if (size < 0) {
-            fprintf(stderr, "rukun: %s: %s\n", lines->place, strerror(errno));
+            fprintf(rk_stderr(), "rukun: %s: %s\n", lines->place, strerror(errno));
             return EXIT_ERROR;
         }
         lines->input.size += (size_t)size;
@@ -197,7 +198,7 @@ int cli_publish_lines(struct cli *cli)
     bool is_file = cli->file != NULL && strcmp(cli->file, "-") != 0;
     if (cli->publish_id != NULL) {
         fprintf(
-            stderr,
+            rk_stderr(),
             "rukun: --publish-id identifies one message and cannot be used with --lines\n");
         return EXIT_USAGE;
     }
@@ -207,7 +208,7 @@ int cli_publish_lines(struct cli *cli)
     if (is_argument) lines.place = "VALUE";
     int fd = is_file ? open(cli->file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     if (fd < 0) {
-        fprintf(stderr, "rukun: %s: %s\n", cli->file, strerror(errno));
+        fprintf(rk_stderr(), "rukun: %s: %s\n", cli->file, strerror(errno));
         return EXIT_ERROR;
     }
     struct stat stat;

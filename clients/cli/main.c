@@ -9,6 +9,7 @@
 
 #include "base/commit.h"
 #include "base/near.h"
+#include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 
 enum { GRACE_MS = 5000 };
@@ -16,7 +17,7 @@ enum { GRACE_MS = 5000 };
 static int completion(struct cli *cli)
 {
     if (cli_print_completion(stdout, cli->arguments[0])) return EXIT_DONE;
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: unsupported shell \"%s\": completions exist for bash, zsh and fish\n",
             cli->arguments[0]);
     return EXIT_USAGE;
@@ -140,12 +141,12 @@ static int refuse_unknown(const char *area, const char *verb)
     const char *here = verb_here(verb), *blank = verb[0] != '\0' ? " " : "";
     if (here != NULL && cli_command_find(area, here) != NULL)
         near = cli_command_find(area, here);
-    fprintf(stderr, "rukun: unknown command \"%s%s%s\"; ", area, blank, verb);
+    fprintf(rk_stderr(), "rukun: unknown command \"%s%s%s\"; ", area, blank, verb);
     if (near != NULL)
-        fprintf(stderr, "did you mean %s%s%s?\n", near->area,
+        fprintf(rk_stderr(), "did you mean %s%s%s?\n", near->area,
                 near->verb[0] != '\0' ? " " : "", near->verb);
     else
-        fprintf(stderr, "see rukun --help\n");
+        fprintf(rk_stderr(), "see rukun --help\n");
     return EXIT_USAGE;
 }
 
@@ -164,7 +165,7 @@ static void tell_idle_options(const struct cli *cli, const struct cli_command *c
     cli_option_set idle = cli->given & ~(command->options | CLI_COMMON);
     for (int id = 0; id < CLI_OPTIONS && isatty(STDERR_FILENO); id++)
         if (cli_has_option(idle, id))
-            fprintf(stderr, "rukun: warning: %s%s%s ignores %s\n", command->area,
+            fprintf(rk_stderr(), "rukun: warning: %s%s%s ignores %s\n", command->area,
                     command->verb[0] != '\0' ? " " : "", command->verb,
                     cli_options[id].name);
 }
@@ -177,7 +178,8 @@ static int dispatch(struct cli *cli)
         cli->argument_count > 0 ? cli_command_find(cli->arguments[0], "") : NULL;
     if (command == NULL && cli->argument_count < 2) {
         const char *area = cli->argument_count > 0 ? cli->arguments[0] : NULL;
-        return cli_print_help(stderr, area, NULL) ? EXIT_USAGE : refuse_unknown(area, "");
+        return cli_print_help(rk_stderr(), area, NULL) ? EXIT_USAGE
+                                                       : refuse_unknown(area, "");
     }
     if (command == NULL) {
         command = cli_command_find(cli->arguments[0], cli->arguments[1]);
@@ -194,11 +196,11 @@ static int dispatch(struct cli *cli)
         cli->argument_count > command->argument_max ||
         (command->needs_command && cli->command == NULL)) {
         if (cli->argument_count > command->argument_max)
-            fprintf(stderr, "rukun: too many arguments; %s\n",
+            fprintf(rk_stderr(), "rukun: too many arguments; %s\n",
                     command->needs_command && cli->command == NULL
                         ? "put -- before the command to run"
                         : "quote an argument that contains spaces");
-        cli_print_usage(stderr, command);
+        cli_print_usage(rk_stderr(), command);
         return EXIT_USAGE;
     }
     tell_idle_options(cli, command);
@@ -210,8 +212,8 @@ static int end(int code)
 {
     errno = 0;
     if (fflush(stdout) == 0 && !ferror(stdout)) return code;
-    fprintf(stderr, "rukun: cannot write to standard output%s%s\n", errno != 0 ? ": " : "",
-            errno != 0 ? strerror(errno) : "");
+    fprintf(rk_stderr(), "rukun: cannot write to standard output%s%s\n",
+            errno != 0 ? ": " : "", errno != 0 ? strerror(errno) : "");
     return code == EXIT_DONE ? EXIT_ERROR : code;
 }
 

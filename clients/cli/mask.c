@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/secrets/secrets.h"
+#include "base/secrets/stderr.h"
 #include "base/token.h"
 #include "cli/terminal/screen.h"
 
@@ -103,8 +104,6 @@ void cli_mask_errors(int argc, char **argv)
 {
     add_arguments(argc, argv);
     add_variables();
-    FILE *masked = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked});
-    if (masked == NULL) return;
-    (void)setvbuf(masked, NULL, _IONBF, 0); /* one write for each fprintf */
-    stderr = masked;
+    rk_stderr_replace(
+        fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked}));
 }

@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 
 enum {
@@ -275,7 +276,7 @@ int cli_lock_once(struct cli *cli)
     struct period period;
     rukun_lock *lock = NULL;
     if (cli->every_ms == 0) {
-        fprintf(stderr, "rukun: lock once needs a period, such as --every 1h\n");
+        fprintf(rk_stderr(), "rukun: lock once needs a period, such as --every 1h\n");
         return EXIT_USAGE;
     }
     period_find(&period, cli->arguments[0], (int64_t)least(cli->every_ms, INT64_MAX / 8));
@@ -283,7 +284,7 @@ int cli_lock_once(struct cli *cli)
     if (code == EXIT_BUSY) {
         /* Cron mails every word. */
         if (!cli->is_quiet && isatty(STDERR_FILENO))
-            fprintf(stderr,
+            fprintf(rk_stderr(),
                     "rukun: skipped \"%s\": it already ran in this period, or is running "
                     "elsewhere\n",
                     cli->arguments[0]);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/near.h"
+#include "base/secrets/stderr.h"
 #include "base/units.h"
 #include "cli.h"
 
@@ -18,7 +19,7 @@ const struct cli_option_info cli_options[CLI_OPTIONS] = {
 
 static int refuse(const char *option, const char *value, const char *expected)
 {
-    fprintf(stderr, "rukun: invalid value \"%s\" for %.*s: expected %s\n", value,
+    fprintf(rk_stderr(), "rukun: invalid value \"%s\" for %.*s: expected %s\n", value,
             (int)strcspn(option, "="), option, expected);
     return EXIT_USAGE;
 }
@@ -59,7 +60,7 @@ static int take_pair(struct cli_pairs *pairs, const struct cli_option_info *opti
     if (equals == NULL || equals == value)
         return refuse(option->name, value, option->value);
     if (pairs->count == CLI_PAIRS_MAX) {
-        fprintf(stderr, "rukun: %s can be given at most %d times\n", option->name,
+        fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
                 CLI_PAIRS_MAX);
         return EXIT_USAGE;
     }
@@ -142,7 +143,7 @@ static int refuse_unknown(const char *word, size_t size)
 {
     const char *advice = equivalent(word, size);
     if (advice != NULL) {
-        fprintf(stderr, "rukun: unknown option %.*s; %s\n", (int)size, word, advice);
+        fprintf(rk_stderr(), "rukun: unknown option %.*s; %s\n", (int)size, word, advice);
         return EXIT_USAGE;
     }
     const char *near = NULL;
@@ -156,9 +157,9 @@ static int refuse_unknown(const char *word, size_t size)
         near = cli_options[id].name;
     }
     if (near != NULL)
-        fprintf(stderr, "rukun: unknown option %s; did you mean %s?\n", word, near);
+        fprintf(rk_stderr(), "rukun: unknown option %s; did you mean %s?\n", word, near);
     else
-        fprintf(stderr, "rukun: unknown option %s; %s\n", word,
+        fprintf(rk_stderr(), "rukun: unknown option %s; %s\n", word,
                 size == 2 ? "put -- before a command, or before a value that starts with -"
                           : "see rukun --help");
     return EXIT_USAGE;
@@ -193,7 +194,7 @@ static int take_option(struct cli *cli, char **words, int count, int *at)
             return take_value(cli, (enum cli_option)id, word, word + size + 1);
         if (*at + 1 < count)
             return take_value(cli, (enum cli_option)id, word, words[++*at]);
-        fprintf(stderr, "rukun: %s needs a value: %s %s\n", word, word, option->value);
+        fprintf(rk_stderr(), "rukun: %s needs a value: %s %s\n", word, word, option->value);
         return EXIT_USAGE;
     }
     return refuse_unknown(word, size);

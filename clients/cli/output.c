@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/node/probe.h"
 #include "cli/terminal/cell.h"
 #include "cli/terminal/progress.h"
@@ -43,7 +44,7 @@ int cli_fail(const rukun_error *err)
 {
     progress_end();
     if (err->code == RUKUN_ECANCELLED && spawn_stops() > 0) return SPAWN_STOPPED;
-    fprintf(stderr, "rukun: %s: %s%s%s\n", rukun_status_name(err->code), err->message,
+    fprintf(rk_stderr(), "rukun: %s: %s%s%s\n", rukun_status_name(err->code), err->message,
             hint_for(err),
             err->outcome == RUKUN_OUTCOME_UNKNOWN ? " (outcome unknown)" : "");
     switch (err->code) {
@@ -160,6 +161,6 @@ void cli_print_count(const struct cli *cli, const char *operation, long long cou
 
 int cli_misuse(const char *message)
 {
-    fprintf(stderr, "rukun: %s\n", message);
+    fprintf(rk_stderr(), "rukun: %s\n", message);
     return EXIT_USAGE;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/screen.h"
 
@@ -151,7 +152,7 @@ static int queue_consume(struct cli *cli)
     }
     rukun_deliveries_free(deliveries);
     if (count == 0 && isatty(STDERR_FILENO))
-        fprintf(stderr, "rukun: no messages are ready in topic \"%s\"%s\n",
+        fprintf(rk_stderr(), "rukun: no messages are ready in topic \"%s\"%s\n",
                 cli->arguments[0], cli->argument_count > 1 ? " or the others" : "");
     return count > 0 ? EXIT_DONE : EXIT_BUSY;
 }

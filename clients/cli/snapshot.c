@@ -14,12 +14,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/node/probe.h"
 #include "cli/terminal/screen.h"
 
 static int complain(const char *path, const char *text)
 {
-    fprintf(stderr, "rukun: %s: %s\n", path, text);
+    fprintf(rk_stderr(), "rukun: %s: %s\n", path, text);
     return EXIT_ERROR;
 }
 
@@ -46,7 +47,7 @@ static int run_rukund(const char *const *words)
 {
     (void)fflush(stdout);
     (void)execvp(words[0], (char *const *)(const void *)words);
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: cannot run %s: %s; install rukund, or set RUKUN_RUKUND to its path\n",
             words[0], strerror(errno));
     return EXIT_ERROR;
@@ -74,7 +75,7 @@ static int snapshot_verify(struct cli *cli)
 static int snapshot_restore(struct cli *cli)
 {
     if (cli->data == NULL) {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: snapshot restore needs --data DIR, an empty data directory\n");
         return EXIT_USAGE;
     }
@@ -130,10 +131,10 @@ static int address_find(struct cli *cli, char *out, size_t out_size)
     json_decref(document);
     if (out[0] != '\0') return EXIT_DONE;
     if (cli->node != NULL)
-        fprintf(stderr, "rukun: node %s is not a member; see \"rukun cluster info\"\n",
+        fprintf(rk_stderr(), "rukun: node %s is not a member; see \"rukun cluster info\"\n",
                 cli->node);
     else
-        fprintf(stderr, "rukun: no node is up; run \"rukun doctor\"\n");
+        fprintf(rk_stderr(), "rukun: no node is up; run \"rukun doctor\"\n");
     return EXIT_UNAVAILABLE;
 }
 
@@ -144,7 +145,7 @@ static void print_problem(const char *address, FILE *file)
     json_t *problem = json_loadf(file, 0, NULL);
     const char *title = json_string_value(json_object_get(problem, "title"));
     const char *detail = json_string_value(json_object_get(problem, "detail"));
-    fprintf(stderr, "rukun: %s: %s%s%s%s\n", address,
+    fprintf(rk_stderr(), "rukun: %s: %s%s%s%s\n", address,
             title == NULL ? "request rejected" : title, detail == NULL ? "" : ": ",
             detail == NULL ? "" : detail, problem_hint(problem));
     json_decref(problem);
@@ -157,7 +158,7 @@ static void print_progress(uint64_t before, uint64_t after)
     char bytes[SCREEN_BYTES_SIZE];
     if (before / PROGRESS_BYTES == after / PROGRESS_BYTES) return;
     screen_bytes(bytes, (double)after);
-    fprintf(stderr, "rukun: progress: downloading, %s\n", bytes);
+    fprintf(rk_stderr(), "rukun: progress: downloading, %s\n", bytes);
 }
 
 enum step { DOWNLOAD, CONFIRM };
@@ -213,7 +214,10 @@ static int fetch(const struct cli *cli, const char *address, const char *path,
     if (status == 0 && ferror(file)) {
         code = complain(path, error);
     } else if (status == 0) {
-        fprintf(stderr, "rukun: %s: %s\n", address, error);
+        fprintf(rk_stderr(), "rukun: %s: %s%s\n", address, error,
+                cli->http == NULL && *size == 0
+                    ? " (if the node's HTTP port is mapped, use --http HOST:PORT)"
+                    : "");
         code = EXIT_UNAVAILABLE;
     } else if (status != 200) {
         print_problem(address, file);
@@ -257,7 +261,7 @@ static void errors_read(char said[REASON_SIZE], int fd)
     FILE *errors = fdopen(fd, "r");
     while (errors != NULL && fgets(line, sizeof(line), errors) != NULL) {
         if (strncmp(line, progress, strlen(progress)) == 0)
-            (void)fputs(line, stderr);
+            (void)fputs(line, rk_stderr());
         else if (said[0] == '\0')
             memcpy(said, line, strcspn(line, "\n"));
     }
@@ -318,7 +322,7 @@ static int keep_invalid(const char *path, const char *final, const char *reason)
 {
     char kept[PATH_MAX + sizeof(".invalid")];
     (void)snprintf(kept, sizeof(kept), "%s.invalid", final);
-    fprintf(stderr, "rukun: the backup failed verification and is kept as %s: %s\n",
+    fprintf(rk_stderr(), "rukun: the backup failed verification and is kept as %s: %s\n",
             rename(path, kept) == 0 ? kept : path, reason);
     return EXIT_ERROR;
 }
@@ -345,8 +349,8 @@ static void confirm(const struct cli *cli, const char *address)
     if (sink != NULL) (void)fclose(sink);
     if (status == 202 || status == 404) return;
     if (status != 0) (void)snprintf(error, sizeof(error), "HTTP status %d", status);
-    fprintf(stderr, "rukun: the backup was saved, but %s did not record it: %s\n", address,
-            error);
+    fprintf(rk_stderr(), "rukun: the backup was saved, but %s did not record it: %s\n",
+            address, error);
 }
 
 static int snapshot_save(struct cli *cli)
@@ -375,7 +379,7 @@ static int snapshot_save(struct cli *cli)
     confirm(cli, address);
     if (verdict == UNVERIFIED)
         fprintf(
-            stderr,
+            rk_stderr(),
             "rukun: %s was saved but not verified: %s; run `rukund verify` on it with the "
             "nodes' version\n",
             final, reason);
@@ -384,7 +388,7 @@ static int snapshot_save(struct cli *cli)
     if (cli->is_json)
         print_saved(final, size, address, verdict == VERIFIED ? NULL : reason);
     else
-        fprintf(stderr, "rukun: saved %s (%s) from %s\n", final, bytes, address);
+        fprintf(rk_stderr(), "rukun: saved %s (%s) from %s\n", final, bytes, address);
     return EXIT_DONE;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "base/units.h"
 
 /* These print secrets in a form for scripts. False if the response has none. */
@@ -65,7 +66,7 @@ static bool take_life(uint64_t *ms, const char *option, const char *typed)
     bool is_plain =
         typed[strspn(typed, " .0123456789")] == '\0' && strpbrk(typed, "123456789") != NULL;
     if (!is_plain && rk_duration_parse(ms, typed, 1000) == RK_OK) return true;
-    fprintf(stderr,
+    fprintf(rk_stderr(),
             "rukun: invalid value \"%s\" for %s: expected a duration with a unit, such as "
             "90d or 12h\n",
             typed, option);
@@ -77,15 +78,16 @@ static int token_create(struct cli *cli)
     uint64_t expires_ms = 0;
     if (!take_life(&expires_ms, "--expires", cli->expires)) return EXIT_USAGE;
     if (expires_ms == 0 && cli->expires != NULL) { /* which would be never */
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: invalid value \"%s\" for --expires: the minimum is 1ms; omit the "
                 "option for no expiry\n",
                 cli->expires);
         return EXIT_USAGE;
     }
     if (cli->role == NULL) {
-        fprintf(stderr, "rukun: token create needs --role: admin, observer, app, or a role "
-                        "from \"rukun role list\"\n");
+        fprintf(rk_stderr(),
+                "rukun: token create needs --role: admin, observer, app, or a role "
+                "from \"rukun role list\"\n");
         return EXIT_USAGE;
     }
     json_t *request = json_pack("{s:s, s:s, s:I}", "name", cli->arguments[0], "role",

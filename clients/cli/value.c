@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/encoding.h"
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 
 static enum rk_status read_all(struct rk_buf *out, FILE *in)
@@ -25,7 +26,7 @@ static enum rk_status read_all(struct rk_buf *out, FILE *in)
 static int refuse(const char *place, const char *why)
 {
     progress_end();
-    fprintf(stderr, "rukun: %s%s%s\n", place, place[0] != '\0' ? ": " : "", why);
+    fprintf(rk_stderr(), "rukun: %s%s%s\n", place, place[0] != '\0' ? ": " : "", why);
     return EXIT_USAGE;
 }
 
@@ -38,7 +39,7 @@ int cli_read(struct rk_buf *out, const struct cli *cli)
     int problem = errno;
     if (in != NULL && !is_stdin) (void)fclose(in);
     if (status == RK_OK) return EXIT_DONE;
-    fprintf(stderr, "rukun: %s: %s\n", is_stdin ? "standard input" : name,
+    fprintf(rk_stderr(), "rukun: %s: %s\n", is_stdin ? "standard input" : name,
             strerror(status == RK_ENOMEM ? ENOMEM : problem));
     return EXIT_ERROR;
 }

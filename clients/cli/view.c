@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/screen.h"
 #include "cli/terminal/table.h"
 
@@ -301,13 +302,13 @@ static void print_sentence(const struct view *view, char *const *arguments,
 static void print_next_page(const char *after)
 {
     (void)fflush(stdout);
-    fprintf(stderr, "rukun: there may be more results; continue with --after '");
+    fprintf(rk_stderr(), "rukun: there may be more results; continue with --after '");
     while (*after != '\0') {
         int size = (int)strcspn(after, "'");
-        fprintf(stderr, "%.*s%s", size, after, after[size] != '\0' ? "'\\''" : "");
+        fprintf(rk_stderr(), "%.*s%s", size, after, after[size] != '\0' ? "'\\''" : "");
         after += size + (after[size] != '\0');
     }
-    fprintf(stderr, "'\n");
+    fprintf(rk_stderr(), "'\n");
 }
 
 static void print_view(const struct cli *cli, const struct view *view,

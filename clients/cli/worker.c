@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 
 #define SNOOZE_MAX_MS (30 * UINT64_C(86400000))
@@ -187,7 +188,7 @@ static rukun_status settle(const struct worker *worker, const struct verdict *ve
 static int conclude(const struct worker *worker, int result, bool is_started)
 {
     if (worker->loss != RUKUN_OK) {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: delivery %s is no longer valid (%s); its command was stopped\n",
                 worker->delivery,
                 worker->loss == RUKUN_EGONE ? "cancelled or deleted"
@@ -196,7 +197,7 @@ static int conclude(const struct worker *worker, int result, bool is_started)
     }
     struct verdict verdict = judge(worker, result, is_started);
     if (worker->is_timed_out)
-        fprintf(stderr, "rukun: delivery %s failed: %s\n", worker->delivery,
+        fprintf(rk_stderr(), "rukun: delivery %s failed: %s\n", worker->delivery,
                 verdict.reason);
     rukun_error err;
     rukun_error_init(&err);

@@ -60,8 +60,8 @@ static enum rk_status file_new(struct rk_fs *fs, struct rk_file **out, int descr
     return RK_OK;
 }
 
-static enum rk_status posix_open(struct rk_fs *fs, struct rk_file **out, const char *path,
-                                 unsigned flags)
+static enum rk_status os_open(struct rk_fs *fs, struct rk_file **out, const char *path,
+                              unsigned flags)
 {
     int bits = O_CLOEXEC | (flags & RK_FS_WRITE ? O_RDWR : O_RDONLY);
     if (flags & RK_FS_CREATE) bits |= O_CREAT;
@@ -75,7 +75,7 @@ static enum rk_status posix_open(struct rk_fs *fs, struct rk_file **out, const c
     return file_new(fs, out, descriptor);
 }
 
-static void posix_close(struct rk_file *file)
+static void os_close(struct rk_file *file)
 {
     if (file == NULL) return;
     struct posix_file *self = RK_CONTAINER(file, struct posix_file, file);
@@ -83,8 +83,8 @@ static void posix_close(struct rk_file *file)
     rk_free(self);
 }
 
-static enum rk_status posix_pread(struct rk_file *file, size_t *out, uint64_t offset,
-                                  void *data, size_t size)
+static enum rk_status os_pread(struct rk_file *file, size_t *out, uint64_t offset,
+                               void *data, size_t size)
 {
     size_t done = 0;
     while (done < size) {
@@ -99,8 +99,8 @@ static enum rk_status posix_pread(struct rk_file *file, size_t *out, uint64_t of
     return RK_OK;
 }
 
-static enum rk_status posix_pwrite(struct rk_file *file, uint64_t offset, const void *data,
-                                   size_t size)
+static enum rk_status os_pwrite(struct rk_file *file, uint64_t offset, const void *data,
+                                size_t size)
 {
     size_t done = 0;
     while (done < size) {
@@ -115,14 +115,14 @@ static enum rk_status posix_pwrite(struct rk_file *file, uint64_t offset, const 
 }
 
 /* Not repeated, whatever the error: after a failed sync the page may be lost and clean. */
-static enum rk_status posix_datasync(struct rk_file *file)
+static enum rk_status os_datasync(struct rk_file *file)
 {
     return fdatasync(descriptor_of(file)) == 0 ? RK_OK : status_of_errno(errno);
 }
 
 /* An error of the device that it meets is told here and nowhere else. Whatever else goes
  * wrong, in a sandbox without the call for one, costs only what it was to save. */
-static enum rk_status posix_write_back(struct rk_file *file, uint64_t offset, uint64_t size)
+static enum rk_status os_write_back(struct rk_file *file, uint64_t offset, uint64_t size)
 {
     const unsigned how =
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
@@ -135,7 +135,7 @@ static enum rk_status posix_write_back(struct rk_file *file, uint64_t offset, ui
     return status_of_errno(errno) == RK_EFULL ? RK_EFULL : RK_EIO;
 }
 
-static enum rk_status posix_size(struct rk_file *file, uint64_t *out)
+static enum rk_status os_size(struct rk_file *file, uint64_t *out)
 {
     struct stat info;
     if (fstat(descriptor_of(file), &info) != 0) return status_of_errno(errno);
@@ -143,7 +143,7 @@ static enum rk_status posix_size(struct rk_file *file, uint64_t *out)
     return RK_OK;
 }
 
-static enum rk_status posix_truncate(struct rk_file *file, uint64_t size)
+static enum rk_status os_truncate(struct rk_file *file, uint64_t size)
 {
     int result;
     do
@@ -152,7 +152,7 @@ static enum rk_status posix_truncate(struct rk_file *file, uint64_t size)
     return result == 0 ? RK_OK : status_of_errno(errno);
 }
 
-static enum rk_status posix_sync_dir(struct rk_fs *fs, const char *path)
+static enum rk_status os_sync_dir(struct rk_fs *fs, const char *path)
 {
     (void)fs;
     int descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -164,26 +164,26 @@ static enum rk_status posix_sync_dir(struct rk_fs *fs, const char *path)
     return status;
 }
 
-static enum rk_status posix_rename(struct rk_fs *fs, const char *from, const char *to)
+static enum rk_status os_rename(struct rk_fs *fs, const char *from, const char *to)
 {
     (void)fs;
     return rename(from, to) == 0 ? RK_OK : status_of_errno(errno);
 }
 
-static enum rk_status posix_unlink(struct rk_fs *fs, const char *path)
+static enum rk_status os_unlink(struct rk_fs *fs, const char *path)
 {
     (void)fs;
     return unlink(path) == 0 ? RK_OK : status_of_errno(errno);
 }
 
-static enum rk_status posix_mkdir(struct rk_fs *fs, const char *path)
+static enum rk_status os_mkdir(struct rk_fs *fs, const char *path)
 {
     (void)fs;
     return mkdir(path, 0750) == 0 ? RK_OK : status_of_errno(errno);
 }
 
-static enum rk_status posix_list(struct rk_fs *fs, const char *path, rk_fs_list_each each,
-                                 void *context)
+static enum rk_status os_list(struct rk_fs *fs, const char *path, rk_fs_list_each each,
+                              void *context)
 {
     (void)fs;
     DIR *dir = opendir(path);
@@ -203,8 +203,7 @@ static enum rk_status posix_list(struct rk_fs *fs, const char *path, rk_fs_list_
     return status;
 }
 
-static enum rk_status posix_space(struct rk_fs *fs, struct rk_fs_space *out,
-                                  const char *path)
+static enum rk_status os_space(struct rk_fs *fs, struct rk_fs_space *out, const char *path)
 {
     (void)fs;
     struct statvfs info;
@@ -214,7 +213,7 @@ static enum rk_status posix_space(struct rk_fs *fs, struct rk_fs_space *out,
     return RK_OK;
 }
 
-static enum rk_status posix_lock(struct rk_fs *fs, struct rk_file **out, const char *path)
+static enum rk_status os_lock(struct rk_fs *fs, struct rk_file **out, const char *path)
 {
     int descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
     if (descriptor < 0) return status_of_errno(errno);
@@ -229,21 +228,21 @@ static enum rk_status posix_lock(struct rk_fs *fs, struct rk_file **out, const c
 struct rk_fs *rk_fs_posix(void)
 {
     static const struct rk_fs posix = {
-        .open = posix_open,
-        .close = posix_close,
-        .pread = posix_pread,
-        .pwrite = posix_pwrite,
-        .datasync = posix_datasync,
-        .write_back = posix_write_back,
-        .size = posix_size,
-        .truncate = posix_truncate,
-        .sync_dir = posix_sync_dir,
-        .rename = posix_rename,
-        .unlink = posix_unlink,
-        .mkdir = posix_mkdir,
-        .list = posix_list,
-        .space = posix_space,
-        .lock = posix_lock,
+        .open = os_open,
+        .close = os_close,
+        .pread = os_pread,
+        .pwrite = os_pwrite,
+        .datasync = os_datasync,
+        .write_back = os_write_back,
+        .size = os_size,
+        .truncate = os_truncate,
+        .sync_dir = os_sync_dir,
+        .rename = os_rename,
+        .unlink = os_unlink,
+        .mkdir = os_mkdir,
+        .list = os_list,
+        .space = os_space,
+        .lock = os_lock,
     };
     /* Callers hold it like any other table; nobody writes to a table. */
     return (struct rk_fs *)(uintptr_t)&posix;

@@ -1,5 +1,6 @@
 /* rukund: a node of Rukun. */
 #include "base/commit.h"
+#include "base/secrets/stderr.h"
 #include "rukund/commands/backups.h"
 #include "rukund/config/config.h"
 #include "rukund/sys/hide.h"
@@ -72,12 +73,12 @@ int main(int argc, char **argv)
     if (code >= 0) return code;
     code = 0;
     if (rk_config_load(&config, argc, argv, environ, error) != RK_OK) {
-        (void)fprintf(stderr, "rukund: %s\n", error);
+        (void)fprintf(rk_stderr(), "rukund: %s\n", error);
         rk_config_fini(&config);
         return 2;
     }
     if (config.action == RK_CONFIG_RUN || config.action == RK_CONFIG_CHECK)
-        rk_config_warn_unknown(environ, stderr);
+        rk_config_warn_unknown(environ, rk_stderr());
     switch (config.action) {
     case RK_CONFIG_RUN:
         if (has_secrets(&config)) rk_hide_memory();

@@ -42,7 +42,9 @@ CORE_ONLY = {name: "core is deterministic and knows no process" for name in (
 # Places where a banned call is right, each with its reason.
 ALLOWED = {
     ("core/base/alloc.c", name): "it is what everyone else uses" for name in ALLOCATING
-}
+} | {("core/pem/trust.c", "getenv"): "OpenSSL reads the same variables"}
+# With musl, only rk_stderr() masks secrets.
+RAW_STDERR = re.compile(r"\b(?:stderr|perror)\b")
 CALL = re.compile(r"(?<![\w.>])([a-z_]\w*)\s*\(")
 
 MARK = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b|not implemented|unimplemented", re.IGNORECASE)
@@ -125,6 +127,10 @@ def check_calls(tree: Tree) -> Iterator[Finding]:
             if name in banned and (path, name) not in ALLOWED:
                 yield Finding(path, _line_of(code, match.start(1)),
                               f"{name}(): {banned[name]}")
+        if path.startswith(("server/", "clients/cli/")):
+            for match in RAW_STDERR.finditer(code):
+                yield Finding(path, _line_of(code, match.start()),
+                              f"{match.group()}: use rk_stderr() (base/secrets/stderr.h)")
 
 
 def check_marks(tree: Tree) -> Iterator[Finding]:

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 
 /* Like an item of `results` in the API. An ID that is not UTF-8 is left out. */
@@ -46,7 +47,7 @@ int cli_queue_cancel(struct cli *cli)
         if (status != RUKUN_OK) {
             code = cli_fail(&err);
         } else if (!deleted) {
-            fprintf(stderr, "rukun: job %s has already ended or never existed\n", id);
+            fprintf(rk_stderr(), "rukun: job %s has already ended or never existed\n", id);
             status = RUKUN_EGONE;
             code = EXIT_ERROR;
         }

@@ -9,13 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
 
 enum { BATCH = 1000, GROUPS_DEFAULT = 100 };
 
 static int out_of_memory(void)
 {
-    fprintf(stderr, "rukun: out of memory\n");
+    fprintf(rk_stderr(), "rukun: out of memory\n");
     return EXIT_ERROR;
 }
 
@@ -36,7 +37,7 @@ void cli_tell_dead_topic(const struct cli *cli)
     json_t *info = cli_ask_topic(cli, "queue.info", cli->arguments[0], &err);
     const char *name = json_string_value(json_object_get(info, "dead_topic"));
     if (name != NULL)
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: warning: the dead letters of topic \"%s\" go to topic \"%s\", "
                 "which this command does not search\n",
                 cli->arguments[0], name);
@@ -98,7 +99,8 @@ static int print_groups(const struct cli *cli, json_t *groups, uint64_t limit)
     free(text);
     (void)fflush(stdout);
     if (count > limit)
-        fprintf(stderr, "rukun: there are %zu reasons; raise --limit to see all\n", count);
+        fprintf(rk_stderr(), "rukun: there are %zu reasons; raise --limit to see all\n",
+                count);
     return EXIT_DONE;
 }
 
@@ -132,11 +134,11 @@ static bool is_confirmed(const struct cli *cli, const char *verb, size_t count)
     char answer[16] = "";
     if (count == 0 || cli->is_yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
         return true;
-    fprintf(stderr, "%s %zu matching message%s of topic \"%s\"? [y/N] ", verb, count,
+    fprintf(rk_stderr(), "%s %zu matching message%s of topic \"%s\"? [y/N] ", verb, count,
             count == 1 ? "" : "s", cli->arguments[0]);
     if (fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] | ' ') == 'y')
         return true;
-    fprintf(stderr, "rukun: canceled; nothing was changed\n");
+    fprintf(rk_stderr(), "rukun: canceled; nothing was changed\n");
     return false;
 }
 
@@ -202,8 +204,8 @@ static int change_all(const struct cli *cli, bool is_redrive, const struct found
     if (code == EXIT_DONE)
         cli_print_count(cli, is_redrive ? "queue.redrive" : "queue.purge", count);
     if ((size_t)count < total)
-        fprintf(stderr, "rukun: warning: %lld of %zu matches were %s%s\n", (long long)count,
-                total, is_redrive ? "requeued" : "deleted",
+        fprintf(rk_stderr(), "rukun: warning: %lld of %zu matches were %s%s\n",
+                (long long)count, total, is_redrive ? "requeued" : "deleted",
                 code != EXIT_DONE ? " before the error"
                 : is_redrive
                     ? "; the others are in flight or gone, or their destination is full"

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/jobs/matches.h"
 #include "cli/terminal/progress.h"
 
@@ -105,7 +106,7 @@ static int page_print(struct page *page, const struct cli *cli, const char *afte
     }
     rk_buf_append_string(text, "}");
     if (text->is_failed) {
-        fprintf(stderr, "rukun: out of memory\n");
+        fprintf(rk_stderr(), "rukun: out of memory\n");
         return EXIT_ERROR;
     }
     cli_print(cli, "queue.peek", (const char *)text->data, text->size);

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "base/secrets/stderr.h"
 #include "base/units.h"
 
 /* RUKUN_UNCHANGED is a number that can be typed. The next lower one is out of range too. */
@@ -20,7 +21,7 @@ int cli_queue_configure(struct cli *cli)
     rukun_topic_opts opts;
     rukun_topic_opts_init(&opts);
     if (cli->keep != NULL && rk_duration_parse(&cli->keep_ms, cli->keep, 1000) != RK_OK) {
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: invalid value \"%s\" for --keep: expected a duration such as 1h\n",
                 cli->keep);
         return EXIT_USAGE;
@@ -95,7 +96,7 @@ int cli_queue_subscribe(struct cli *cli)
                                     has_headers ? filter : cli->filter, &err);
     free(filter);
     if (status == RUKUN_OK && cuts_off)
-        fprintf(stderr,
+        fprintf(rk_stderr(),
                 "rukun: warning: the consumers of topic \"%s\" get no new messages now, "
                 "because a topic with subscriptions stores none itself. Move them to a "
                 "subscribed topic, or undo this with rukun queue unsubscribe.\n",

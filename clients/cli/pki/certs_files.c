@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "pem/pem.h"
 
 enum { PATH_MAX_SIZE = 1024 };
@@ -26,13 +27,13 @@ static bool read_file(struct rk_pem *out, const char *folder, const char *name,
     char path[PATH_MAX_SIZE], why[RK_PEM_WHY_MAX] = "out of memory";
     path_of(path, folder, name, kind);
     if (rk_pem_read(out, path, why) == RK_OK) return true;
-    (void)fprintf(stderr, "rukun: %s: %s\n", path, why);
+    (void)fprintf(rk_stderr(), "rukun: %s: %s\n", path, why);
     return false;
 }
 
 static void complain(const char *folder, const char *name, const char *kind)
 {
-    (void)fprintf(stderr,
+    (void)fprintf(rk_stderr(),
                   "rukun: %s/%s.%s does not contain the expected certificate, key or CRL\n",
                   folder, name, kind);
 }
@@ -99,8 +100,9 @@ bool certs_load(struct certs_pair *pair, const char *folder, const char *name)
     if (pair->key != NULL && X509_check_private_key(pair->cert, pair->key) == 1)
         return true;
     if (pair->key != NULL)
-        (void)fprintf(stderr, "rukun: %s/%s.key does not match the certificate %s.pem\n",
-                      folder, name, name);
+        (void)fprintf(rk_stderr(),
+                      "rukun: %s/%s.key does not match the certificate %s.pem\n", folder,
+                      name, name);
     certs_pair_fini(pair);
     return false;
 }
@@ -112,7 +114,7 @@ static FILE *begin_file(char fresh[PATH_MAX_SIZE], const char *folder, mode_t mo
     int fd = mkstemp(fresh);
     FILE *file = fd >= 0 && fchmod(fd, mode) == 0 ? fdopen(fd, "w") : NULL;
     if (file != NULL) return file;
-    (void)fprintf(stderr, "rukun: %s: %s\n", folder, strerror(errno));
+    (void)fprintf(rk_stderr(), "rukun: %s: %s\n", folder, strerror(errno));
     if (fd >= 0) {
         (void)close(fd);
         (void)unlink(fresh);
@@ -125,8 +127,8 @@ static bool finish_file(FILE *file, bool is_good, const char *fresh, const char 
     is_good = is_good && fflush(file) == 0 && fsync(fileno(file)) == 0;
     is_good = (fclose(file) == 0) && is_good && rename(fresh, path) == 0;
     if (is_good) return true;
-    (void)fprintf(stderr, "rukun: cannot write %s; check the permissions and free space\n",
-                  path);
+    (void)fprintf(rk_stderr(),
+                  "rukun: cannot write %s; check the permissions and free space\n", path);
     (void)unlink(fresh);
     return false;
 }

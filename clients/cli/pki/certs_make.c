@@ -7,6 +7,8 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "base/secrets/stderr.h"
+
 enum { SERIAL_BITS = 127, SKEW_SECONDS = 3600, LIST_DAYS = 36500 };
 
 void certs_pair_fini(struct certs_pair *pair)
@@ -159,7 +161,7 @@ bool certs_add_hosts(GENERAL_NAMES *names, const char *typed)
     }
     if (!is_good)
         (void)fprintf(
-            stderr,
+            rk_stderr(),
             "rukun: invalid host \"%.200s\": expected a DNS name or an IP address, such as "
             "db1.example.org or 10.0.0.1; write non-ASCII names in Punycode (xn--...)\n",
             typed);

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/process/guard.h"
 
 enum { TURN_MS = 1000 };
@@ -187,7 +188,7 @@ static void say_not_started(const char *program, int error)
         is_script ? "the interpreter in its #! line was not found" : strerror(error);
     if (is_script && strchr(line, '\r') != NULL)
         why = "the script has Windows (CRLF) line endings; convert them to LF";
-    fprintf(stderr, "rukun: %s: %s\n", program, why);
+    fprintf(rk_stderr(), "rukun: %s: %s\n", program, why);
 }
 
 int spawn_run(const struct spawn *spawn, bool *is_started)
@@ -211,7 +212,7 @@ int spawn_run(const struct spawn *spawn, bool *is_started)
     if (guard >= 0 && stops != stops_before && told != stops)
         tell_guard(last_stop, SI_USER); /* another thread took it meanwhile */
     if (guard < 0) {
-        fprintf(stderr, "rukun: %s: %s\n", spawn->command[0], strerror(errno));
+        fprintf(rk_stderr(), "rukun: %s: %s\n", spawn->command[0], strerror(errno));
         return 126;
     }
     int status = follow(spawn, &input, fd, &error);

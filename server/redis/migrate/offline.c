@@ -1,6 +1,7 @@
 #include "redis/migrate/offline.h"
 
 #include "base/alloc.h"
+#include "base/secrets/stderr.h"
 
 #include <event2/dns.h>
 #include <event2/event.h>
@@ -31,7 +32,7 @@ enum rk_status rk_offline_fail(struct rk_offline *offline, enum rk_status status
 static void on_log(void *context, enum rk_redis_level level, const char *text)
 {
     (void)context;
-    if (level != RK_REDIS_INFO) (void)fprintf(stderr, "rukund: %s\n", text);
+    if (level != RK_REDIS_INFO) (void)fprintf(rk_stderr(), "rukund: %s\n", text);
 }
 
 static void on_state(void *context, bool is_up)

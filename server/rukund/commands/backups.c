@@ -1,5 +1,6 @@
 #include "rukund/commands/backups.h"
 
+#include "base/secrets/stderr.h"
 #include "host/restore.h"
 #include "rukund/commands/progress.h"
 #include "rukund/sys/data_dir.h"
@@ -120,7 +121,7 @@ static int exit_code(enum rk_status status)
 
 int rk_backup_fail(enum rk_status status, const struct rk_storage_error *error)
 {
-    (void)fprintf(stderr, "rukund: %s: %s\n", rk_status_text(status), error->message);
+    (void)fprintf(rk_stderr(), "rukund: %s: %s\n", rk_status_text(status), error->message);
     return exit_code(status);
 }
 
@@ -283,7 +284,7 @@ int rk_verify_main(int argc, char *const *argv)
     struct arguments given;
     struct json json = {0};
     if (!arguments_parse(&given, argc, argv) || given.data != NULL) {
-        (void)fputs("usage: rukund verify FILE [--json]\n", stderr);
+        (void)fputs("usage: rukund verify FILE [--json]\n", rk_stderr());
         return 2;
     }
     if (!given.is_json) return rk_backup_show(given.path, false);
@@ -313,7 +314,7 @@ static enum rk_status restore(const struct arguments *given, struct rk_storage_e
     else if (is_new)
         (void)rmdir(given->data); /* the next attempt would keep its owner */
     if (is_root_only)
-        (void)fprintf(stderr,
+        (void)fprintf(rk_stderr(),
                       "rukund: %s belongs to root; if the node runs as another user, run: "
                       "chown -R USER %s\n",
                       given->data, given->data);
@@ -327,7 +328,7 @@ int rk_restore_main(int argc, char *const *argv)
     struct json json = {0};
     if (!arguments_parse(&given, argc, argv) || given.data == NULL ||
         given.data[0] == '\0') {
-        (void)fputs("usage: rukund restore FILE --data DIR [--json]\n", stderr);
+        (void)fputs("usage: rukund restore FILE --data DIR [--json]\n", rk_stderr());
         return 2;
     }
     enum rk_status status = restore(&given, &error);

@@ -1,5 +1,6 @@
 #include "rukund/commands/inspect.h"
 
+#include "base/secrets/stderr.h"
 #include "rukund/commands/backups.h"
 #include "rukund/commands/inspect_backlog.h"
 #include "storage/backup.h"
@@ -11,7 +12,7 @@
 static int usage(void)
 {
     (void)fputs("usage: rukund inspect DIR|BACKUP [--batches] [--records] [--group N]\n",
-                stderr);
+                rk_stderr());
     return 2;
 }
 
@@ -23,7 +24,7 @@ static int inspect(const char *data, struct rk_storage_inspect_options *options)
     uint64_t faults = 0;
     if (rk_fs_join(wal, data, "wal") != RK_OK ||
         rk_fs_join(snapshots, data, "snap") != RK_OK) {
-        (void)fprintf(stderr, "rukund: the path of the data directory is too long\n");
+        (void)fprintf(rk_stderr(), "rukund: the path of the data directory is too long\n");
         return 2;
     }
     struct rk_inspect_backlog backlog = {.snapshot_dir = snapshots,
@@ -38,7 +39,8 @@ static int inspect(const char *data, struct rk_storage_inspect_options *options)
     if (status == RK_OK) status = rk_inspect_backlog(&backlog, data, &faults, &error);
     rk_buf_fini(&backlog.items);
     if (status != RK_OK) {
-        (void)fprintf(stderr, "rukund: %s: %s\n", rk_status_text(status), error.message);
+        (void)fprintf(rk_stderr(), "rukund: %s: %s\n", rk_status_text(status),
+                      error.message);
         return 2;
     }
     (void)printf("%llu errors found\n", (unsigned long long)faults);

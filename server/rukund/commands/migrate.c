@@ -1,6 +1,7 @@
 #include "rukund/commands/migrate.h"
 
 #include "base/random.h"
+#include "base/secrets/stderr.h"
 #include "base/shell/shell.h"
 #include "host/restore.h"
 #include "redis/migrate/export.h"
@@ -221,7 +222,7 @@ static void print_moved(const struct move *move)
 static int complain(enum rk_status status, const char *text)
 {
     (void)fflush(stdout);
-    (void)fprintf(stderr, "rukund: %s: %s\n", rk_status_text(status), text);
+    (void)fprintf(rk_stderr(), "rukund: %s: %s\n", rk_status_text(status), text);
     switch (status) {
     case RK_ECORRUPT:
     case RK_EUNSUPPORTED:
@@ -425,11 +426,11 @@ int rk_migrate_main(int argc, char *const *argv)
     struct rk_storage_error error = {""};
     struct move move = {.groups = RK_MIGRATE_GROUPS, .error = &error};
     if (!parse(&move, argc, argv)) {
-        (void)fputs(usage_text, stderr);
+        (void)fputs(usage_text, rk_stderr());
         return 2;
     }
     if (move.groups == 0 || move.groups > RK_HOST_GROUPS_MAX) {
-        (void)fprintf(stderr, "rukund: --groups must be a number from 1 to %d\n",
+        (void)fprintf(rk_stderr(), "rukund: --groups must be a number from 1 to %d\n",
                       RK_HOST_GROUPS_MAX);
         return 2;
     }

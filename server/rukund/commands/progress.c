@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
+
 enum { LINES_MAX = 20, STEP_MIN = 64 << 20, STEP_UNKNOWN = 256 << 20 };
 
 void rk_bytes_format(char out[RK_BYTES_TEXT_SIZE], uint64_t bytes)
@@ -28,7 +30,7 @@ static void print(void *context, const char *phase, uint64_t done, uint64_t tota
     printer->printed = done;
     rk_bytes_format(done_text, done);
     rk_bytes_format(total_text, total);
-    (void)fprintf(stderr, "rukund: progress: %s, %s%s%s\n", phase, done_text,
+    (void)fprintf(rk_stderr(), "rukund: progress: %s, %s%s%s\n", phase, done_text,
                   total != 0 ? " of " : "", total != 0 ? total_text : "");
 }
 

@@ -3,6 +3,7 @@
 #include "rukund/commands/recover.h"
 
 #include "base/hash.h"
+#include "base/secrets/stderr.h"
 #include "base/shell/shell.h"
 #include "rukund/commands/backup_file.h"
 #include "rukund/commands/backups.h"
@@ -177,7 +178,7 @@ static enum rk_status dirs_open(struct recovery *recovery, struct rk_fs *fs,
     for (uint32_t i = 0; i < recovery->sources.count; i++) {
         const char *damage = rk_replay_damage(recovery->sources.replays[i]);
         if (damage != NULL)
-            (void)fprintf(stderr, "rukund: skipping the corrupt part of a log: %s\n",
+            (void)fprintf(rk_stderr(), "rukund: skipping the corrupt part of a log: %s\n",
                           damage);
     }
     uint32_t count = rk_replay_header(recovery->sources.replays[0]).group_count;
@@ -252,20 +253,21 @@ static int attempts_run(struct recovery *recovery)
             return child_run(recovery);
         }
         if (child < 0 || waitpid(child, &status, 0) < 0) {
-            perror("rukund: cannot start the log replay");
+            fprintf(rk_stderr(), "rukund: cannot start the log replay: %s\n",
+                    strerror(errno));
             return 2;
         }
         uint64_t entry = *recovery->applying;
         int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
         if (number != 0) {
             (void)unlink(part);
-            (void)fprintf(stderr, "rukund: the log replay crashed: %s\n",
+            (void)fprintf(rk_stderr(), "rukund: the log replay crashed: %s\n",
                           strsignal(number));
         }
         if (number == SIGINT || number == SIGTERM || number == SIGHUP) return 2;
         if (entry == 0) return number != 0 ? 2 : WEXITSTATUS(status);
         recovery->before[rk_host_entry_group(entry)] = rk_host_entry_index(entry);
-        (void)fprintf(stderr,
+        (void)fprintf(rk_stderr(),
                       "rukund: trying again with --before %" PRIu32 ":%" PRIu64 "\n",
                       rk_host_entry_group(entry), rk_host_entry_index(entry));
     }
@@ -280,7 +282,7 @@ static bool dirs_lock(const struct recovery *recovery)
         if (rk_fs_join(path, recovery->dirs[i], "lock") != RK_OK) continue;
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) continue;
-        (void)fprintf(stderr, "rukund: %s is in use: stop its node first\n",
+        (void)fprintf(rk_stderr(), "rukund: %s is in use: stop its node first\n",
                       recovery->dirs[i]);
         return false;
     }
@@ -327,11 +329,11 @@ int rk_recover_main(int argc, char *const *argv)
     if (!arguments_parse(&recovery, argc, argv)) {
         (void)fputs("usage: rukund recover DIR... --to FILE [--before GROUP:INDEX]... "
                     "[--drop-corrupt]\n",
-                    stderr);
+                    rk_stderr());
         return 2;
     }
     if (access(recovery.path, F_OK) == 0) {
-        (void)fprintf(stderr, "rukund: %s already exists; choose another file name\n",
+        (void)fprintf(rk_stderr(), "rukund: %s already exists; choose another file name\n",
                       recovery.path);
         return 1;
     }
@@ -340,6 +342,6 @@ int rk_recover_main(int argc, char *const *argv)
     recovery.applying = mmap(NULL, sizeof(*recovery.applying), PROT_READ | PROT_WRITE,
                              MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (recovery.applying != MAP_FAILED) return attempts_run(&recovery);
-    perror("rukund: mmap");
+    fprintf(rk_stderr(), "rukund: mmap: %s\n", strerror(errno));
     return 2;
 }

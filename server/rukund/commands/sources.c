@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "base/secrets/stderr.h"
+
 enum rk_status rk_sources_open(struct rk_sources *sources, struct rk_fs *fs,
                                const char *const *dirs, uint32_t count,
                                struct rk_storage_error *error)
@@ -10,7 +12,8 @@ enum rk_status rk_sources_open(struct rk_sources *sources, struct rk_fs *fs,
         struct rk_replay **replay = &sources->replays[sources->count];
         enum rk_status status = rk_replay_open(replay, fs, dirs[i], error);
         if (status == RK_ECORRUPT && (sources->count > 0 || i + 1 < count)) {
-            (void)fprintf(stderr, "rukund: ignoring %s: %s\n", dirs[i], error->message);
+            (void)fprintf(rk_stderr(), "rukund: ignoring %s: %s\n", dirs[i],
+                          error->message);
             continue;
         }
         if (status != RK_OK) return status;
@@ -84,7 +87,7 @@ static enum rk_status state_find(struct rk_source_choice *choice,
             continue;
         enum rk_status status = rk_replay_load(from, machine, group, error);
         if (status != RK_ECORRUPT && status != RK_EIO) return status;
-        (void)fprintf(stderr, "rukund: ignoring a snapshot: %s\n", error->message);
+        (void)fprintf(rk_stderr(), "rukund: ignoring a snapshot: %s\n", error->message);
         *corrupt |= 1u << choice->snapshot;
     }
     choice->snapshot = choice->log;

@@ -1,6 +1,7 @@
 #include "rukund/sys/hide.h"
 
 #include "base/alloc.h"
+#include "base/secrets/stderr.h"
 #include "base/token.h"
 
 #include <stdio.h>
@@ -84,10 +85,8 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
 
 void rk_hide_errors(void)
 {
-    FILE *masked = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked});
-    if (masked == NULL) return;
-    (void)setvbuf(masked, NULL, _IONBF, 0); /* one write for each fprintf */
-    stderr = masked;
+    rk_stderr_replace(
+        fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked}));
 }
 
 void rk_hide_memory(void)

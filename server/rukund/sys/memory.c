@@ -36,14 +36,12 @@ enum {
 void rk_memory_prepare(void)
 {
     rk_heap_prepare();
-#ifdef __GLIBC__
     pthread_attr_t attributes;
     if (pthread_attr_init(&attributes) == 0) {
         if (pthread_attr_setstacksize(&attributes, STACK_SIZE) == 0)
             (void)pthread_setattr_default_np(&attributes);
         (void)pthread_attr_destroy(&attributes);
     }
-#endif
     event_set_mem_functions(rk_malloc, rk_realloc, rk_free);
 }
 
