@@ -1,5 +1,6 @@
 # The Rukun server and CLI, installed from the Debian packages. In the repository root, run:
 #     docker build -f docker/Dockerfile -t rukun .
+#     docker run -p 127.0.0.1:7400:7400 -p 127.0.0.1:7500:7500 rukun --insecure
 # Without access to a registry, create the base image with docker/make-base-image first.
 ARG BASE=debian:bookworm-slim
 
@@ -31,7 +32,7 @@ LABEL org.opencontainers.image.title="rukun" \
 USER rukun
 WORKDIR /var/lib/rukun
 VOLUME /var/lib/rukun
-EXPOSE 7400 7500 7600
+EXPOSE 7400 7500 7600 7700
 ENV RUKUND_DATA=/var/lib/rukun \
     RUKUND_HTTP=[::]:7400 \
     RUKUND_RPC=[::]:7500 \

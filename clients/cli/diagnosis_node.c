@@ -45,6 +45,14 @@ static void check_ports(struct diagnosis *diagnosis, const char *name, bool is_d
         if (probe->address[0] == '\0' || probe->document != NULL ||
             strcmp(probe_error(probe), reported) == 0)
             continue;
+        if (diagnosis->survey->lacks_mapped_http && port == SURVEY_HTTP) {
+            diagnosis_add(
+                diagnosis, FINDING_NOTE, name,
+                "Add it to --endpoints or RUKUN_ENDPOINTS, as http://HOST:PORT.",
+                "the mapped HTTP port of node %s is unknown, so some checks were skipped",
+                name);
+            continue;
+        }
         reported = probe_error(probe);
         const char *state = "";
         if (is_down)

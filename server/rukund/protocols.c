@@ -14,9 +14,12 @@ static const char *advertised_peer(const struct rk_config *config)
 
 bool rk_protocols_bind(struct rk_listeners *listeners, const struct rk_config *config)
 {
+    char own[RK_ADDRESS_MAX];
+    const char *peer =
+        rk_config_standalone_peer(own, config) ? own : advertised_peer(config);
     /* Peers come first: the other rows may advertise their host. */
     const struct rk_listener_options rows[] = {
-        {&rk_peer_protocol, config->peer, advertised_peer(config), "advertise-peer", 0},
+        {&rk_peer_protocol, config->peer, peer, "advertise-peer", 0},
         {&rk_http_protocol, config->http, config->advertise_http, "advertise-http", 0},
         {&rk_rpc_protocol, config->rpc, config->advertise_rpc, "advertise-rpc",
          config->max_connections},

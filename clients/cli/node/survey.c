@@ -127,6 +127,33 @@ static bool is_outdated(const struct survey *survey)
     return is_all_up && is_any_needed;
 }
 
+/* A single node that responds at an RPC endpoint, but not at the address that it
+ * advertises, is behind mapped ports. Clients need no other address, so the endpoints are
+ * probed instead. */
+static void use_mapped_ports(struct survey *survey)
+{
+    const char *addresses[SURVEY_PORTS] = {NULL};
+    if (json_array_size(survey->nodes) != 1 ||
+        probe_has_response(&survey->ports[SURVEY_RPC]))
+        return;
+    for (size_t i = 0; i < survey->endpoint_count; i++) {
+        const struct probe *endpoint = &survey->endpoints[i];
+        if (survey_is_bootstrapped(endpoint->document) &&
+            strcmp(document_text(endpoint->document, "cluster"),
+                   document_text(survey->cluster, "cluster")) == 0)
+            addresses[endpoint->path != NULL ? SURVEY_HTTP : SURVEY_RPC] =
+                endpoint->address;
+    }
+    if (addresses[SURVEY_RPC] == NULL) return;
+    survey->lacks_mapped_http = addresses[SURVEY_HTTP] == NULL;
+    for (int port = 0; port < SURVEY_PORTS; port++) {
+        if (addresses[port] == NULL) continue;
+        memcpy(survey->ports[port].address, addresses[port], RK_ADDRESS_SIZE);
+        survey->ports[port].is_due = true;
+    }
+    ask_nodes(survey);
+}
+
 static void visit_nodes(struct survey *survey)
 {
     survey->nodes = json_incref(json_object_get(survey->cluster, "nodes"));
@@ -140,6 +167,7 @@ static void visit_nodes(struct survey *survey)
         probe->is_due = probe->address[0] != '\0';
     }
     ask_nodes(survey);
+    use_mapped_ports(survey);
     if (!is_outdated(survey)) return;
     (void)nanosleep(&notice_time, NULL);
     for (size_t i = 0; i < port_count(survey); i++)

@@ -12,7 +12,8 @@ struct survey {
     /* The cluster as seen by the leader of group 0, or else by the node that reaches the
      * most others. NULL: no node responded with it. */
     json_t *cluster;
-    json_t *nodes; /* the nodes that were probed, in the order of `ports` */
+    json_t *nodes;          /* the nodes that were probed, in the order of `ports` */
+    bool lacks_mapped_http; /* the only node has mapped ports, and no endpoint is HTTP */
     size_t endpoint_count;
     struct probe endpoints[SURVEY_ENDPOINTS_MAX];
     struct probe ports[SURVEY_NODES_MAX * SURVEY_PORTS]; /* hello and /health of each */

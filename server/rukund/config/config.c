@@ -567,6 +567,8 @@ enum rk_status rk_config_load(struct rk_config *config, int argc, char *const *a
     if (status == RK_OK) status = load_environment(&loading, environment);
     if (status == RK_OK) status = walk_flags(&loading, argc, argv, NULL);
     if (status == RK_OK) status = check_all(&loading);
+    if (status == RK_OK && rk_config_standalone_sqs(config) != RK_OK)
+        return fail(&loading, RK_ENOMEM, "out of memory");
     return status;
 }
 

@@ -74,6 +74,12 @@ RK_MUST_CHECK enum rk_status rk_config_check_tls(const struct rk_config *config,
 RK_MUST_CHECK enum rk_status rk_config_check_sqs_url(const struct rk_config *config,
                                                      char error[RK_CONFIG_ERROR_MAX]);
 
+/* A standalone node has a wildcard peer address, and neither `peers` nor `advertise-peer`.
+ * Returns whether this is one, and its peer address with the machine's host name. */
+bool rk_config_standalone_peer(char out[RK_ADDRESS_MAX], const struct rk_config *config);
+/* Gives an insecure standalone node an SQS address, unless `sqs` was set. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_config_standalone_sqs(struct rk_config *config);
+
 /* What an address that others reach lacks yet; NULL: nothing. */
 const char *rk_config_open_needs(const struct rk_config *config);
 
