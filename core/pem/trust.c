@@ -6,7 +6,9 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum file { CA, CERT, KEY, FILES };
 
@@ -32,6 +34,27 @@ static enum rk_status refuse(char why[RK_TRUST_WHY_MAX], enum file which, const 
     return RK_EINVAL;
 }
 
+/* A bundled OpenSSL, as in a wheel, knows only the paths of the distribution that built it.
+ */
+static bool use_system_cas(SSL_CTX *to)
+{
+    static const char *const bundles[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Alpine, Arch */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL */
+        "/etc/pki/tls/certs/ca-bundle.crt",                  /* Amazon Linux */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/etc/ssl/cert.pem",                                 /* Alpine, macOS */
+    };
+    bool has_own = getenv(X509_get_default_cert_file_env()) != NULL ||
+                   getenv(X509_get_default_cert_dir_env()) != NULL ||
+                   access(X509_get_default_cert_file(), F_OK) == 0 ||
+                   access(X509_get_default_cert_dir(), F_OK) == 0;
+    for (size_t i = 0; !has_own && i < sizeof(bundles) / sizeof(bundles[0]); i++)
+        if (access(bundles[i], F_OK) == 0)
+            return SSL_CTX_load_verify_locations(to, bundles[i], NULL) == 1;
+    return SSL_CTX_set_default_verify_paths(to) == 1;
+}
+
 static enum rk_status load(SSL_CTX *to, const struct rk_trust *trust,
                            char why[RK_TRUST_WHY_MAX])
 {
@@ -45,7 +68,7 @@ static enum rk_status load(SSL_CTX *to, const struct rk_trust *trust,
     SSL_CTX_set_verify(to, trust->is_blind ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     if (paths[CA] != NULL)
         status = rk_pem_use_ca(to, paths[CA], reason);
-    else if (!trust->is_blind && SSL_CTX_set_default_verify_paths(to) != 1)
+    else if (!trust->is_blind && !use_system_cas(to))
         return refuse(why, CA, "the system CA certificates", "cannot be read");
     if (status == RK_EINVAL) return refuse(why, CA, paths[CA], reason);
     if (status != RK_OK || paths[CERT] == NULL) return status;
