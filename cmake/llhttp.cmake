@@ -2,7 +2,7 @@
 # library. Debian 12 ships its C sources in the package node-llhttp, and they are compiled here.
 include_guard(GLOBAL)
 
-pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET GLOBAL libllhttp>=8.1)
+pkg_search_module(LLHTTP QUIET IMPORTED_TARGET GLOBAL libllhttp>=8.1 llhttp>=8.1)
 if(LLHTTP_FOUND)
     add_library(rk_llhttp ALIAS PkgConfig::LLHTTP)
     return()

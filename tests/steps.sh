@@ -97,7 +97,7 @@ minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedu
 not_unit='long|bench|fuzz|sim|generative'
 
 step_build() {
-    configure "$build" gcc
+    configure "$build" gcc -DRK_BINDINGS=ON
     compile "$build"
 }
 

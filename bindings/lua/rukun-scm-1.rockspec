@@ -23,6 +23,7 @@ external_dependencies = {
 build = {
     type = "command",
     build_command = "cmake -S . -B build/luarocks -DRK_TESTS=OFF -DRK_SERVER=OFF -DRK_TOOL=OFF -DRK_PYTHON=OFF"
+        .. " -DRK_BINDINGS=ON"
         .. " -DRK_LUA_INCLUDE=$(LUA_INCDIR) && cmake --build build/luarocks --parallel --target rukun_lua",
     install = {
         lua = {

@@ -2,10 +2,10 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 
 # Version 6 renamed the module and the library. Its pkg-config file can name directories that do
 # not exist, as on Debian 13, so the files are looked up here.
-pkg_search_module(MSGPACK REQUIRED msgpack-c msgpack)
+pkg_search_module(MSGPACK QUIET msgpack-c msgpack)
 find_path(RK_MSGPACK_INCLUDE_DIR msgpack.h REQUIRED
     HINTS ${MSGPACK_INCLUDE_DIRS} ${MSGPACK_PREFIX}/include)
-find_library(RK_MSGPACK_LIBRARY ${MSGPACK_LIBRARIES} REQUIRED
+find_library(RK_MSGPACK_LIBRARY NAMES ${MSGPACK_LIBRARIES} msgpack-c msgpackc REQUIRED
     HINTS ${MSGPACK_LIBRARY_DIRS} ${MSGPACK_PREFIX}/lib)
 add_library(rk_msgpack INTERFACE IMPORTED GLOBAL)
 target_include_directories(rk_msgpack INTERFACE ${RK_MSGPACK_INCLUDE_DIR})
