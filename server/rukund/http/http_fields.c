@@ -115,7 +115,7 @@ static void refuse_unknown(struct http_request *in, const char *name, bool is_pa
     }
     (void)snprintf(plain, sizeof(plain), "%s", name);
     for (char *at = plain; *at != '\0'; at++)
-        if (*at < 0x20 || *at == 0x7f) *at = '?';
+        if (*at < ' ' || *at > '~') *at = '?';
     if (best != NULL)
         rk_http_problem(in, RK_EINVAL, plain, "%s: unknown %s; did you mean %s?", plain,
                         kind, best);
