@@ -96,7 +96,7 @@ function(rk_test name)
     if(NOT arg_TIMEOUT)
         set(arg_TIMEOUT 180) # so that what hangs ends
     endif()
-    if(RK_FUZZ OR RK_SANITIZE)
+    if(RK_FUZZ OR RK_SANITIZE OR CMAKE_CROSSCOMPILING)
         math(EXPR arg_TIMEOUT "5 * ${arg_TIMEOUT}")
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${arg_TIMEOUT})

@@ -55,6 +55,7 @@ frameworks     $((3600 * scale)) all front build
 kubernetes     3600 all     front build
 docker         1800 all     front build
 packages       3600 all     front build
+arm64          3600 all     front build
 fuzz           $((1800 * scale)) all front build-clang
 placement      900  all     front build
 EOT
@@ -198,6 +199,17 @@ step_releasedall() { tests/released/suites "$build"; }
 step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
 step_docker() { workers=0 run_pytest tests/docker; }
 step_packages() { workers=0 run_pytest tests/packages; }
+
+# Under qemu-user. Emulation is slow, so the longest unit tests are left out.
+step_arm64() {
+    local arm64=$root/build/test-arm64
+    tests/platforms/sysroot build/sysroot-arm64
+    configure "$arm64" aarch64-linux-gnu-gcc --toolchain "$root/cmake/arm64.cmake" \
+        -DRK_BINDINGS=OFF -DRK_LTO=OFF -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1
+    compile "$arm64"
+    variant unit run_ctest "$arm64" -LE "$not_unit" -E "$minutes"
+    workers=0 variant cluster run_pytest tests/platforms/test_arm64.py
+}
 
 step_frameworks() {
     RUKUN_FRAMEWORKS_DIR=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks} run_pytest tests/frameworks

@@ -2,6 +2,11 @@
 
 #include <string.h>
 
+#if defined(__AARCH64EL__) && defined(__linux__) && !defined(RK_PORTABLE)
+#define IS_ARM64_LINUX
+#include <sys/auxv.h>
+#endif
+
 /* The reflected polynomial 0x82f63b78, a byte at a time. */
 static const uint32_t crc_table[256] = {
     0x00000000, 0xf26b8303, 0xe13b70f7, 0x1350f3f4, 0xc79a971f, 0x35f1141c, 0x26a1e7e8,
@@ -104,6 +109,22 @@ crc_by_sse42(uint32_t crc, const uint8_t *at, size_t size)
 }
 #endif
 
+#ifdef IS_ARM64_LINUX
+/* The instructions are optional in ARMv8.0. Assembly is used because GCC and clang 14 have
+ * no common way to enable the intrinsics for one function. */
+static uint32_t crc_by_armv8(uint32_t crc, const uint8_t *at, size_t size)
+{
+    for (; size >= 8; at += 8, size -= 8) {
+        uint64_t word;
+        memcpy(&word, at, sizeof(word));
+        __asm__(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
+    }
+    for (size_t i = 0; i < size; i++)
+        __asm__(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(at[i]));
+    return crc;
+}
+#endif
+
 uint32_t rk_crc32c_portable(uint32_t crc, const void *data, size_t size)
 {
     return ~crc_by_table(~crc, data, size);
@@ -113,6 +134,8 @@ uint32_t rk_crc32c(uint32_t crc, const void *data, size_t size)
 {
 #ifdef __x86_64__
     if (__builtin_cpu_supports("sse4.2")) return ~crc_by_sse42(~crc, data, size);
+#elif defined(IS_ARM64_LINUX)
+    if ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0) return ~crc_by_armv8(~crc, data, size);
 #endif
     return rk_crc32c_portable(crc, data, size);
 }

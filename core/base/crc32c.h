@@ -1,5 +1,4 @@
-/* crc32c.h - CRC-32C (Castagnoli, RFC 3720 appendix B.4), with SSE4.2 where there is one.
- */
+/* crc32c.h - CRC-32C (RFC 3720 appendix B.4), in hardware where the CPU has it. */
 #ifndef RK_BASE_CRC32C_H
 #define RK_BASE_CRC32C_H
 

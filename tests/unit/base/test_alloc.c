@@ -137,6 +137,11 @@ static void test_reserve(void **state)
     tight = before;
     tight.rlim_cur = address_space() + 8 * MIB;
     assert_int_equal(setrlimit(RLIMIT_AS, &tight), 0);
+    assert_int_equal(getrlimit(RLIMIT_AS, &tight), 0);
+    if (tight.rlim_cur == RLIM_INFINITY) { /* qemu-user ignores the limit */
+        (void)rk_alloc_reserve(0);
+        skip();
+    }
     void *too_large = rk_malloc(65 * MIB);
     bool is_kept = rk_alloc_has_reserve();
     void *first = rk_malloc(32 * MIB);
