@@ -7,7 +7,8 @@ add_executable(golden_record record.c broker.c coverage.c golden.c node.c shapes
 target_link_libraries(golden_record PRIVATE rk_flags rk_host_cluster rk_memory_store)
 # A history of today's programs can be recorded, with all that they write.
 add_test(NAME golden_record
-    COMMAND sh -c "rm -rf fresh && $<TARGET_FILE:golden_record> fresh"
+    COMMAND sh -c "rm -rf fresh && exec \"$@\" fresh"
+            sh ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:golden_record>
     WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(golden_record PROPERTIES LABELS unit TIMEOUT 60)
 
