@@ -110,6 +110,35 @@ def test_import_and_require_give_the_same_objects(project: pathlib.Path, name: s
     assert function in shared and shared == required
 
 
+BUNDLED = """
+import rukun, { Client, connect } from "rukun";
+import testing, { startNode } from "rukun/testing";
+import required from "./required.cjs";
+
+async function main() {
+    const node = await startNode();
+    const client = await connect({ endpoints: [node.endpoint] });
+    await client.cache().put("bundled", 7);
+    console.log(await client.cache().get("bundled"), required.Client === Client,
+                rukun.connect === connect, testing.startNode === startNode);
+    await client.close();
+    await node.stop();
+}
+main();
+"""
+
+
+@pytest.mark.parametrize("module_format, suffix", [("esm", "mjs"), ("cjs", "cjs")])
+def test_a_bundle_works_and_has_one_copy_of_the_package(
+        project: pathlib.Path, tmp_path: pathlib.Path, module_format: str, suffix: str) -> None:
+    (project / "bundled.mjs").write_text(BUNDLED)
+    (project / "required.cjs").write_text('exports.Client = require("rukun").Client;')
+    bundle = tmp_path / f"bundle.{suffix}"
+    run("esbuild", "bundled.mjs", "--bundle", "--platform=node", f"--format={module_format}",
+        f"--outfile={bundle}", cwd=project)
+    assert run("node", bundle, cwd=tmp_path) == "7 true true true\n"
+
+
 @pytest.mark.parametrize("resolution, files", [
     ("node16", ["types.mts", "types.cts"]),
     pytest.param("commonjs", ["types.ts"], marks=pytest.mark.slow)])
