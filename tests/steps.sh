@@ -54,8 +54,8 @@ releasedall    3600 all     front build
 frameworks     $((3600 * scale)) all front build
 kubernetes     3600 all     front build
 docker         1800 all     front build
-packages       3600 all     front build
 arm64          3600 all     front build
+packages       5400 all     front build
 fuzz           $((1800 * scale)) all front build-clang
 placement      900  all     front build
 EOT
@@ -198,7 +198,7 @@ step_sdksall() { workers=2 run_pytest tests/sdk -m slow; }
 step_releasedall() { tests/released/suites "$build"; }
 step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
 step_docker() { workers=0 run_pytest tests/docker; }
-step_packages() { workers=0 run_pytest tests/packages; }
+step_packages() { cmd_release; workers=0 run_pytest tests/packages; }
 
 # Under qemu-user. Emulation is slow, so the longest unit tests are left out.
 step_arm64() {

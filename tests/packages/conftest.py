@@ -1,13 +1,19 @@
-"""Each release of Debian: a bare root, one with the sources built in it, what that made."""
+"""Each release of Debian: a bare root, one with the sources built in it, and its packages.
 
+The artifacts come from dist/, so run `./dev release` first. The step `packages` does."""
+
+import os
 import pathlib
+import platform
 import shutil
 import tempfile
 
 import pytest
 
 from procedures import blocks
-from roots import ROOT, SUITES, Root, interpreters, place_sources, run
+from roots import DIST, SUITES, Root, artifact, interpreters, place_sources, run
+
+from harness.rukun_cluster import Cluster
 
 
 @pytest.fixture(scope="session", params=SUITES)
@@ -30,8 +36,13 @@ def checkout(bare):
 
 
 @pytest.fixture(scope="session")
-def packages(checkout):
-    """The folder of the Debian packages, made by the lines of docs/operations/install.md."""
+def packages(bare, request):
+    """The directory of the Debian packages.
+
+    Those in dist/ fit only this machine's release. The lines of install.md build the others."""
+    if bare.suite == platform.freedesktop_os_release().get("VERSION_CODENAME"):
+        return artifact("rukun-server_*.deb").parent
+    checkout = request.getfixturevalue("checkout")
     ((_, commands),) = blocks("install.md", "Build the Debian packages")
     checkout.run("cd /source; PATH=/usr/lib/ccache:$PATH\n" + commands, own_network=False)
     return checkout.path
@@ -51,16 +62,28 @@ def installed(bare, packages):
 
 @pytest.fixture(scope="session")
 def wheels():
-    """By version of Python: an interpreter of this machine, and the SDK's wheel for it.
+    """By version of Python: an interpreter of this machine, and the SDK's wheel for it."""
+    patterns = {version: f"rukun-*-cp{version.replace('.', '')}-*manylinux*.whl"
+                for version in interpreters()}
+    if "RUKUN_PYTHONS" in os.environ:
+        patterns = {version: name for version, name in patterns.items() if any(DIST.glob(name))}
+    assert patterns, "dist/ has no wheel; run ./dev release"
+    return {version: (interpreters()[version], artifact(name))
+            for version, name in patterns.items()}
 
-    The rukun-server wheel is in the same directory."""
-    folder, pythons = pathlib.Path(tempfile.mkdtemp(prefix="rukun-wheels-")), interpreters()
-    try:
-        run(ROOT / "bindings/python/build-wheels", folder, *pythons.values())
-        made = {}
-        for version, python in pythons.items():
-            (wheel,) = folder.glob(f"rukun-*-cp{version.replace('.', '')}-*manylinux*.whl")
-            made[version] = python, wheel
-        yield made
-    finally:
-        shutil.rmtree(folder)
+
+@pytest.fixture(scope="session")
+def repository(tmp_path_factory):
+    """A git repository of the sources."""
+    folder = tmp_path_factory.mktemp("repository")
+    place_sources(folder)
+    git = ["git", "-C", folder, "-c", "user.name=a", "-c", "user.email=a@example.org"]
+    for words in (["init", "-q"], ["add", "."], ["commit", "-q", "-m", "all"]):
+        run(*git, *words)
+    return folder
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with Cluster() as cluster:
+        yield cluster.wait_ready().nodes[0].rpc

@@ -3,6 +3,7 @@ systemd made of them, in namespaces of their own."""
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import time
@@ -11,6 +12,7 @@ from harness.paths import ROOT
 from harness.pods import holder, within
 
 SUITES = ["bookworm", "trixie"]
+DIST = ROOT / "dist"
 JOBS = ROOT / "tests/packages/jobs"
 
 # What was compiled in a root is there for the next one, where this machine has ccache.
@@ -56,6 +58,22 @@ def run(*command, check=True, **options):
     return done.stdout
 
 
+def artifact(pattern):
+    found = list(DIST.glob(pattern))
+    assert len(found) == 1, f"dist/ has {len(found)} files named {pattern}; run ./dev release"
+    return found[0]
+
+
+def examples(page, language):
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+
+
+def documented(page, words):
+    """The one shell block of the page that has these words."""
+    (block,) = [block for block in examples(page, "sh") if words in block]
+    return block
+
+
 def interpreters():
     """By version: those that the wheels are for and this machine has, also pyenv's."""
     found = {}
@@ -76,8 +94,9 @@ def place_sources(folder):
 
 
 class Root:
-    def __init__(self, path):
+    def __init__(self, path, suite):
         self.path = path
+        self.suite = suite
 
     @classmethod
     def new(cls, path, suite):
@@ -87,11 +106,11 @@ class Root:
         shutil.copy("/etc/resolv.conf", path / "etc/resolv.conf")
         (path / "etc/dpkg/dpkg.cfg.d/quick").write_text("force-unsafe-io\nforce-confold\n")
         shutil.copytree("/etc/apt/apt.conf.d", path / "etc/apt/apt.conf.d", dirs_exist_ok=True)
-        return cls(path)
+        return cls(path, suite)
 
     def copy(self, path):
         run("cp", "-a", "--reflink=auto", self.path, path)
-        return Root(path)
+        return Root(path, self.suite)
 
     def run(self, script, *, own_network=True):
         """What the script starts ends with it."""

@@ -26,9 +26,12 @@ def test_the_first_command_of_the_readme(checkout):
     assert "fence" in checkout.said and checkout.said.count(" ready ") == 3, checkout.said
 
 
-def test_lintian_is_content(packages, checkout):
-    checkout.install("lintian")
-    said = checkout.run("lintian --allow-root --fail-on error,warning /rukun_*.changes")
+def test_lintian_is_content(bare, packages):
+    root = bare.copy(bare.path.parent / "lintian")
+    root.install("lintian")
+    for path in packages.glob("*.deb"):
+        shutil.copy(path, root.path / "tmp")
+    said = root.run("lintian --allow-root --fail-on error,warning /tmp/*.deb")
     assert not [line for line in said.splitlines() if line[:2] in ("E:", "W:")]
 
 

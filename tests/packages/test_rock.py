@@ -1,4 +1,4 @@
-"""The rock, as luarocks builds it from a checkout, under each Lua."""
+"""The rock, as luarocks installs it from dist/, under each Lua."""
 
 import os
 import pathlib
@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from roots import ROOT, place_sources
+from roots import ROOT, artifact
 
 from harness.rukun_cluster import Cluster
 
@@ -15,13 +15,6 @@ ROCKSPEC = "bindings/lua/rukun-scm-1.rockspec"
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(
     shutil.which("luarocks") is None, reason="luarocks is not installed")]
-
-
-@pytest.fixture(scope="module")
-def source(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("rock") / "source"
-    place_sources(folder)
-    return folder
 
 
 @pytest.fixture(scope="module")
@@ -36,9 +29,10 @@ def test_lint():
 
 @pytest.mark.parametrize("version, programs", [("5.1", ["lua5.1", "luajit"]),
                                                ("5.4", ["lua5.4"])])
-def test_it_builds_and_works(source, cluster, tmp_path, version, programs):
-    made = subprocess.run(["luarocks", "--lua-version", version, "--tree", tmp_path, "make",
-                           ROCKSPEC], cwd=source, text=True, capture_output=True, timeout=900)
+def test_it_builds_and_works(cluster, tmp_path, version, programs):
+    made = subprocess.run(["luarocks", "--lua-version", version, "--tree", tmp_path, "install",
+                           artifact("*.src.rock")], cwd=tmp_path, text=True, capture_output=True,
+                          timeout=900)
     assert made.returncode == 0, made.stdout[-2000:] + made.stderr[-2000:]
     share, lib = tmp_path / "share/lua" / version, tmp_path / "lib/lua" / version
     environment = dict(os.environ, LUA_PATH=f"{share}/?.lua;{share}/?/init.lua",

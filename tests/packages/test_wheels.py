@@ -5,9 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from roots import JOBS, ROOT, place_sources, run
-
-from harness.rukun_cluster import Cluster
+from roots import DIST, JOBS, ROOT, artifact, documented, examples, run
 
 pytestmark = pytest.mark.slow
 
@@ -29,22 +27,14 @@ ADAPTERS = """if True:
 """
 
 
-def examples(page, language):
-    return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
-
-
-@pytest.fixture(scope="module")
-def nodes():
-    with Cluster() as cluster:
-        yield cluster.wait_ready().nodes[0].rpc
-
-
 def test_each_interpreter(wheels, nodes, tmp_path):
     """Those from 3.9 on that this machine has."""
-    for version, (python, wheel) in wheels.items():
+    install = documented("docs/operations/install.md", "--find-links dist")
+    (tmp_path / "dist").symlink_to(DIST)
+    for version, (python, _) in wheels.items():
         folder = tmp_path / version
         run(python, "-m", "venv", folder)
-        run(folder / "bin/pip", "-q", "install", "--no-index", wheel)
+        run("bash", "-ec", f". {folder}/bin/activate\n{install}", cwd=tmp_path)
         done = subprocess.run([folder / "bin/python", JOBS / "job.py"], cwd=tmp_path, text=True,
                               capture_output=True, env={"RUKUN_ENDPOINTS": nodes}, timeout=60)
         assert (done.stdout, done.returncode) == ("python done\n", 0), version + done.stderr
@@ -61,7 +51,7 @@ def test_python_and_the_wheels_are_enough(bare, wheels):
         pytest.skip(f"no Python {version} here makes a wheel")
     python, sdk = wheels[version]
     home = root.path / "root"
-    (server,) = sdk.parent.glob("rukun_server-*-py3-none-manylinux*.whl")
+    server = artifact("rukun_server-*-py3-none-manylinux*.whl")
     for path in (sdk, server, JOBS / "job.py"):
         shutil.copy(path, home)
     run(python, "-m", "pip", "-q", "download", "-d", home / "index", "pytest")
@@ -88,13 +78,8 @@ def test_python_and_the_wheels_are_enough(bare, wheels):
         assert line in said
 
 
-def test_the_address_of_a_repository(nodes, tmp_path):
+def test_the_address_of_a_repository(repository, nodes, tmp_path):
     """As people install what has no package, with the build tools that pip fetches."""
-    repository = tmp_path / "repository"
-    place_sources(repository)
-    git = ["git", "-C", repository, "-c", "user.name=a", "-c", "user.email=a@example.org"]
-    for words in (["init", "-q"], ["add", "."], ["commit", "-q", "-m", "all"]):
-        run(*git, *words)
     run("/usr/bin/python3", "-m", "venv", tmp_path / "v")
     log = run(tmp_path / "v/bin/pip", "install", "-vv",
               f"rukun[celery,django] @ git+file://localhost{repository}")
