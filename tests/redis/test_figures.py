@@ -2,6 +2,7 @@
 told as the embedded engine tells it."""
 import hashlib
 import re
+import time
 
 import pytest
 from harness.redis_server import Cluster as RedisCluster
@@ -283,3 +284,20 @@ def test_what_expired_is_counted_off(nodes):
     ok(nodes["n2"], "/cache/put", cache="brief", k="stays", v="x" * 100)
     wait_until(lambda: ok(nodes["n3"], "/cache/stats", cache="brief")["entries"] == 1, 40,
                "those that expired are gone")
+
+
+@pytest.mark.full
+def test_many_changed_topics_are_read_slowly_unless_a_request_waits(redis):
+    flags = ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{redis.port}"]
+    with Cluster(1, flags=flags) as cluster:
+        cluster.wait_ready()
+        began = time.monotonic()
+        with cluster["n1"].connect() as rpc:
+            for first in range(0, 2000, 200):
+                for number in [rpc.send("queue.publish", topic=f"t{first + i}", data=1)
+                               for i in range(200)]:
+                    rpc.wait(number)
+        wait_until(lambda: redis("HLEN", "{q:topics}:lines") > 700, timeout=60, what="a third")
+        # The burst, and per second 32 changed topics and 64 whose timers are checked.
+        assert redis("HLEN", "{q:topics}:lines") <= 258 + 96 * (time.monotonic() - began + 2)
+        assert ok(cluster["n1"], "/queue/stats")["ready"] == 2000

@@ -8,8 +8,11 @@
 enum {
     NOTE_MS = 1000,
     NOTE_TOPICS = 256, /* that changed, in one go */
-    ROUNDS_MAX = 16,   /* that a call waits for */
-    NOTE_MAX = 1024,   /* lines in one script, those of the sweep included */
+    /* Per second while no request waits. Reading a topic costs Redis as much as a queue
+     * cycle, so only a burst of up to NOTE_TOPICS is read faster. */
+    NOTE_RATE = 32,
+    ROUNDS_MAX = 16, /* that a call waits for */
+    NOTE_MAX = 1024, /* lines in one script, those of the sweep included */
     NOTE_DEADLINE_MS = 5000,
 };
 
@@ -151,9 +154,16 @@ static void serve_wanted(struct rk_noting *noting)
 static void take_changed(struct rk_store *store)
 {
     struct rk_noting *noting = &store->queues->noting;
-    noting->next_ms = rk_store_now() + NOTE_MS;
+    uint64_t now = rk_store_now();
+    uint64_t full_ms = noting->burst_full_ms > now ? noting->burst_full_ms : now;
+    bool is_wanted = !rk_list_is_empty(&noting->wanted);
+    noting->next_ms = now + NOTE_MS;
     noting->asking++; /* so that no answer is the last one before all have begun */
     for (int i = 0; i < NOTE_TOPICS && !rk_list_is_empty(&noting->changed); i++) {
+        if (!is_wanted) {
+            if ((full_ms - now) * NOTE_RATE >= NOTE_TOPICS * NOTE_MS) break;
+            noting->burst_full_ms = full_ms += NOTE_MS / NOTE_RATE;
+        }
         struct rk_store_topic *topic =
             RK_CONTAINER(noting->changed.next, struct rk_store_topic, changed);
         rk_list_remove(&topic->changed);

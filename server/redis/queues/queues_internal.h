@@ -63,10 +63,11 @@ struct rk_noting {
     struct rk_list wanted;  /* calls that wait until what changed before them is noted, */
     struct rk_list served;  /* and those for which that is under way */
     uint64_t next_ms;
-    uint32_t rounds;  /* that were not enough for those in wanted */
-    uint32_t asking;  /* topics that are being asked */
-    bool is_noting;   /* their lines are being written */
-    uint64_t missing; /* topics of which Redis has no line yet */
+    uint64_t burst_full_ms; /* from then on, a whole burst of topics may be read again */
+    uint32_t rounds;        /* that were not enough for those in wanted */
+    uint32_t asking;        /* topics that are being asked */
+    bool is_noting;         /* their lines are being written */
+    uint64_t missing;       /* topics of which Redis has no line yet */
     struct rk_arena arena;
     struct rk_slice *args;  /* owned: of the next script, */
     struct rk_slice *lines; /* in which these are names and lines by turns */
