@@ -288,16 +288,24 @@ def test_what_expired_is_counted_off(nodes):
 
 @pytest.mark.full
 def test_many_changed_topics_are_read_slowly_unless_a_request_waits(redis):
-    flags = ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{redis.port}"]
-    with Cluster(1, flags=flags) as cluster:
-        cluster.wait_ready()
-        began = time.monotonic()
-        with cluster["n1"].connect() as rpc:
+    def publish_to_all(node):
+        with node.connect() as rpc:
             for first in range(0, 2000, 200):
                 for number in [rpc.send("queue.publish", topic=f"t{first + i}", data=1)
                                for i in range(200)]:
                     rpc.wait(number)
-        wait_until(lambda: redis("HLEN", "{q:topics}:lines") > 700, timeout=60, what="a third")
+
+    def topics_read_again():
+        return int(redis("HGET", "{q:topics}:lines", "").split()[1]) - 2000
+
+    flags = ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{redis.port}"]
+    with Cluster(1, flags=flags) as cluster:
+        node = cluster.wait_ready()["n1"]
+        publish_to_all(node)
+        assert ok(node, "/queue/stats")["ready"] == 2000
+        began = time.monotonic()
+        publish_to_all(node)
+        wait_until(lambda: topics_read_again() > 800, timeout=60, what="800 topics are read")
         # The burst, and per second 32 changed topics and 64 whose timers are checked.
-        assert redis("HLEN", "{q:topics}:lines") <= 258 + 96 * (time.monotonic() - began + 2)
-        assert ok(cluster["n1"], "/queue/stats")["ready"] == 2000
+        assert topics_read_again() <= 260 + 96 * (time.monotonic() - began + 2)
+        assert ok(node, "/queue/stats")["ready"] == 4000
