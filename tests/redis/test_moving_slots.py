@@ -296,6 +296,8 @@ def test_nothing_is_lost_while_a_slot_moves(cluster, move, tmp_path):
             info = node.post("/queue/info", {"topic": topic}).data
             assert (info["ready"], info["in_flight"], info["delayed"]) == (0, 0, 0), info
             base = "q:{mv}" + ("" if topic == "mv" else topic.replace("{", "%7B").replace("}", "%7D"))
+            # This moves the counters of a summary back to the hash.
+            assert node.post("/queue/resume", {"topic": topic}).status == 200
             assert owner("HGET", f"{base}:info", "poppable") == "0"
             assert owner("EXISTS", base, f"{base}:state", f"{base}:msg", f"{base}:due") == 0
         assert sum(node.post("/queue/info", {"topic": topic})["dead"]
