@@ -303,9 +303,12 @@ def test_many_changed_topics_are_read_slowly_unless_a_request_waits(redis):
         node = cluster.wait_ready()["n1"]
         publish_to_all(node)
         assert ok(node, "/queue/stats")["ready"] == 2000
-        began = time.monotonic()
         publish_to_all(node)
-        wait_until(lambda: topics_read_again() > 800, timeout=60, what="800 topics are read")
-        # The burst, and per second 32 changed topics and 64 whose timers are checked.
-        assert topics_read_again() <= 260 + 96 * (time.monotonic() - began + 2)
+        # The burst, and a larger check for the topics that were new, come first.
+        wait_until(lambda: topics_read_again() > 900, timeout=60, what="the burst is over")
+        began, first = time.monotonic(), topics_read_again()
+        wait_until(lambda: topics_read_again() > first + 600, timeout=60, what="more are read")
+        # This outlasts the 5 s between the node's own samples of the totals.
+        # Per second, 32 changed topics and 64 whose timers are checked.
+        assert topics_read_again() - first <= 97 * (time.monotonic() - began + 2)
         assert ok(node, "/queue/stats")["ready"] == 4000

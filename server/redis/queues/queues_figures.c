@@ -169,6 +169,7 @@ static void take_changed(struct rk_store *store)
         rk_list_remove(&topic->changed);
         if (!rk_topic_note(store, topic->name, false)) break;
     }
+    noting->is_behind = !rk_list_is_empty(&noting->changed);
     serve_wanted(noting);
     noting->asking--;
     go_on(store);
@@ -201,7 +202,10 @@ void rk_figures_start(struct rk_ask *call)
 {
     struct rk_store *store = call->store;
     struct rk_noting *noting = &store->queues->noting;
-    if (rk_list_is_empty(&noting->changed) && noting->count == 0 && !is_busy(noting)) {
+    /* Every node samples the totals for its charts, which must not defeat NOTE_RATE. */
+    bool may_lag = noting->is_behind && call->request.consistency == RK_CONSISTENCY_LOCAL;
+    if (may_lag ||
+        (rk_list_is_empty(&noting->changed) && noting->count == 0 && !is_busy(noting))) {
         rk_figures_read(call);
         return;
     }

@@ -68,6 +68,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
     call->request.seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
     call->request.has_wide_limits = request->has_wide_limits;
+    call->request.consistency = request->consistency;
     if (status == RK_OK && request->scope.count > 0)
         status = scope_copy(call, request->scope);
     if (status != RK_OK || request->op != RK_OP_QUEUE_FIND) return status;
