@@ -178,8 +178,11 @@ static void node_init(struct node *node, const char *query)
         .redis = node->world.redis,
         .prefix = "",
         .wait = node->world.url.wait,
-        .io = {node, on_reply, on_log, cluster_of, leads_none, NULL, NULL, NULL, NULL, NULL,
-               NULL, NULL, NULL},
+        .io = {.context = node,
+               .reply = on_reply,
+               .log = on_log,
+               .cluster = cluster_of,
+               .leads = leads_none},
     };
     const struct rk_redis_caches_options caches = {
         .struct_size = sizeof(caches),
