@@ -90,6 +90,15 @@ def shutdown():
         own.check()
 
 
+def lingering():
+    """An interpreter exits while a thread of rukun.aio has delivered its result but still runs."""
+    run("""if True:
+        import concurrent.futures, time
+        set_result = concurrent.futures.Future.set_result
+        concurrent.futures.Future.set_result = lambda *given: (set_result(*given), time.sleep(1))
+    \n""" + APPLICATION)
+
+
 def isolated():
     """Python 3.12 and later reject the extension in an interpreter with its own GIL."""
     if sys.version_info < (3, 12):
@@ -109,7 +118,8 @@ def isolated():
     exec(APPLICATION, {})
 
 
-SCENARIOS = {each.__name__: each for each in (restarts, exceptions, threads, shutdown, isolated)}
+SCENARIOS = {each.__name__: each
+             for each in (restarts, exceptions, threads, shutdown, lingering, isolated)}
 
 if __name__ == "__main__":
     signal.alarm(120)  # a deadlock on the GIL ends no other way

@@ -17,7 +17,7 @@ def environment():
                             "RUKUN_ENDPOINTS": nodes.wait_ready().nodes[0].rpc}
 
 
-@pytest.mark.parametrize("scenario", ["restarts", "exceptions", "threads", "shutdown"])
+@pytest.mark.parametrize("scenario", ["restarts", "exceptions", "threads", "shutdown", "lingering"])
 def test_scenario(environment, scenario):
     done = subprocess.run([sys.executable, "-B", subinterpreters.__file__, scenario],
                           env=environment, capture_output=True, text=True)

@@ -38,7 +38,7 @@ def test_each_interpreter(wheels, nodes, tmp_path):
         done = subprocess.run([folder / "bin/python", JOBS / "job.py"], cwd=tmp_path, text=True,
                               capture_output=True, env={"RUKUN_ENDPOINTS": nodes}, timeout=60)
         assert (done.stdout, done.returncode) == ("python done\n", 0), version + done.stderr
-        for scenario in ("restarts", "exceptions", "threads", "shutdown", "isolated"):
+        for scenario in ("restarts", "exceptions", "threads", "shutdown", "lingering", "isolated"):
             run(folder / "bin/python", SUBINTERPRETERS, scenario, env={"RUKUN_ENDPOINTS": nodes})
 
 

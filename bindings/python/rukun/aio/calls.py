@@ -250,7 +250,8 @@ def _start_thread(function: Callable[[], R]) -> asyncio.Future[R]:
         except BaseException as error:
             future.set_exception(error)
 
-    threading.Thread(target=run, name="rukun-aio", daemon=True).start()
+    # Python aborts the process if a sub-interpreter exits while it has a daemon thread.
+    threading.Thread(target=run, name="rukun-aio", daemon=not _rukun.in_subinterpreter()).start()
     return asyncio.wrap_future(future)
 
 
