@@ -418,6 +418,16 @@ def test_cache_add(call):
     assert ok(call("cache.get", key=key))["value"] == -5
 
 
+def test_a_consume_finds_a_message_behind_many_expired_ones(cluster):
+    call, topic = RpcCaller(cluster["n1"]), unique("topic")
+    for _ in range(8):
+        ok(call("queue.publish", topic=topic, messages=[{"data": 0, "ttl_ms": 1500}] * 1000))
+    ok(call("queue.publish", topic=topic, data="live"))
+    time.sleep(1.6)  # polling the topic would remove the expired messages
+    found = ok(call("queue.consume", topic=topic, max=10, deadline_ms=LONG_MS))
+    assert [message["message"] for message in found["messages"]] == ["live"]
+
+
 def test_cache_ttl(call):
     key = unique("key")
     began = time.monotonic()

@@ -240,6 +240,15 @@ static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
     return true;
 }
 
+/* One script handles a limited number of expired timers, and a message may be behind the
+ * rest. A consume that cannot wait for it repeats the script for up to half of its
+ * deadline. */
+static bool may_look_again(const struct rk_ask *call, uint64_t now)
+{
+    return !call->is_dropped && call->wait_ms <= now &&
+           now < call->came_ms + (call->deadline_ms - call->came_ms) / 2;
+}
+
 static void looked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
@@ -253,6 +262,12 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
         return;
     }
     uint64_t now = rk_store_now();
+    int64_t due =
+        reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
+    if (due == 0 && may_look_again(call, now)) {
+        look(call);
+        return;
+    }
     if (call->is_dropped || call->wait_ms <= now) {
         struct rk_reply out = {0};
         out.is_bulk = RK_HAS(&call->request, MAX);
@@ -264,8 +279,6 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     }
     park(call);
     /* A timer that ran out a moment ago is carried out by the next look. */
-    int64_t due =
-        reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
     if (due >= 0) look_by(store, topic, now + (uint64_t)due + 1);
     look_if_woken(store, topic);
 }
