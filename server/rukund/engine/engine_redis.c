@@ -562,17 +562,9 @@ static void print_durability(struct rk_engine *base, struct rk_buf *out)
 
 static void figures(struct rk_engine *base, struct rk_figures *out, uint32_t max)
 {
-    struct rk_store_figures topics;
+    const struct rk_redis_sources sources = sources_of(base);
     want_known(redis_of(base));
-    rk_store_figures(redis_of(base)->store, max, &topics);
-    for (uint32_t i = 0; i < topics.topic_count; i++) {
-        out->topics[i] = topics.topics[i];
-        if (out->topics[i].oldest_ms != 0) out->topics[i].oldest_ms += topics.age_ms;
-    }
-    out->topic_count = topics.topic_count;
-    out->topic_totals = topics.totals;
-    out->topics_all = topics.topics_all;
-    out->cache_count = rk_redis_caches_figures(redis_of(base)->caches, max, out->caches);
+    rk_redis_figures(&sources, out, max);
 }
 
 static void print_metrics(struct rk_engine *base, struct rk_buf *out)

@@ -3,6 +3,7 @@
 #include "redis/caches/caches.h"
 #include "redis/queues/store.h"
 #include "rukund/engine/lock_store.h"
+#include "rukund/metrics/figures.h"
 #include "rukund/metrics/metrics.h"
 
 /* What Redis promises of a write that it answered: the least that any master does. */
@@ -109,4 +110,19 @@ void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         rk_metrics_print_one(out, rows[i].name, rows[i].value);
     print_durability_metric(from, out);
+}
+
+void rk_redis_figures(const struct rk_redis_sources *from, struct rk_figures *out,
+                      uint32_t max)
+{
+    struct rk_store_figures topics;
+    rk_store_figures(from->store, max, &topics);
+    for (uint32_t i = 0; i < topics.topic_count; i++) {
+        out->topics[i] = topics.topics[i];
+        if (out->topics[i].oldest_ms != 0) out->topics[i].oldest_ms += topics.age_ms;
+    }
+    out->topic_count = topics.topic_count;
+    out->topic_totals = topics.totals;
+    out->topics_all = topics.topics_all;
+    out->cache_count = rk_redis_caches_figures(from->caches, max, out->caches);
 }

@@ -5,6 +5,7 @@
 
 #include "host/host.h"
 
+struct rk_figures;
 struct rk_lock_store;
 struct rk_redis;
 struct rk_redis_caches;
@@ -23,4 +24,7 @@ struct rk_redis_sources { /* all borrowed */
 void rk_redis_print_durability(const struct rk_redis_sources *from, struct rk_buf *out);
 /* The engine's part of /metrics. */
 void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *out);
+/* The statistics of the largest `max` topics and caches. */
+void rk_redis_figures(const struct rk_redis_sources *from, struct rk_figures *out,
+                      uint32_t max);
 #endif
