@@ -153,6 +153,9 @@ struct rk_request {
     /* For protocol adapters; never on the wire or in the log. rk_request_check then accepts
      * a visibility_ms of 0 and header values of up to RK_VALUE_MAX bytes. */
     bool has_wide_limits;
+    /* Set by the receiving node: the request is small, and its connection sends no bulk
+     * traffic. It may overtake the requests of connections that do. */
+    bool is_light;
 
     /* Names. */
     struct rk_slice resource;

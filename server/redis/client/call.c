@@ -64,8 +64,9 @@ void rk_redis_call_unlink(struct rk_redis *redis, struct rk_redis_call *call)
 {
     struct rk_redis_link *link = call->link;
     if (call->place == CALL_SENT) {
-        link->sent_count--;
-        link->sent_bytes -= rk_redis_call_size(call);
+        struct rk_redis_lane *lane = rk_redis_lane_of(link, call);
+        lane->sent_count--;
+        lane->sent_bytes -= rk_redis_call_size(call);
     }
     (void)redis;
     rk_list_remove(&call->link_in);

@@ -151,18 +151,8 @@ static void reroute(struct rk_redis *redis, struct rk_redis_link *link)
 {
     struct rk_list waiting;
     rk_list_init(&waiting);
-    while (!rk_list_is_empty(&link->waiting)) {
-        struct rk_list *first = rk_list_first(&link->waiting);
-        rk_list_remove(first);
-        rk_list_push_back(&waiting, first);
-    }
-    while (!rk_list_is_empty(&waiting)) {
-        struct rk_redis_call *call =
-            RK_CONTAINER(rk_list_first(&waiting), struct rk_redis_call, link_in);
-        rk_redis_call_unlink(redis, call);
-        call->is_asking = false;
-        rk_redis_route(redis, call);
-    }
+    rk_redis_link_take_waiting(link, &waiting);
+    rk_redis_route_all(redis, &waiting);
 }
 
 /* A node that left the Cluster may live on, and no message reaches it any more. */

@@ -22,7 +22,6 @@ enum {
     STEADY_US = 5 * SECOND_US, /* up for so long: it worked */
     STUCK_US = SECOND_US,      /* silent for so long, with an answer overdue */
     IDLE_US = 10 * SECOND_US,  /* then a PING */
-    SHORT_US = 50000,          /* no memory: again then */
     LOG_AGAIN_US = 60 * SECOND_US,
     OUT_KEEP = 256 << 10,
     PROGRESS_MIN = 16 << 10, /* bytes of an upload between two checks */
@@ -38,7 +37,8 @@ struct rk_redis_link *rk_redis_link_new(struct rk_redis *redis,
     link->timer.is_link = true;
     rk_list_init(&link->in_dirty);
     rk_list_init(&link->in_doomed);
-    rk_list_init(&link->waiting);
+    rk_list_init(&link->urgent.waiting);
+    rk_list_init(&link->bulk.waiting);
     rk_list_init(&link->sent);
     rk_list_init(&link->held);
     rk_buf_init(&link->out);
@@ -96,7 +96,7 @@ static void lose_calls(struct rk_redis_link *link, const char *reason)
     struct rk_list waiting, ending;
     rk_list_init(&waiting);
     rk_list_init(&ending);
-    move_all(&waiting, &link->waiting);
+    rk_redis_link_take_waiting(link, &waiting);
     while (!rk_list_is_empty(&link->sent)) {
         struct rk_redis_call *call = first_call(&link->sent);
         if (call->kind != CALL_USER || call->is_over || call->may_repeat) {
@@ -106,12 +106,7 @@ static void lose_calls(struct rk_redis_link *link, const char *reason)
             rk_list_push_back(&ending, &call->link_in);
         }
     }
-    while (!rk_list_is_empty(&waiting)) {
-        struct rk_redis_call *call = first_call(&waiting);
-        rk_redis_call_unlink(redis, call);
-        call->is_asking = false;
-        rk_redis_route(redis, call);
-    }
+    rk_redis_route_all(redis, &waiting);
     move_all(&ending, &link->held);
     while (!rk_list_is_empty(&ending))
         rk_redis_lose(redis, first_call(&ending), reason);
@@ -209,8 +204,9 @@ static void note_sent(struct rk_redis_link *link, struct rk_redis_call *call)
     call->sent_us = rk_redis_now();
     call->sent_number = ++link->sent_number;
     rk_list_push_back(&link->sent, &call->link_in);
-    link->sent_count++;
-    link->sent_bytes += rk_redis_call_size(call);
+    struct rk_redis_lane *lane = rk_redis_lane_of(link, call);
+    lane->sent_count++;
+    lane->sent_bytes += rk_redis_call_size(call);
     link->redis->stats.sent++;
 }
 
@@ -294,7 +290,7 @@ static bool start_command(struct rk_redis_link *link, struct rk_redis_call *call
     return true;
 }
 
-static bool send_call(struct rk_redis_link *link, struct rk_redis_call *call)
+bool rk_redis_link_send(struct rk_redis_link *link, struct rk_redis_call *call)
 {
     if (call->script != NULL && call->has_text) choose_script_form(link, call);
     call->batch_count = 0;
@@ -303,36 +299,6 @@ static bool send_call(struct rk_redis_link *link, struct rk_redis_call *call)
     note_sent(link, call);
     touch(link);
     return true;
-}
-
-static bool has_room(const struct rk_redis_link *link, const struct rk_redis_call *call)
-{
-    if (link->state != LINK_UP || link->is_leaving) return false;
-    if (link->sent_count == 0) return true;
-    return link->sent_count < LINK_PIPELINE_MAX &&
-           link->sent_bytes + rk_redis_call_size(call) <= LINK_PIPELINE_BYTES_MAX;
-}
-
-void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call)
-{
-    call->link = link;
-    call->place = CALL_WAITING;
-    rk_list_push_back(&link->waiting, &call->link_in);
-    rk_redis_link_pump(link);
-}
-
-void rk_redis_link_pump(struct rk_redis_link *link)
-{
-    while (!rk_list_is_empty(&link->waiting)) {
-        struct rk_redis_call *call =
-            RK_CONTAINER(rk_list_first(&link->waiting), struct rk_redis_call, link_in);
-        if (!has_room(link, call)) return;
-        rk_list_remove(&call->link_in);
-        if (send_call(link, call)) continue;
-        rk_list_push_front(&link->waiting, &call->link_in);
-        rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + SHORT_US);
-        return;
-    }
 }
 
 /* One WAIT for all that left before it in this turn. */
@@ -508,7 +474,8 @@ static void note_upload(struct rk_redis_link *link, uint64_t now)
         link->upload.number = head->sent_number;
         link->upload.left = size;
     }
-    size_t behind = link->sent_bytes - size, unacknowledged = unacknowledged_size(link);
+    size_t behind = link->urgent.sent_bytes + link->bulk.sent_bytes - size;
+    size_t unacknowledged = unacknowledged_size(link);
     size_t left = unacknowledged > behind ? unacknowledged - behind : 0;
     if (left + PROGRESS_MIN > link->upload.left) return;
     link->upload.left = left;

@@ -20,14 +20,13 @@ struct event;
 struct link_lookup;
 
 enum {
-    LINK_PIPELINE_MAX = 1024,           /* commands sent and not answered */
-    LINK_PIPELINE_BYTES_MAX = 16 << 20, /* of them; one alone may be larger */
     LINK_SCRIPTS_MAX = 64,
     LINK_ADDRESSES_MAX = 8, /* of one name */
     CALL_TEXT_MAX = 128,
     CALL_BYTES_KEEP = 4096, /* memory that an idle call keeps */
     CALL_ANY_SLOT = RK_REDIS_SLOTS,
     SECOND_US = 1000000,
+    SHORT_US = 50000, /* the pause after an allocation has failed */
 };
 
 /* A Cluster that is to go by host names says so of a node that has none. */
@@ -57,7 +56,7 @@ enum call_kind {
 enum call_place {
     CALL_IDLE,    /* in redis->idle */
     CALL_QUEUED,  /* in redis->queue: no link for it is known */
-    CALL_WAITING, /* in link->waiting */
+    CALL_WAITING, /* in `waiting` of its lane of the link */
     CALL_SENT,    /* in link->sent */
     CALL_HELD,    /* in link->held: answered, WAIT is not */
     CALL_PAUSED,  /* in no list: its timer sends it again */
@@ -73,6 +72,7 @@ struct rk_redis_call {
     enum call_place place;
     bool is_over; /* done was called or is not wanted: only its answer is awaited */
     bool may_repeat;
+    bool is_urgent;
     bool is_open;   /* it was sent before, and how that ended is not known */
     bool is_asking; /* ASKING goes before it */
     bool has_text;  /* a script's: sent as EVAL */
@@ -127,6 +127,13 @@ struct rk_redis_headroom {
     bool is_reading;
 };
 
+/* The calls of one urgency at a link; see lanes.c. */
+struct rk_redis_lane {
+    struct rk_list waiting;
+    uint32_t sent_count;
+    size_t sent_bytes;
+};
+
 struct rk_redis_link {
     struct rk_redis_timer timer;
     enum rk_redis_kind kind; /* that a guide's server reports, or else that of the URL */
@@ -157,11 +164,10 @@ struct rk_redis_link {
         size_t size, reply_size;
     } batch; /* the last calls in `sent`; `out` has room for them, but not their bytes yet
               */
-    struct rk_list waiting;
+    struct rk_redis_lane urgent, bulk;
+    uint64_t urgent_us; /* when the last urgent call was sent */
     struct rk_list sent;
     struct rk_list held;
-    uint32_t sent_count;
-    size_t sent_bytes;
     uint64_t sent_number;
     uint64_t last_in_us;
     struct {
@@ -303,10 +309,8 @@ __attribute__((format(printf, 2, 3))) void rk_redis_link_fail(struct rk_redis_li
 void rk_redis_link_stop(struct rk_redis_link *link, const char *reason);
 /* No more commands; fails once all are answered. */
 void rk_redis_link_leave(struct rk_redis_link *link, const char *reason);
-/* Sends the call, or lets it wait here. */
-void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call);
-/* Sends what waits, as far as the pipeline takes it. */
-void rk_redis_link_pump(struct rk_redis_link *link);
+/* Appends a call that is in no list to the output. False without memory. */
+bool rk_redis_link_send(struct rk_redis_link *link, struct rk_redis_call *call);
 void rk_redis_link_flush(struct rk_redis_link *link);
 void rk_redis_link_timer(struct rk_redis_link *link, uint64_t now);
 /* A command of the link's own. False without memory. */
@@ -317,6 +321,22 @@ bool rk_redis_link_shout(struct rk_redis_link *link, uint32_t arg_count,
                          const char *const args[]);
 /* "host:port" into out. */
 void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *link);
+
+/* lanes.c */
+/* Sends the call, or lets it wait here. */
+void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call);
+/* Sends what waits, as far as the pipeline takes it. */
+void rk_redis_link_pump(struct rk_redis_link *link);
+/* Moves the waiting calls to the end of `to`. */
+void rk_redis_link_take_waiting(struct rk_redis_link *link, struct rk_list *to);
+/* Routes each call of such a list again. */
+void rk_redis_route_all(struct rk_redis *redis, struct rk_list *calls);
+
+static inline struct rk_redis_lane *rk_redis_lane_of(struct rk_redis_link *link,
+                                                     const struct rk_redis_call *call)
+{
+    return call->is_urgent ? &link->urgent : &link->bulk;
+}
 
 /* connect.c */
 /* Begins an attempt: resolves, connects, and greets. */

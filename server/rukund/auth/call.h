@@ -11,6 +11,7 @@ struct rk_access;
 enum {
     RK_TRACE_SIZE = 55, /* "00-<32 digits>-<16 digits>-<2 digits>" */
     RK_SUBJECT_MAX = 128,
+    RK_CALL_LIGHT_SIZE = 32 << 10, /* a larger request counts as bulk traffic */
 };
 
 /* Embedded in a protocol's own struct. The protocol sets the first group of fields. */
@@ -25,6 +26,7 @@ struct rk_call {
     struct rk_caller *client;     /* likewise, or NULL */
     const char *address; /* the client's IP address, borrowed like `trace`, or NULL */
     const char *trace;   /* the traceparent, borrowed during rk_calls_start, or NULL */
+    bool is_bulk;        /* its connection sends bulk traffic; see rk_request.is_light */
     bool is_internal;    /* the node's own: no access control, limits or auditing */
     bool
         must_forward; /* the client cannot follow a redirect, so --forward does not apply */

@@ -182,6 +182,7 @@ static void ask(struct rk_lock_store *store, rk_redis_done *done)
         .ask = {.done = done,
                 .context = store,
                 .deadline_ms = ASK_MS,
+                .is_urgent = true,
                 .wait_replicas = done == write_answered ? store->wait : 0}};
     if (store->args.is_starved || store->args.size > RK_REDIS_COMMAND_MAX) {
         ask_nothing(store, starved);
@@ -275,11 +276,13 @@ static void scan(struct rk_lock_store *store, struct rk_slice cursor)
     const struct rk_slice args[] = {RK_SLICE_LITERAL("HSCAN"), store->key_slices[1], cursor,
                                     RK_SLICE_LITERAL("COUNT"),
                                     rk_slice_of(count, (size_t)size)};
-    const struct rk_redis_command command = {
-        .args = args,
-        .arg_count = sizeof(args) / sizeof(args[0]),
-        .key = store->key_slices[1],
-        .ask = {.done = scan_answered, .context = store, .deadline_ms = ASK_MS}};
+    const struct rk_redis_command command = {.args = args,
+                                             .arg_count = sizeof(args) / sizeof(args[0]),
+                                             .key = store->key_slices[1],
+                                             .ask = {.done = scan_answered,
+                                                     .context = store,
+                                                     .deadline_ms = ASK_MS,
+                                                     .is_urgent = true}};
     store->asked = rk_redis_send(store->redis, &command);
     if (store->asked == 0) ask_nothing(store, starved);
 }

@@ -182,6 +182,16 @@ static void defer(struct rk_connection *connection)
     rk_stream_defer(&connection->stream);
 }
 
+bool rk_connection_note_request(struct rk_connection *connection, size_t size)
+{
+    const struct rk_reactor *reactor = connection->listener->services->reactor;
+    connection->has_bulk_requests =
+        (connection->has_bulk_requests && connection->busy_count > 0) ||
+        connection->busy_count >= REQUESTS_PER_ITERATION || size > RK_CALL_LIGHT_SIZE ||
+        reactor->start_us < connection->bulk_until_us;
+    return connection->has_bulk_requests;
+}
+
 static size_t on_data(struct rk_stream *stream, struct rk_slice in)
 {
     struct rk_connection *connection = connection_of(stream);

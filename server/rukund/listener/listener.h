@@ -145,6 +145,7 @@ struct rk_connection {
     uint64_t deadline_us;     /* for the first request */
     uint64_t bulk_until_us;   /* until then, its requests do not count as light */
     uint32_t busy_count;      /* requests in flight that do not wait; set by the protocol */
+    bool has_bulk_requests;   /* some of those may be bulk requests */
     struct rk_source *source; /* the address it counts against while unauthenticated */
     struct rk_login login;    /* the protocol may hold one here; closing logs it out */
     struct rk_doubt doubt;    /* while rk_connection_login waits */
@@ -190,6 +191,10 @@ void rk_listeners_free(struct rk_listeners *listeners);
 /* Applies backpressure: pauses or resumes reading. It runs after each `read` and when the
  * output drains. Call it whenever else the result of `flow` may have changed. */
 void rk_connection_update(struct rk_connection *connection);
+/* Call this before counting a request in busy_count. Returns whether it is bulk traffic.
+ * The requests after it are too while any are in flight, so that they do not overtake it.
+ */
+bool rk_connection_note_request(struct rk_connection *connection, size_t size);
 /* Authenticates by token, or by client certificate if the token is empty. On RK_OK, *out
  * may still be an anonymous login. RK_EBUSY: this node may not know the token yet, so
  * reading pauses; call again after `login_ready`. Otherwise *problem has the response. */

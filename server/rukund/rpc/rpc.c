@@ -256,6 +256,8 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->call.login = &connection->base.login;
     call->call.client = connection->base.client;
     call->call.address = connection->base.address;
+    call->call.is_bulk =
+        rk_connection_note_request(&connection->base, message->params.size);
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;
