@@ -30,6 +30,7 @@ struct sim_schedules {
     bool is_on, is_supported;
     uint64_t seen_at; /* the group time of the last state that was seen */
     struct period created[COUNT];
+    uint64_t planned[COUNT]; /* the group time of the first firing that was seen as next */
     bool is_paused;
     struct period pauses[PAUSES_MAX];
     uint32_t pause_count;
@@ -133,6 +134,9 @@ void schedules_state(struct sim_node *node)
         uint32_t at = index_of(reply.schedules[i].name);
         if (schedules->created[at].to == 0)
             schedules->created[at] = (struct period){schedules->seen_at, now};
+        if (schedules->planned[at] == 0 && reply.schedules[i].next_at != 0)
+            schedules->planned[at] =
+                rk_calendar_group_time(machine, reply.schedules[i].next_at);
         if (at == TOGGLED)
             note_pause(schedules, reply.schedules[i].paused, now,
                        rk_host_group_time(node->host, 0));
@@ -167,12 +171,12 @@ static uint64_t group_time_of(const struct sim_schedules *schedules, uint32_t at
                               uint64_t last, uint64_t reported,
                               const struct rk_machine *machine)
 {
-    uint64_t best = UINT64_MAX;
+    uint64_t best = UINT64_MAX, period_ms = definitions[at].period_ms;
+    uint64_t in_phase = last != 0 ? last : schedules->planned[at];
     for (uint32_t i = 0; i <= schedules->correction_count; i++) {
         uint64_t time = reported - (uint64_t)schedules->offsets[i];
-        bool is_next = last != 0
-                           ? time > last && (time - last) % definitions[at].period_ms == 0
-                           : time > schedules->created[at].from;
+        bool is_next = time > (last != 0 ? last : schedules->created[at].from) &&
+                       (in_phase == 0 || time % period_ms == in_phase % period_ms);
         /* A correction can be applied after the firing that follows it was sent. */
         if (is_next && rk_calendar_timestamp(machine, time) == reported) return time;
         if (is_next && time < best) best = time;
