@@ -134,6 +134,12 @@ struct rk_position {
 #define RK_HAS(request, field)                                                             \
     (((request)->given[RK_FIELD_##field / 64] & RK_FIELD_BIT_##field) != 0)
 
+enum rk_traffic {
+    RK_TRAFFIC_INTERNAL,
+    RK_TRAFFIC_LIGHT, /* a small request of a connection that sends no bulk traffic */
+    RK_TRAFFIC_BULK,  /* the other kinds may overtake it */
+};
+
 struct rk_request {
     enum rk_op op;
     union {
@@ -153,9 +159,7 @@ struct rk_request {
     /* For protocol adapters; never on the wire or in the log. rk_request_check then accepts
      * a visibility_ms of 0 and header values of up to RK_VALUE_MAX bytes. */
     bool has_wide_limits;
-    /* Set by the receiving node: the request is small, and its connection sends no bulk
-     * traffic. It may overtake the requests of connections that do. */
-    bool is_light;
+    uint8_t traffic; /* enum rk_traffic; set by the receiving node, and local to it */
 
     /* Names. */
     struct rk_slice resource;

@@ -185,7 +185,8 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
                     call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
                 .may_repeat = !is_write || call->client.size != 0 ||
                               call->request.op == RK_OP_CACHE_TOUCH,
-                .is_urgent = call->request.is_light,
+                .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
+                .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
                 .wait_replicas = is_write ? caches->wait : 0},
     };
     part->asked_ms = now;
@@ -295,7 +296,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
         call->request.contains.size != request->contains.size)
         return RK_ENOMEM;
     call->seq = request->seq;
-    call->request.is_light = request->is_light;
+    call->request.traffic = request->traffic;
     uint32_t count = call->request.keys.count != 0 ? call->request.keys.count : 1;
     call->parts = rk_arena_calloc(&call->arena, count, sizeof(*call->parts));
     call->entries = rk_arena_calloc(&call->arena, count, sizeof(*call->entries));

@@ -134,6 +134,7 @@ static void hash_send(struct rk_cache_call *call, const struct rk_slice args[3],
         .context = part,
         .deadline_ms = call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
         .may_repeat = true,
+        .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
         .wait_replicas = caches->wait};
     if (call->request.op == RK_OP_CACHE_DROP) {
         const struct rk_slice words[] = {RK_SLICE_LITERAL("HDEL"), args[0], args[1],

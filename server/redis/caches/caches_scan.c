@@ -185,6 +185,7 @@ void rk_cache_scan_ask(struct rk_cache_call *call, uint32_t key_count, rk_redis_
                 .deadline_ms =
                     call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
                 .may_repeat = true,
+                .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
                 .node = call->scan_node},
     };
     call->scan = pattern->is_failed ? 0 : rk_redis_send(caches->redis, &command);

@@ -231,5 +231,6 @@ void rk_redis_link_close(struct rk_redis_link *link)
     link->is_leaving = false;
     link->is_overdue = false;
     link->pinged_us = 0;
+    link->round_trip_us = link->wait_us = 0;
     link->asked = link->confirmed = 0;
 }

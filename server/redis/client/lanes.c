@@ -6,32 +6,43 @@
  * starve. */
 #include "redis/client/redis_internal.h"
 
-enum { NARROW_US = 50000 }; /* how long an urgent call narrows the bulk window */
-
-/* The limit on a lane's calls in flight. A single call may be larger. */
-struct window {
-    uint32_t count;
-    size_t size;
+enum {
+    WIDE_COUNT = 1024,    /* of a lane's calls in flight */
+    WIDE_SIZE = 16 << 20, /* of those; a single call may be larger */
+    /* The narrow window is one batch, and one more for each STEP_US of network delay. The
+     * delay thus cannot limit bulk throughput to less than a batch per step. */
+    NARROW_COUNT = 64,
+    NARROW_SIZE = 128 << 10,
+    STEP_US = 500,
+    NARROW_US = 50000, /* how long an urgent call narrows the bulk window */
+    PATIENCE_US =
+        SECOND_US, /* a bulk call that has waited this long gets the wide window */
 };
-
-static const struct window wide = {1024, 16 << 20};
-/* One batch. A smaller window would cost throughput wherever Redis is on another host. */
-static const struct window narrow = {64, 128 << 10};
-
-static bool fits(const struct rk_redis_lane *lane, const struct rk_redis_call *call,
-                 const struct window *window)
-{
-    return lane->sent_count == 0 ||
-           (lane->sent_count < window->count &&
-            lane->sent_bytes + rk_redis_call_size(call) <= window->size);
-}
 
 static bool may_send(struct rk_redis_link *link, const struct rk_redis_call *call)
 {
     const struct rk_redis_lane *lane = rk_redis_lane_of(link, call);
-    if (fits(lane, call, &narrow)) return true;
-    return fits(lane, call, &wide) &&
-           (call->is_urgent || rk_redis_now() >= link->urgent_us + NARROW_US);
+    size_t size = lane->sent_bytes + rk_redis_call_size(call);
+    if (lane->sent_count == 0) return true;
+    if (lane->sent_count >= WIDE_COUNT || size > WIDE_SIZE) return false;
+    if (!call->is_bulk) return true;
+    uint64_t batches = 1 + (link->round_trip_us + link->wait_us) / STEP_US;
+    if (lane->sent_count < batches * NARROW_COUNT && size <= batches * NARROW_SIZE)
+        return true;
+    uint64_t now = rk_redis_now();
+    return now >= link->urgent_us + NARROW_US || now >= call->sent_us + PATIENCE_US;
+}
+
+/* Neither time includes the queue in Redis, so a wider window does not widen itself. */
+void rk_redis_link_time(struct rk_redis_link *link, const struct rk_redis_call *call)
+{
+    uint64_t now = link->last_in_us;
+    if (now > call->sent_us &&
+        (link->round_trip_us == 0 || now - call->sent_us < link->round_trip_us))
+        link->round_trip_us = now - call->sent_us;
+    if (call->kind == CALL_WAIT && call->sent_us <= link->answered_us)
+        link->wait_us = (7 * link->wait_us + now - link->answered_us) / 8;
+    link->answered_us = now;
 }
 
 static struct rk_redis_call *first_call(struct rk_list *calls)
@@ -57,7 +68,7 @@ static void pump_lane(struct rk_redis_link *link, struct rk_redis_lane *lane)
 void rk_redis_link_pump(struct rk_redis_link *link)
 {
     if (link->state != LINK_UP || link->is_leaving) return;
-    pump_lane(link, &link->urgent);
+    pump_lane(link, &link->normal);
     pump_lane(link, &link->bulk);
 }
 
@@ -65,6 +76,7 @@ void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call)
 {
     call->link = link;
     call->place = CALL_WAITING;
+    if (call->is_bulk) call->sent_us = rk_redis_now();
     rk_list_push_back(&rk_redis_lane_of(link, call)->waiting, &call->link_in);
     rk_redis_link_pump(link);
 }
@@ -80,7 +92,7 @@ static void take_lane(struct rk_redis_lane *lane, struct rk_list *to)
 
 void rk_redis_link_take_waiting(struct rk_redis_link *link, struct rk_list *to)
 {
-    take_lane(&link->urgent, to);
+    take_lane(&link->normal, to);
     take_lane(&link->bulk, to);
 }
 

@@ -37,7 +37,7 @@ struct rk_redis_link *rk_redis_link_new(struct rk_redis *redis,
     link->timer.is_link = true;
     rk_list_init(&link->in_dirty);
     rk_list_init(&link->in_doomed);
-    rk_list_init(&link->urgent.waiting);
+    rk_list_init(&link->normal.waiting);
     rk_list_init(&link->bulk.waiting);
     rk_list_init(&link->sent);
     rk_list_init(&link->held);
@@ -362,6 +362,7 @@ static void take_answer(struct rk_redis_link *link, const struct redisReply *rep
     struct rk_redis *redis = link->redis;
     struct rk_redis_call *call =
         RK_CONTAINER(rk_list_first(&link->sent), struct rk_redis_call, link_in);
+    rk_redis_link_time(link, call);
     if (call->batch_count != 0) {
         rk_redis_batch_answer(link, reply);
         return;
@@ -474,7 +475,7 @@ static void note_upload(struct rk_redis_link *link, uint64_t now)
         link->upload.number = head->sent_number;
         link->upload.left = size;
     }
-    size_t behind = link->urgent.sent_bytes + link->bulk.sent_bytes - size;
+    size_t behind = link->normal.sent_bytes + link->bulk.sent_bytes - size;
     size_t unacknowledged = unacknowledged_size(link);
     size_t left = unacknowledged > behind ? unacknowledged - behind : 0;
     if (left + PROGRESS_MIN > link->upload.left) return;

@@ -275,6 +275,7 @@ static struct rk_redis_call *begin_call(struct rk_redis *redis,
     call->done = ask->done;
     call->context = ask->context;
     call->may_repeat = ask->may_repeat;
+    call->is_bulk = ask->is_bulk;
     call->is_urgent = ask->is_urgent;
     call->wait_replicas = ask->wait_replicas;
     call->node = ask->node;

@@ -110,7 +110,8 @@ struct rk_redis_ask {
     /* Harmless when done twice: after a lost connection it is sent again, and is unknown
      * only when the deadline passes. */
     bool may_repeat;
-    bool is_urgent;         /* it overtakes the other commands that have not been sent */
+    bool is_bulk;           /* until it is sent, commands without this flag overtake it */
+    bool is_urgent;         /* for a while, few bulk commands are sent ahead of others */
     uint32_t wait_replicas; /* WAIT for so many replicas before done, 0: none */
     uint32_t node;          /* 1 to rk_redis_node_count: that master instead of the key's */
 };
@@ -193,8 +194,8 @@ void rk_redis_free(struct rk_redis *redis);
 
 /* Copies the command and queues it; it leaves at the end of this turn of the loop, with one
  * write for all that go to the same master. done is called once, later, never within this
- * function. Commands for one key and of equal urgency leave in the order of these calls;
- * one that is repeated may come after later ones. Returns its id, or 0:
+ * function. Commands for one key and with the same is_bulk leave in the order of these
+ * calls; one that is repeated may come after later ones. Returns its id, or 0:
  * RK_REDIS_PENDING_MAX or _BYTES_MAX reached, or no memory: done is not called, and it is
  * certainly not done. Sizes above the bounds, or no argument, assert. */
 uint64_t rk_redis_send(struct rk_redis *redis, const struct rk_redis_command *command);

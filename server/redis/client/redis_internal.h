@@ -72,7 +72,7 @@ struct rk_redis_call {
     enum call_place place;
     bool is_over; /* done was called or is not wanted: only its answer is awaited */
     bool may_repeat;
-    bool is_urgent;
+    bool is_bulk, is_urgent;
     bool is_open;   /* it was sent before, and how that ended is not known */
     bool is_asking; /* ASKING goes before it */
     bool has_text;  /* a script's: sent as EVAL */
@@ -87,7 +87,7 @@ struct rk_redis_call {
                                   link->sent */
     size_t args_at;            /* in bytes, of a script: where its keys end */
     uint64_t deadline_us;
-    uint64_t sent_us;
+    uint64_t sent_us;     /* or, while a bulk call waits at a link, since when */
     uint64_t sent_number; /* among all that the link sent */
     struct rk_redis_script *script;
     rk_redis_done *done;
@@ -127,7 +127,7 @@ struct rk_redis_headroom {
     bool is_reading;
 };
 
-/* The calls of one urgency at a link; see lanes.c. */
+/* The bulk calls of a link, or its other calls; see lanes.c. */
 struct rk_redis_lane {
     struct rk_list waiting;
     uint32_t sent_count;
@@ -164,8 +164,11 @@ struct rk_redis_link {
         size_t size, reply_size;
     } batch; /* the last calls in `sent`; `out` has room for them, but not their bytes yet
               */
-    struct rk_redis_lane urgent, bulk;
-    uint64_t urgent_us; /* when the last urgent call was sent */
+    struct rk_redis_lane normal, bulk;
+    uint64_t urgent_us;     /* when the last urgent call was sent */
+    uint64_t round_trip_us; /* the shortest on this connection; 0: none yet */
+    uint64_t wait_us;       /* how long WAIT takes, as a moving average */
+    uint64_t answered_us;   /* when the last response arrived */
     struct rk_list sent;
     struct rk_list held;
     uint64_t sent_number;
@@ -327,6 +330,8 @@ void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *l
 void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call);
 /* Sends what waits, as far as the pipeline takes it. */
 void rk_redis_link_pump(struct rk_redis_link *link);
+/* Measures the response to the oldest sent call, which has just arrived. */
+void rk_redis_link_time(struct rk_redis_link *link, const struct rk_redis_call *call);
 /* Moves the waiting calls to the end of `to`. */
 void rk_redis_link_take_waiting(struct rk_redis_link *link, struct rk_list *to);
 /* Routes each call of such a list again. */
@@ -335,7 +340,7 @@ void rk_redis_route_all(struct rk_redis *redis, struct rk_list *calls);
 static inline struct rk_redis_lane *rk_redis_lane_of(struct rk_redis_link *link,
                                                      const struct rk_redis_call *call)
 {
-    return call->is_urgent ? &link->urgent : &link->bulk;
+    return call->is_bulk ? &link->bulk : &link->normal;
 }
 
 /* connect.c */

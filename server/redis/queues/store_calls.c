@@ -68,7 +68,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
     call->request.seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
     call->request.has_wide_limits = request->has_wide_limits;
-    call->request.is_light = request->is_light;
+    call->request.traffic = request->traffic;
     call->request.consistency = request->consistency;
     if (status == RK_OK && request->scope.count > 0)
         status = scope_copy(call, request->scope);
@@ -131,6 +131,7 @@ struct rk_ask *rk_ask_part_new(struct rk_ask *whole, const struct rk_request *re
     call->client_size = whole->client_size;
     call->request.seq = whole->request.seq;
     call->request.first_unanswered = whole->request.first_unanswered;
+    call->request.traffic = whole->request.traffic;
     call->whole = whole;
     call->part = part;
     whole->open_parts++;
@@ -300,7 +301,8 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
                                  .context = call,
                                  .deadline_ms = (uint32_t)(call->deadline_ms - now),
                                  .may_repeat = true,
-                                 .is_urgent = call->request.is_light,
+                                 .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
+                                 .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
                                  .wait_replicas =
                                      call->awaits_replicas ? call->store->wait : 0};
     return true;

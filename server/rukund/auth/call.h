@@ -26,7 +26,7 @@ struct rk_call {
     struct rk_caller *client;     /* likewise, or NULL */
     const char *address; /* the client's IP address, borrowed like `trace`, or NULL */
     const char *trace;   /* the traceparent, borrowed during rk_calls_start, or NULL */
-    bool is_bulk;        /* its connection sends bulk traffic; see rk_request.is_light */
+    bool is_bulk;        /* its connection sends bulk traffic; see enum rk_traffic */
     bool is_internal;    /* the node's own: no access control, limits or auditing */
     bool
         must_forward; /* the client cannot follow a redirect, so --forward does not apply */

@@ -272,7 +272,8 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
     }
     call->size = size_of(request);
     services->buffers->under_way += call->size;
-    request->is_light = !call->is_bulk && call->size <= RK_CALL_LIGHT_SIZE;
+    request->traffic = call->is_bulk || call->size > RK_CALL_LIGHT_SIZE ? RK_TRAFFIC_BULK
+                                                                        : RK_TRAFFIC_LIGHT;
     if (request->op == RK_OP_QUEUE_CONSUME)
         rk_consumers_begin(&calls->consumers, call, request);
     if (rk_access_is_delegated(services->access, call))

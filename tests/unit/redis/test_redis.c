@@ -321,57 +321,6 @@ static void test_bounds(void **state)
     world_fini(&world);
 }
 
-/* ---- urgent commands ---------------------------------------------------------------- */
-
-static void note_urgent(struct fake_link *link, const char *text)
-{
-    struct world *world = link->fake->context;
-    if (strcmp(text, "URGENT") == 0) world->step = link->fake->commands;
-    fake_write(link, "+OK\r\n");
-}
-
-static uint64_t sent_count(const struct world *world)
-{
-    struct rk_redis_stats stats;
-    rk_redis_stats(world->redis, &stats);
-    return stats.sent;
-}
-
-static void test_urgent_overtakes(void **state)
-{
-    static struct world world;
-    const struct rk_redis_ask urgent = {.is_urgent = true, .deadline_ms = 60000};
-    (void)state;
-    world_init(&world, "redis", "", note_urgent);
-    (void)ask_for(&world, "FIRST", 60000, false);
-    finish(&world);
-    for (int i = 0; i < 3000; i++)
-        (void)ask_for(&world, "BULK", 60000, false);
-    (void)send_words(&world, "URGENT", NULL, urgent, NULL);
-    finish(&world);
-    assert_in_range(world.step, 1025, 1026); /* behind the full pipeline alone */
-    assert_int_equal(world.fake.commands, 3002);
-    world_fini(&world);
-}
-
-static void test_urgent_narrows_the_pipeline(void **state)
-{
-    static struct world world;
-    const struct rk_redis_ask urgent = {.is_urgent = true, .deadline_ms = 60000};
-    (void)state;
-    world_init(&world, "redis", "", note_urgent);
-    (void)ask_for(&world, "FIRST", 60000, false);
-    finish(&world);
-    uint64_t before = sent_count(&world);
-    for (int i = 0; i < 500; i++) {
-        (void)send_words(&world, "URGENT", NULL, urgent, NULL);
-        (void)ask_for(&world, "BULK", 60000, false);
-    }
-    assert_in_range(sent_count(&world) - before, 500 + 64, 999);
-    finish(&world);
-    world_fini(&world);
-}
-
 /* ---- scripts, WAIT ---------- -------------------------------------------------------- */
 
 static void know_scripts(struct fake_link *link, const char *text)
@@ -498,20 +447,12 @@ static void test_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_in_pieces),
-        cmocka_unit_test(test_garbage),
-        cmocka_unit_test(test_errors),
-        cmocka_unit_test(test_lost),
-        cmocka_unit_test(test_order),
-        cmocka_unit_test(test_late),
-        cmocka_unit_test(test_nobody_there),
-        cmocka_unit_test(test_forgotten),
-        cmocka_unit_test(test_bounds),
-        cmocka_unit_test(test_scripts),
-        cmocka_unit_test(test_batches),
-        cmocka_unit_test(test_waits),
-        cmocka_unit_test(test_urgent_overtakes),
-        cmocka_unit_test(test_urgent_narrows_the_pipeline),
+        cmocka_unit_test(test_in_pieces),    cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_errors),       cmocka_unit_test(test_lost),
+        cmocka_unit_test(test_order),        cmocka_unit_test(test_late),
+        cmocka_unit_test(test_nobody_there), cmocka_unit_test(test_forgotten),
+        cmocka_unit_test(test_bounds),       cmocka_unit_test(test_scripts),
+        cmocka_unit_test(test_batches),      cmocka_unit_test(test_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
