@@ -100,13 +100,13 @@ def test_a_team_that_stores_little_is_served_while_the_disk_is_low():
         backlog.publish(rpc, 3000)
         wait_until(lambda: segments(node))
 
-        def leave(size):
-            disk = cluster.disk(node)
+        def keep_low():
+            """Halfway between low and tight. The node frees space as it compacts its log."""
+            disk, size = cluster.disk(node), int(node.metric("rukun_disk_bound_bytes")) + (36 << 20)
             with open(disk.path / "other", "ab") as other:
                 other.write(bytes(max(0, disk.free() - size)))
 
-        # Halfway between low and tight.
-        leave(int(node.metric("rukun_disk_bound_bytes")) + (36 << 20))
+        keep_low()
         fill(rpc, backlog)
         assert node.post("/cache/put", {"key": "k", "value": 1}).status == 507
         for number in range(200):
@@ -116,6 +116,7 @@ def test_a_team_that_stores_little_is_served_while_the_disk_is_low():
         # The team's share is 4 MiB / 3, however many topics it uses.
         with pytest.raises(RpcError, match="disk space"):
             for number in range(150):
+                keep_low()
                 rpc.call("queue.publish", topic=f"b/more{number}", data=bytes(10_000))
         assert number > 50
         for topic in rpc.call("queue.list", prefix="b/", limit=1000)["topics"]:
