@@ -175,9 +175,16 @@ def cut_connections(run):
 def full_memory(run):
     """maxmemory is reached: what needs room is refused, what gives it back is not."""
     run.note("maxmemory")
-    run.redis("CONFIG", "SET", "maxmemory", run.rng.choice((1, run.redis.info("used_memory"))))
-    run.sleep(1, 2)
-    assert run.redis.error_count("OOM") > 0, "nothing was refused"
+    share, before = run.rng.choice((0, 1)), run.redis.error_count("OOM")
+
+    def is_full():
+        """Memory use also falls, and the AOF buffer does not count."""
+        used = int(run.redis.info("used_memory")) - int(run.redis.info("mem_not_counted_for_evict"))
+        run.redis("CONFIG", "SET", "maxmemory", max(share * used, 1))
+        run.sleep(1, 2)
+        return run.redis.error_count("OOM") > before
+
+    wait_until(is_full, what="Redis rejects a write")
     run.note("heal: maxmemory lifted")
     run.redis("CONFIG", "SET", "maxmemory", 0)
     run.cluster.wait_ready()
