@@ -21,6 +21,7 @@ from harness.rukun_cluster import Cluster as Nodes
 GROUPS = 3
 BACKLOG_MAX = 600  # Producers are faster than consumers, and the backlog must drain in the end.
 KEYS = [f"key-{n}" for n in range(24)]
+OTHER_KEYS = ["ledger", "lock", "q:topics", "cache:names", "rukun:meta"]
 
 
 class Applications:
@@ -162,8 +163,7 @@ def stack():
 def test_replace_a_master_under_load(stack, tmp_path):
     """The first master has only the slots that are in use, so that few have to move."""
     topics = [f"topic-{n}" for n in range(8)]
-    layout = Cluster.layout_apart([*topics, *KEYS, "ledger", "lock", "q:topics", "cache:names",
-                                   "rukun:meta"])
+    layout = Cluster.layout_apart([*topics, *KEYS, *OTHER_KEYS])
     redis = stack.enter_context(Cluster(layout=layout, node_timeout_ms=15000, wait=False))
     old, large = redis.servers
     new = stack.enter_context(redis.spare())
@@ -188,22 +188,28 @@ def test_replace_a_master_under_load(stack, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("first_count", [1, 3])
 def test_grow_to_six_masters_and_shrink_under_load(stack, tmp_path, first_count):
+    """A seventh master keeps the unused slots, which would take most of an hour to move."""
     topics = [f"topic-{n}" for n in range(60)]
-    redis = stack.enter_context(Cluster(layout=Cluster.even_layout(first_count),
-                                        node_timeout_ms=15000))
-    first = stack.enter_context(redis.servers[0])
+    used, unused = map(sorted, Cluster.layout_apart([*topics, *KEYS, *OTHER_KEYS]))
+    layout = [*(used[start::first_count] for start in range(first_count)), unused]
+    redis = stack.enter_context(Cluster(layout=layout, node_timeout_ms=15000))
+    first, large = stack.enter_context(redis.servers[0]), redis.servers[-1]
     spares = [stack.enter_context(redis.spare()) for _ in range(6 - first_count)]
+    masters = [*redis.servers[:-1], *spares]
     applications = start_applications(stack, start_nodes(stack, redis, 3, tmp_path), topics)
+
+    def shares(servers):
+        return {server: len(used[start::len(servers)]) for start, server in enumerate(servers)}
 
     for spare in spares:
         redis.add_master(spare)
-    redis.rebalance()
+    redis.rebalance(shares(masters) | {large: len(unused)})
     applications.make_progress()
-    for server in redis.servers:
-        assert slot_count(redis, server) == pytest.approx(Cluster.SLOTS / 6, abs=6)
+    for server in masters:
+        assert slot_count(redis, server) == pytest.approx(len(used) / 6, abs=2)
         assert topic_count(server) >= 3
 
-    redis.rebalance({first: 0})
+    redis.rebalance(shares(masters[1:]) | {first: 0, large: len(unused)})
     redis.remove(first)
     applications.make_progress()
     applications.finish()
