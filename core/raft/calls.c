@@ -102,6 +102,11 @@ void rk_raft_forbid_votes(struct rk_raft *raft)
         rk_raft_become_follower(raft, raft->term, RK_RAFT_NONE);
 }
 
+void rk_raft_allow_votes(struct rk_raft *raft)
+{
+    raft->options.must_not_vote = false;
+}
+
 void rk_raft_drop_entries(struct rk_raft *raft, bool drops)
 {
     raft->drops_entries = drops;

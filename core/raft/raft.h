@@ -385,6 +385,8 @@ void rk_raft_set_priority(struct rk_raft *raft, enum rk_raft_priority priority);
 /* Data of this node failed a checksum (rule 18): from now on it neither votes nor
  * campaigns, as with options.must_not_vote. A leader leads on until it has handed over. */
 void rk_raft_forbid_votes(struct rk_raft *raft);
+/* Ends that, once the node can restart from its data again. */
+void rk_raft_allow_votes(struct rk_raft *raft);
 /* While set, a follower ignores appends with entries as if they were lost, except that they
  * still show that the leader is alive. */
 void rk_raft_drop_entries(struct rk_raft *raft, bool drops);

@@ -5,7 +5,9 @@
 
 /* Snapshot files are read back periodically, and when a follower rejects one. The state in
  * memory is valid, so a corrupt file is rewritten from it. If that fails, the disk cannot
- * be trusted: the node keeps following and serving, but neither votes nor leads. */
+ * be trusted: the node keeps following and serving, but neither votes nor leads. After an
+ * I/O error, that ends when a later attempt succeeds. After a second corrupt file, it does
+ * not end. */
 
 enum { SUSPECT_AGAIN_MS = 5000 };
 
@@ -103,12 +105,15 @@ void rk_files_rewritten(struct rk_files_group *group, enum rk_status status,
                         const char *why)
 {
     if (!rk_files_must_rewrite(group)) return;
-    if (status == RK_EIO) damaged(group->files, why);
+    if (status == RK_EIO && !rk_files_is_damaged(group->files)) {
+        damaged(group->files, why);
+        group->files->may_recover = true;
+    }
     if (status != RK_OK) return;
     group->corrupt_index = 0;
     group->is_rewritten = true;
     /* A disk that corrupts every write must not keep the node rewriting. */
-    group->is_suspect = !rk_files_is_damaged(group->files);
+    group->is_suspect = !rk_files_is_damaged(group->files) || group->files->may_recover;
     rk_loop_log(group->loop, RK_LOG_INFO, "group %u: rewrote the corrupt snapshot",
                 group->id);
 }
@@ -117,6 +122,8 @@ void rk_files_verified(struct rk_files *files, const struct rk_host_work *work)
 {
     struct rk_loop *loop = files->loop;
     struct rk_files_group *group = &files->groups[work->id.group];
+    bool is_recheck = group->is_rechecking;
+    group->is_rechecking = false;
     if (work->status == RK_OK) loop->metrics.snapshots_verified++;
     if (work->status == RK_OK || group->mark_index != work->id.index) return;
     /* The log names the file, so a missing or unreadable one is as bad as a corrupt one. */
@@ -126,7 +133,10 @@ void rk_files_verified(struct rk_files *files, const struct rk_host_work *work)
                     group->id, work->error.message);
         return;
     }
-    if (group->is_rechecking) damaged(files, work->error.message);
+    if (is_recheck) {
+        files->may_recover = false;
+        damaged(files, work->error.message);
+    }
     if (!group->is_rewritten) rk_files_snapshot_corrupt(group, work->error.message);
 }
 
@@ -144,11 +154,31 @@ static bool are_enough(const struct rk_node *node, const struct rk_raft_members 
     return sound > voters->count / 2;
 }
 
+static void recover_if_repaired(struct rk_files *files)
+{
+    struct rk_loop *loop = files->loop;
+    for (uint32_t id = 0; id <= loop->group_count; id++) {
+        const struct rk_files_group *group = &files->groups[id];
+        if (rk_files_must_rewrite(group) || group->is_rewritten || group->is_rechecking)
+            return;
+    }
+    files->damage[0] = '\0';
+    files->may_recover = false;
+    loop->metrics.damaged = 0;
+    rk_node_self(files->node)->is_damaged = false;
+    rk_loop_log(loop, RK_LOG_WARN,
+                "all snapshots are valid again, and this node votes again; check its disk");
+    for (uint32_t id = 0; id <= loop->group_count; id++)
+        rk_raft_allow_votes(rk_group_raft(files->groups[id].of));
+    rk_node_tell(files->node);
+}
+
 /* Hands over what it leads. While the others alone could not elect anyone it goes on: then
  * there would be no leader at all. */
 void rk_files_beat(struct rk_files *files)
 {
     rk_files_repair_beat(files);
+    if (files->may_recover) recover_if_repaired(files);
     if (!rk_files_is_damaged(files)) return;
     for (uint32_t id = 0; id <= files->loop->group_count; id++) {
         struct rk_group *group = files->groups[id].of;

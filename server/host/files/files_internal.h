@@ -277,6 +277,7 @@ struct rk_files {
     bool may_shed_segments;
     bool has_slices;  /* see rk_host_slice */
     char damage[256]; /* what of the data failed a checksum; "": nothing */
+    bool may_recover; /* it is a write error, which a successful rewrite ends */
 
     struct rk_files_group groups[RK_HOST_GROUPS_MAX + 1];
     struct rk_files_restore restore;

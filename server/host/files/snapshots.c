@@ -14,6 +14,7 @@ enum {
     SCRATCH_MAX = 256 << 10,
     SHRINK_MIN = 512 << 10, /* a smaller gain is not worth a snapshot */
     RETRY_MS = 10000,
+    REPAIR_RETRY_MS = 3000, /* while the node cannot vote */
     BEGIN_RETRY_MS = 1000,
     INDEX_SHARE = 64,   /* of the memory limit, for the log's index in a shortage */
     SHORT_DIVISOR = 8,  /* of what a snapshot may keep aside, in a shortage */
@@ -44,7 +45,8 @@ static void give_up(struct rk_files *files)
     struct rk_snapshot_taking *taking = &files->taking;
     blocks_drop(taking);
     taking->state = RK_TAKING_ENDING;
-    taking->retry_ms = rk_loop_now(loop) + RETRY_MS;
+    taking->retry_ms =
+        rk_loop_now(loop) + (files->may_recover ? REPAIR_RETRY_MS : RETRY_MS);
 }
 
 static void failure_report(struct rk_files *files, const struct rk_files_group *group,

@@ -220,6 +220,31 @@ static void test_a_node_alone_goes_on(void **state)
 }
 
 /* The second rewrite has no new entries, so the file keeps its name. */
+static void test_it_votes_again_after_a_write_error(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_cluster(3, 2000);
+    struct rk_memfs *disk = cluster->nodes[2].disk;
+    spoil(cluster, 2);
+    rk_memfs_fail_at(disk, rk_memfs_op_count(disk) + 1, RK_EIO, true);
+    for (int i = 0; i < 5000 && !cluster_status(cluster, 2).is_damaged; i++)
+        cluster_step(cluster);
+    cluster_run(cluster, 7000);
+    assert_true(cluster_status(cluster, 2).is_damaged);
+    assert_true(cluster_status(cluster, 0).nodes[2].is_damaged);
+    rk_memfs_fail_at(disk, 0, RK_OK, false);
+    cluster_run(cluster, 5000);
+    assert_false(is_damaged(cluster, 2));
+    assert_false(cluster_status(cluster, 0).nodes[2].is_damaged);
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_settle(cluster, 5000);
+    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_start(cluster, 2);
+    cluster_settle(cluster, 5000);
+    put_some(cluster, 2, 400, 410);
+    cluster_free(cluster);
+}
+
 static void test_an_idle_group_is_rewritten(void **state)
 {
     (void)state;
@@ -245,6 +270,7 @@ int main(void)
         cmocka_unit_test(test_one_that_was_sent_is_read_back),
         cmocka_unit_test(test_it_leads_on_where_no_other_can),
         cmocka_unit_test(test_a_node_alone_goes_on),
+        cmocka_unit_test(test_it_votes_again_after_a_write_error),
         cmocka_unit_test(test_an_idle_group_is_rewritten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
