@@ -173,6 +173,10 @@ static uint64_t group_time_of(const struct sim_schedules *schedules, uint32_t at
 {
     uint64_t best = UINT64_MAX, period_ms = definitions[at].period_ms;
     uint64_t in_phase = last != 0 ? last : schedules->planned[at];
+    /* Of two corrections in one iteration, schedules_state sees only the second. */
+    for (uint64_t time = in_phase + (last != 0 ? period_ms : 0);
+         in_phase != 0 && time <= rk_machine_time(machine); time += period_ms)
+        if (rk_calendar_timestamp(machine, time) == reported) return time;
     for (uint32_t i = 0; i <= schedules->correction_count; i++) {
         uint64_t time = reported - (uint64_t)schedules->offsets[i];
         bool is_next = time > (last != 0 ? last : schedules->created[at].from) &&
