@@ -434,6 +434,11 @@ class Sentinels(_Servers):
         old = self.master()
         if is_careful:
             old("CLIENT", "PAUSE", 10000, "WRITE")
+            # Sentinel chooses by offsets that can be seconds old, so any replica may be promoted.
+            offset = int(old.info("master_repl_offset"))
+            wait_until(lambda: all(int(server.info("master_repl_offset")) >= offset
+                                   for server in self.data if server.process.poll() is None),
+                       what="the replicas catch up")
 
         def is_begun():
             try:

@@ -167,7 +167,8 @@ class Store:
             atexit.register(self.certificates.close)
             return redis_server.Redis(aof=True, tls=self.certificates)
         if ENGINE == "redis-sentinel":
-            deployment, faults = redis_server.Sentinels(aof=True), Failovers
+            # A master that is only busy must stay: its unplanned failover could lose writes.
+            deployment, faults = redis_server.Sentinels(aof=True, down_after_ms=2000), Failovers
         else:
             assert ENGINE == "redis-cluster", f"RUKUN_TEST_ENGINE: there is no {ENGINE}"
             deployment, faults = redis_server.Cluster(node_timeout_ms=15000), Moves
