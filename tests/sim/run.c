@@ -14,8 +14,9 @@ static bool is_settled(struct sim *sim)
         if (!sim_members_has(sim, node)) continue;
         if (!sim_node_is_up(node)) return false;
         rk_host_status(node->host, &status);
-        if (status.is_damaged) sim_fail(sim, "%s is %s", node->name, status.state);
-        if (!status.has_quorum) return false;
+        if (status.is_damaged && !node->may_fail)
+            sim_fail(sim, "%s is %s", node->name, status.state);
+        if (status.is_damaged || !status.has_quorum) return false;
     }
     return true;
 }
