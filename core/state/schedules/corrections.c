@@ -6,6 +6,8 @@
 
 #include "base/hash.h"
 
+enum { UNPLANNED_DUE_VERSION = 14 };
+
 uint64_t rk_schedule_clock(const struct rk_machine *machine,
                            const struct rk_schedule_timing *timing, uint64_t group_ms)
 {
@@ -80,17 +82,22 @@ void rk_schedule_change_clock(const struct rk_machine *machine,
                             : rk_calendar_group_time(machine, schedule->last_at);
 }
 
-static void step_back(struct rk_schedule *schedule, struct rk_calendar_step step)
+static void step_back(const struct rk_machine *machine, struct rk_schedule *schedule,
+                      struct rk_calendar_step step)
 {
     const struct rk_schedule_timing *timing = &schedule->timing;
     uint64_t back_ms = step.before_ms - step.after_ms;
-    /* A firing that is due may have been delivered, although it is not recorded yet. */
-    bool is_due = timing->next_at != 0 && timing->next_at <= step.before_ms;
+    /* A firing that is due may have been delivered, although it is not recorded yet. While
+     * none is planned, that can be any after `since`. */
+    uint64_t due_at = timing->next_at;
+    if (due_at == 0 && machine->version >= UNPLANNED_DUE_VERSION)
+        due_at = timing->since + 1;
+    bool is_due = due_at != 0 && due_at <= step.before_ms;
     assume_past(schedule);
     if (timing->since > step.after_ms && timing->since > schedule->former_since)
         schedule->former_since = timing->since;
     if (is_due && !schedule->is_paused)
-        span_add(&schedule->spans, (struct rk_fired_span){timing->next_at, step.before_ms});
+        span_add(&schedule->spans, (struct rk_fired_span){due_at, step.before_ms});
     if (is_due || schedule->last_at > step.after_ms) start_stream(schedule);
     if (schedule->last_at > step.after_ms)
         schedule->last_at = schedule->last_at > back_ms ? schedule->last_at - back_ms : 0;
@@ -120,7 +127,7 @@ enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
     if (is_back ? planned > since : planned < since && since <= step.after_ms) {
         enum rk_status status = rk_object_touch(machine, object);
         if (status != RK_OK) return status;
-        if (is_back) step_back(&stored->schedule, step);
+        if (is_back) step_back(machine, &stored->schedule, step);
         plan_again(&stored->schedule, since);
     }
     rk_schedule_requeue(machine, stored, 0);

@@ -110,6 +110,24 @@ static void test_repeated_and_outdated_entries_are_harmless(void **state)
     assert_int_equal(list(world).schedules->fired, 0);
 }
 
+/* The leader may have sent a firing, although it has recorded neither that nor a plan. */
+static void test_a_step_back_does_not_repeat_an_unplanned_firing(void **state)
+{
+    struct world *world = *state;
+    world_raise(world, 14);
+    uint64_t since = world->now;
+    assert_true(set(world, "a", "* * * * * *", 1)->ok);
+    (void)world_pass(world, 1500);
+    struct rk_request request = ask(RK_OP_CALENDAR);
+    request.delta = -5000;
+    RK_SET(&request, DELTA);
+    (void)world_send(world, NULL, 0, &request);
+    const struct rk_schedule *schedule = rk_schedules_take(world->machine, UINT64_MAX);
+    assert_non_null(rk_fired_spans_find(&schedule->spans, since + 1000));
+    assert_null(rk_fired_spans_find(&schedule->spans, since));
+    assert_null(rk_fired_spans_find(&schedule->spans, since + 2000));
+}
+
 static void test_a_taken_schedule_is_not_due_until_it_is_released(void **state)
 {
     struct world *world = *state;
@@ -162,6 +180,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_an_interval_keeps_its_phase),
         TEST(test_repeated_and_outdated_entries_are_harmless),
+        TEST(test_a_step_back_does_not_repeat_an_unplanned_firing),
         TEST(test_a_taken_schedule_is_not_due_until_it_is_released),
         TEST(test_the_number_is_limited),
         TEST(test_the_size_is_limited),
