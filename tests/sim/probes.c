@@ -171,6 +171,8 @@ static void bridge_ask(struct sim *sim, uint32_t group, struct sim_node *far,
     client->has_progress = false;
     op_send(op);
     while (!client->has_progress) {
+        /* The operator's last request may remove the node only now. */
+        if (!sim_members_has(sim, far)) op->only = NULL;
         if (sim->now_us > end_us)
             sim_fail(sim, "%s at %s, which does not reach the leader, is not passed on",
                      rk_op_info(kind)->name, far->name);
