@@ -277,8 +277,8 @@ static bool is_above(char *out, size_t size, const char *what, uint64_t bytes,
     return bytes > start + slack;
 }
 
-/* A node keeps some buffers and a frame for each peer, and its WAL may have any size up to
- * its limit. */
+/* A node keeps some buffers, recent events and a frame for each peer, and its WAL may have
+ * any size up to its limit. */
 static bool has_leftovers(const struct sim_node *node, char *out, size_t size)
 {
     const struct sim_config *config = &node->sim->config;
@@ -286,12 +286,14 @@ static bool has_leftovers(const struct sim_node *node, char *out, size_t size)
     struct rk_host_status status;
     if (!is_healthy(node)) return is_above(out, size, "it is down, and", 1, 0, 0);
     uint64_t log_slack = rk_host_metrics(node->host)->log_limit + config->segment_bytes;
+    uint64_t feed_slack = node->sim->overload->plan.memory_bytes / 16;
     rk_host_status(node->host, &status);
     return is_above(out, size, "its state", state_bytes(node), usage->start_state_bytes,
                     STATE_SLACK) ||
            is_above(out, size, "its backlog", status.backlog.file_bytes, 0, 0) ||
            is_above(out, size, "its heap", usage->heap_bytes, usage->start_heap_bytes,
-                    BUFFER_SLACK + (config->nodes - 1) * RK_HOST_FRAME_SPARE) ||
+                    BUFFER_SLACK + feed_slack +
+                        (config->nodes - 1) * RK_HOST_FRAME_SPARE) ||
            is_above(out, size, "its disk", rk_memfs_used(node->disk),
                     usage->start_disk_bytes, log_slack);
 }
