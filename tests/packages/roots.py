@@ -116,9 +116,11 @@ class Root:
         """What the script starts ends with it."""
         cache = run("ccache", "--get-config", "cache_dir").strip() if shutil.which("ccache") \
             else ""
+        environment = {name: value for name, value in os.environ.items()
+                       if not name.startswith(("RUKUN_", "TMPDIR"))}
         return run("unshare", "--mount", "--pid", "--fork", "--kill-child",
                    *(["--net"] if own_network else []), "sh", "-ec", ENTER, "sh", self.path, cache,
-                   script)
+                   script, env=environment)
 
     def install(self, *packages):
         self.run("apt-get update && apt-get install -y --no-install-recommends "

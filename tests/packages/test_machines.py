@@ -82,6 +82,7 @@ def machines(installed):
 def cluster(machines):
     cluster = Cluster(machines)
     cluster.output = cluster.follow("install.md", "Set up a three-node cluster")
+    cluster.tool("token", "create", "root2", "--role", "admin")
     return cluster
 
 
@@ -134,7 +135,6 @@ def test_schedule_backups(cluster):
 
 def test_back_up_and_restore(cluster):
     cluster.tool("queue", "publish", "saved", "1")
-    cluster.tool("token", "create", "root2", "--role", "admin")
     token = cluster.tool("token", "create", "leaked", "--role", "app").stdout.strip()
     cluster.follow("backup-and-restore.md", "Save a backup")
     cluster.tool("queue", "publish", "saved", "2")
