@@ -19,6 +19,7 @@ PREPARE = """
 cp /tmp/rukun-server_*.deb /tmp/rukun-tools_*.deb /root
 dpkg --purge rukun-server rukun-tools
 userdel rukun
+echo '127.0.0.1 localhost' >/etc/hosts
 mkdir -p -m 700 /root/.ssh
 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
 cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
