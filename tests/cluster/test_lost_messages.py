@@ -148,7 +148,10 @@ def test_a_replay_continues_without_the_page(fresh):
     data = path.read_bytes()
     offset, number = min((data.find(damage.body(n).encode()), n) for n in range(COUNT)
                          if damage.body(n).encode() in data)
-    consumed, _ = damage.drain(node, limit=number + 10)
+    # A long drain shrinks the state enough to cause a snapshot, which leaves nothing to replay.
+    consumed, _ = damage.drain(node, limit=number - 32)
+    damage.snapshot(node)
+    consumed += damage.drain(node, limit=number + 10 - len(consumed))[0]
     for topic in SMALL:
         ok(node, "/queue/publish", topic=topic, data=damage.body(0))
     node.kill()
