@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -227,6 +228,7 @@ func TestTheCallHookSeesEachCallOnceAndNoKeepalive(t *testing.T) {
 		lock := ok(client.Lock(ctx, "a"))
 		jobs := ok(client.Queue("a").Take(ctx, rukun.TakeOptions{Keepalive: true, Visibility: 100 * time.Millisecond}))
 		<-jobs[0].Context().Done()
+		runtime.KeepAlive(jobs) // The keepalive of a collected job stops.
 		_ = lock.Release(ctx)
 		return client.Call(ctx, put, nil)
 	})
