@@ -157,12 +157,18 @@ static int cluster_can_stop(struct cli *cli)
     const struct timespec pause = {0, POLL_MS * 1000000L};
     const char *name = cli->arguments[0];
     uint64_t began = now_ms();
-    char why[STOP_WHY_SIZE];
+    char why[STOP_WHY_SIZE], reported[STOP_WHY_SIZE] = "";
     bool is_final = false;
     progress_begin("checking the nodes");
     int code = judge_stop(cli, false, why, &is_final);
     while ((code == EXIT_BUSY || code == EXIT_UNAVAILABLE) && CLI_HAS(cli, WAIT) &&
            !is_final && now_ms() - began < cli->wait_ms) {
+        if (strcmp(why, reported) != 0) {
+            progress_end();
+            fprintf(rk_stderr(), "rukun: waiting to stop node %s: %s\n", name, why);
+            (void)snprintf(reported, sizeof(reported), "%s", why);
+            progress_begin("checking the nodes");
+        }
         (void)nanosleep(&pause, NULL);
         code = judge_stop(cli, false, why, &is_final);
     }

@@ -97,7 +97,9 @@ def test_can_stop_guards_a_rolling_restart(fresh):
     assert n3.stop() == 0
     assert not members(n1)["n2"]["can_stop"]
     cluster_command(n1, "can-stop n2", 75, "(1 of 3): node n3 is")
-    cluster_command(n3, "can-stop n2", 69, "no member is reachable")
+    cluster_command(n3, "can-stop n2", 69, "no member is reachable", absent=["waiting"])
+    done = cluster_command(n3, "can-stop n2 --wait 2s", 69)
+    assert done.stderr.count("waiting to stop node n2: no member is reachable") == 1
     n3.start()
     cluster_command(n1, "can-stop n2 --wait 30s", 0)
     assert n2.stop() == 0
