@@ -40,6 +40,27 @@ def test_a_grant_after_the_session_has_expired(sdk: Sdk, kind: str) -> None:
     assert client.lock(sdk.name("next")).is_held
 
 
+@needs("sessions")
+def test_a_waiter_does_not_deadlock_with_its_previous_session(sdk: Sdk) -> None:
+    """The client gives up its session, which still has the grant in the cluster."""
+    proxy, name = sdk.proxy(), sdk.name("lock")
+    grant, keepalives, close = HoldResponse(), HoldResponse(), HoldRequest()
+    proxy.script("lock.acquire", grant)
+    proxy.script("session.close", close)
+    command = sdk.connect(proxy, session_ttl_ms=TTL_MS).start("lock.acquire", name=name)
+    grant.wait()
+    waiter = sdk.connect().start("lock.acquire", name=name)
+    sdk.wait_for_waiters(name, 1)
+    proxy.script("session.keepalive", keepalives)
+    close.wait()
+    keepalives.release()
+    grant.release()
+    successor = Lock(waiter)
+    close.release()
+    successor.release()
+    assert Lock(command).fence > successor.fence
+
+
 @pytest.mark.parametrize("limit", ["lease_ms",
                                    pytest.param("max_hold_ms", marks=needs("max_hold"))])
 def test_a_grant_that_is_confirmed_after_its_limit(sdk: Sdk, limit: str) -> None:

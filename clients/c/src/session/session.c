@@ -101,6 +101,18 @@ static void expire(struct rukun_client *client, uint64_t now)
     end(client);
 }
 
+/* (lock) Whether the cluster may still have the previous session. A waiter that starts
+ * again must not queue behind its own earlier grant, which would be reported as a deadlock.
+ */
+static bool awaits_close(struct rk_call *call)
+{
+    const struct rk_session *session = call->client->session;
+    if (session->closing == NULL) return session->ended_id[0] != '\0';
+    call->last_status = session->closing->last_status;
+    memcpy(call->last_text, session->closing->last_text, sizeof(call->last_text));
+    return true;
+}
+
 bool rk_session_give(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
@@ -109,11 +121,12 @@ bool rk_session_give(struct rk_call *call)
     expire(client, rk_now_ms());
     bool is_open = client->session->state == RK_SESSION_OPEN;
     bool is_closing = client->is_closing;
-    bool is_wanted = !is_open && client->session->state != RK_SESSION_OPENING;
+    bool is_wanted =
+        !is_open && client->session->state != RK_SESSION_OPENING && !awaits_close(call);
     if (is_open) {
         memcpy(call->session, client->session->id, sizeof(client->session->id));
         *call->session_number = client->session->number;
-    } else if (!is_closing) {
+    } else if (is_wanted && !is_closing) {
         client->session->state = RK_SESSION_OPENING;
     }
     pthread_mutex_unlock(&client->lock);
@@ -171,7 +184,8 @@ static struct rk_request session_request(enum rk_op op, const char *id)
 
 static void closed_done(struct rk_call *call, void *context)
 {
-    (void)context;
+    struct rk_session *session = context;
+    session->closing = NULL;
     rk_call_free(call);
 }
 
@@ -180,8 +194,9 @@ static void close_session(struct rukun_client *client, const char *id)
 {
     struct rk_request request = session_request(RK_OP_SESSION_CLOSE, id);
     struct rk_call *call = NULL;
-    if (rk_call_new(&call, client, &request, 0, NULL) == RK_OK)
-        rk_call_start_persistent(call, closed_done, NULL);
+    if (rk_call_new(&call, client, &request, 0, NULL) != RK_OK) return;
+    client->session->closing = call;
+    rk_call_start_persistent(call, closed_done, client->session);
 }
 
 static void keepalive_done(struct rk_call *call, void *context)

@@ -23,6 +23,7 @@ struct rk_session { /* (lock) */
     uint64_t keepalive_ms;             /* when the next one is due */
     bool is_keepalive_under_way;
     uint64_t keepalive_number; /* of the session that it is for */
+    struct rk_call *closing;   /* (io) the previous session's session.close, or NULL */
 };
 
 /* What clocks may differ during a lease: a tenth of it, and 200 ms at least. */
