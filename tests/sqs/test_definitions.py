@@ -9,7 +9,7 @@ from harness.rukun_cluster import RUKUND, SLOW, wait_until
 from harness.signing import ROOT_TOKEN
 from harness.sqs_client import Client, SqsCluster
 from harness.migration import ok, rukun, url_of
-from harness.redis_server import Redis
+from harness.redis_server import Redis, Tap
 
 ATTRIBUTES = {"VisibilityTimeout": "77", "MessageRetentionPeriod": "3600", "DelaySeconds": "0",
               "MaximumMessageSize": "2048"}
@@ -81,14 +81,20 @@ def start(folder, backup=None, url=None):
 
 @pytest.mark.slow
 def test_an_interrupted_drop_can_be_repeated(tmp_path):
-    with Redis() as redis, start(tmp_path, url=url_of(redis)) as nodes:
+    def pause_at_the_drop(data):
+        """A drop starts with reads, and has done nothing if those time out."""
+        if b"\r\ndrop\r\n" in data:
+            tap.before = lambda _: None
+            redis("CLIENT", "PAUSE", 4000)
+
+    with Redis() as redis, Tap(redis) as tap, start(tmp_path, url=tap.url()) as nodes:
         (node,) = nodes.wait_ready()
         with Client(node.sqs) as sqs:
             url = sqs.CreateQueue(QueueName="jobs")["QueueUrl"]
             sqs.SendMessage(QueueUrl=url, MessageBody="old")
-            redis("CLIENT", "PAUSE", 1500)
+            tap.before = pause_at_the_drop
             failed = node.post("/queue/drop", {"topic": "jobs"},
-                               headers={"Rukun-Deadline-Ms": "300"})
+                               headers={"Rukun-Deadline-Ms": "2000"})
             assert failed["outcome"] == "unknown"
             assert sqs.ListQueues()["QueueUrls"] == [url]
             sqs.DeleteQueue(QueueUrl=url)

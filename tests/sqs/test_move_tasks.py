@@ -1,5 +1,6 @@
 """Message move tasks."""
 
+import functools
 import time
 
 import pytest
@@ -10,6 +11,7 @@ from harness.signing import make_token, pair_of
 from harness.sqs_client import Client
 
 MOVED = "ApproximateNumberOfMessagesMoved"
+ACTIVE = ("RUNNING", "CANCELLING")
 
 
 class DeadLetters:
@@ -47,9 +49,15 @@ class DeadLetters:
         return task
 
     def result(self):
-        wait_until(lambda: self.task()["Status"] not in ("RUNNING", "CANCELLING"), 40,
-                   "the end of the task", pause=0.02)
-        return self.task()
+        """Waits for the end of the task, as long as it makes progress."""
+        def progress(since):
+            task = self.task()
+            return (task["Status"] not in ACTIVE or task[MOVED] > since[MOVED]) and task
+
+        task = self.task()
+        while task["Status"] in ACTIVE:
+            task = wait_until(functools.partial(progress, task), 30, f"progress after {task}")
+        return task
 
 
 @pytest.fixture
