@@ -25,5 +25,10 @@ rk_library(rk_api
         docs/print_errors.c docs/print_reference.c
     DEPENDS rk_base PkgConfig::JANSSON rk_msgpack m)
 
+# clang needs minutes to optimize this file's unrolled loops once they are instrumented.
+if(RK_FUZZ)
+    set_source_files_properties(table.c PROPERTIES COMPILE_OPTIONS -O0)
+endif()
+
 add_executable(rk_api_docs docs/api_docs.c)
 target_link_libraries(rk_api_docs PRIVATE rk_flags rk_api)
