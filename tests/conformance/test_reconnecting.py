@@ -53,6 +53,20 @@ def test_an_interrupted_wait_times_out_normally(sdk: Sdk, fault: str) -> None:
     assert client.jobs(take) == []
 
 
+def test_an_http_client_keeps_reconnecting_to_an_unavailable_endpoint(sdk: Sdk) -> None:
+    """A load balancer may pick the same node again before its health check fails."""
+    if sdk.has("rpc"):
+        pytest.skip("such a client reconnects when the node's own state shows no quorum")
+    proxy, outage = sdk.proxy(), Reject("unavailable", times=float("inf"))
+    proxy.script("lock.acquire", outage)
+    client = sdk.connect(endpoints=sdk.endpoints(sdk.deployment.nodes[:1], proxy),
+                         deadline_ms=LONG_MS)
+    command = client.start("lock.acquire", name=sdk.name("lock"))
+    sdk.wait(lambda: proxy.connections() >= 3, "a third connection")
+    outage.times = 0
+    assert Lock(command).is_held
+
+
 @needs("rpc")
 def test_an_endless_wait_is_resent_with_the_remaining_time(sdk: Sdk) -> None:
     """It consists of requests that each take minutes, and have their own deadlines."""

@@ -128,10 +128,13 @@ local function is_down(self, address)
 end
 
 -- The node is avoided for a while, and no longer counts as the leader of any group. A new pool of
--- connections lets a load balancer pick another node.
+-- connections lets a load balancer pick another node. Further failures do not extend the period,
+-- so the pool is replaced again if the load balancer has picked the same node.
 local function avoid(self, address)
-    if not is_down(self, address) then self.pools[address] = (self.pools[address] or 0) + 1 end
-    self.down[address] = now() + DOWN_SECONDS
+    if not is_down(self, address) then
+        self.pools[address] = (self.pools[address] or 0) + 1
+        self.down[address] = now() + DOWN_SECONDS
+    end
     for group, leader in pairs(self.leaders) do
         if leader == address then self.leaders[group] = nil end
     end

@@ -108,6 +108,10 @@ class Proxy:
     def address(self, node: Node, protocol: str) -> str:
         return self._listeners[node, protocol].address
 
+    def connections(self) -> int:
+        """How many connections the SDK has opened so far."""
+        return sum(listener.accepted for listener in self._listeners.values())
+
     def script(self, method: str, *steps: Step) -> None:
         """Applies the steps to the method, one after the other."""
         self._steps[method] = list(steps)

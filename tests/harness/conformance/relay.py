@@ -49,10 +49,12 @@ class Listener:
         self._serve = serve
         self._client_context = client_context
         self._tasks: set[asyncio.Task[None]] = set()
+        self.accepted = 0
         self._server = run(asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=server_context))
         self.address = f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.accepted += 1
         task = asyncio.ensure_future(self._relay((reader, writer)))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
