@@ -60,7 +60,7 @@ def test_an_http_client_keeps_reconnecting_to_an_unavailable_endpoint(sdk: Sdk) 
     proxy, outage = sdk.proxy(), Reject("unavailable", times=float("inf"))
     proxy.script("lock.acquire", outage)
     client = sdk.connect(endpoints=sdk.endpoints(sdk.deployment.nodes[:1], proxy),
-                         deadline_ms=LONG_MS)
+                         deadline_ms=DEADLINE_MAX_MS)  # which the wait adds to
     command = client.start("lock.acquire", name=sdk.name("lock"))
     sdk.wait(lambda: proxy.connections() >= 3, "a third connection")
     outage.times = 0

@@ -12,6 +12,7 @@ local HOPS_MAX = 4 -- from one who says that another leads, to that one
 local NAMES_MAX = 10000 -- whose group is remembered
 local DOWN_SECONDS = 2 -- for which a node that did not answer is left out
 local CONNECT_MS = 1000
+local DEADLINE_MAX_MS = 600000 -- nodes reject a longer one
 local MARGIN_MS = 500 -- the node gives up first, and says why
 local ABANDONED_SECONDS = 60 -- after its deadline, a call that never returned counts as over
 
@@ -275,7 +276,7 @@ local function travel(self, operation, name, next_body, ends)
         local expected = self.cluster:expected()
         local head = table.concat({
             path, HEAD, self.authorization, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ",
-            left_ms, "\r\nRukun-Cluster: ", expected, "\r\n",
+            math.min(left_ms, DEADLINE_MAX_MS), "\r\nRukun-Cluster: ", expected, "\r\n",
             is_forwarding and "" or "Rukun-Forward: off\r\n" })
         local status, headers, text = ask(self, address, head, body, left_ms)
         local answer = status and json.decode(text)
