@@ -146,5 +146,5 @@ def test_a_new_client_passes_over_an_empty_node(sdk: Sdk, empty_node: Deployment
     """The empty node is listed first and responds first."""
     proxy, name = sdk.proxy(), sdk.name("lock")
     members = sdk.endpoints(sdk.deployment.nodes[1:], proxy)
-    client = sdk.connect(endpoints=f"{sdk.endpoints(empty_node.nodes)},{members}")
+    client = sdk.connect(proxy, endpoints=f"{sdk.endpoints(empty_node.nodes)},{members}")
     assert sdk.holders(name) == [] and [client.lock(name).fence] == sdk.holders(name)
