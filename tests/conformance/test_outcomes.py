@@ -70,6 +70,17 @@ def test_a_transient_error_is_retried(sdk: Sdk, code: str) -> None:
     sdk.wait_for_stats(topic, published=1)
 
 
+@needs("sessions")
+def test_a_release_continues_after_its_deadline(sdk: Sdk) -> None:
+    """Otherwise the session would keep a lock that the application can no longer release."""
+    proxy, name, outage = sdk.proxy(), sdk.name("lock"), Reject("unavailable", times=float("inf"))
+    lock = sdk.connect(proxy, deadline_ms=DEADLINE_MS).lock(name)
+    proxy.script("lock.release", outage)
+    assert lock.start("lock.release").error().outcome == "unknown"
+    outage.times = 0
+    sdk.wait(lambda: not sdk.holders(name), "the lock is free")
+
+
 @pytest.mark.parametrize("first, last, outcome", [
     ("drop", "forbidden", "unknown"),
     ("unknown_outcome", "full", "unknown"),

@@ -283,7 +283,7 @@ void rk_pending_destroy(struct rukun_pending *pending)
     if (call != NULL && call->op == RK_OP_QUEUE_CONSUME && call->is_done &&
         call->status == RK_OK && !call->is_problem)
         (void)rk_queue_hand_back(client, rk_buf_slice(&call->body), NULL, NULL);
-    rk_call_free(pending->call);
+    if (!rk_call_resume(pending->call)) rk_call_free(pending->call);
     rukun_deliveries_free(pending->deliveries);
     rukun_value_free(pending->value);
     rukun_text_free(pending->text);
@@ -392,6 +392,10 @@ static void read_answer(struct rukun_pending *pending)
     if (is_cancel && status == RK_EGONE) status = RK_OK; /* as in rukun_queue_cancel */
     if (pending->extend.lock != NULL)
         status = rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
+    if (rk_call_resume(pending->call)) {
+        pending->call = NULL;
+        rk_error_set_unknown(&err);
+    }
     if (status != RK_OK) fail(pending, status, &err);
     rk_arena_fini(&arena);
     if (pending->gives == RK_GIVES_DELIVERIES) return; /* they may yet be given back */

@@ -248,10 +248,10 @@ void rk_call_again(struct rk_call *call)
 
 static void left_done(struct rk_call *call, void *context);
 
-/* Continues a resumable call that got no response. It keeps its number, so the cluster
- * applies it at most once. */
-static bool resume(struct rk_call *call)
+/* The call keeps its number, so the cluster applies it at most once. */
+bool rk_call_resume(struct rk_call *call)
 {
+    if (call == NULL) return false;
     struct rukun_client *client = call->client;
     bool is_unanswered = call->status == RK_ECANCELLED || call->status == RK_EUNKNOWN ||
                          call->status == RK_EUNAVAILABLE || call->status == RK_ECONNECT;
@@ -271,7 +271,7 @@ static bool resume(struct rk_call *call)
 static void left_done(struct rk_call *call, void *context)
 {
     (void)context;
-    if (resume(call)) return;
+    if (rk_call_resume(call)) return;
     if (call->status == RK_OK && !call->is_problem)
         call->client->calls->features->discarded(call);
     rk_call_free(call);
@@ -441,7 +441,7 @@ static enum rk_status finish(struct rk_call *call, struct rk_arena *arena,
     if (status != RK_OK) return status; /* abandoned: not ours any more */
     status = rk_call_result(call, arena, reply, err);
     if (status == RK_OK) return RK_OK;
-    if (resume(call))
+    if (rk_call_resume(call))
         rk_error_set_unknown(err);
     else
         rk_call_free(call);

@@ -184,6 +184,9 @@ void rk_call_again(struct rk_call *call);
  */
 enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
                             struct rk_reply *reply, rukun_error *err);
+/* Continues a resumable call that has ended without a response, and takes it. False: it is
+ * not such a call, or NULL. */
+bool rk_call_resume(struct rk_call *call);
 /* rk_call_wait that always takes the call. The reply's pointers are invalid afterwards. */
 enum rk_status rk_call_wait_numbers(struct rk_call *call, struct rk_reply *reply,
                                     rukun_error *err);

@@ -32,7 +32,7 @@ struct rk_request rk_lock_release_request(const char *resource, const char *owne
 void rk_lock_released(struct rk_call *call, void *context)
 {
     (void)context;
-    rk_call_free(call);
+    if (!rk_call_resume(call)) rk_call_free(call);
 }
 
 /* What a thread holds re-entrantly it may take again under any handle, so its owner is the
@@ -422,6 +422,8 @@ enum rk_status rk_release_call(struct rk_call **out, struct rukun_lock *lock,
     if (status != RK_OK) return status;
     struct rk_request request = give_back(lock);
     status = release_call_new(out, lock, &request, err);
+    /* The handle is released even if the caller stops waiting. */
+    if (status == RK_OK) (*out)->is_resumable = true;
     hold_end(lock);
     return status;
 }
@@ -432,7 +434,6 @@ rukun_status rukun_lock_release(rukun_lock *lock, rukun_error *err)
     struct rk_call *call = NULL;
     enum rk_status status = rk_release_call(&call, lock, err);
     if (status != RK_OK) return (rukun_status)status;
-    call->is_resumable = true; /* the caller may stop waiting; the lock goes all the same */
     return (rukun_status)rk_call_wait_status(call, err);
 }
 

@@ -106,7 +106,8 @@ operations["election.observe"] = function(command)
     wait_until(command, function()
         local value, fence, code, details = next_leader()
         -- Without a wait, observe reports an outage instead of outlasting it.
-        if code == "wait_timeout" or code == "connect" or code == "unavailable" then return end
+        local is_outage = code == "connect" or code == "unavailable" or code == "not_leader"
+        if code == "wait_timeout" or is_outage then return end
         check(value, fence, code, details)
         protocol.send_event(command, { value = value, fence = fence })
     end)
