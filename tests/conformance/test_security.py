@@ -61,6 +61,21 @@ def test_a_revoked_token_stops_working(sdk: Sdk) -> None:
     assert client.fails("cache.get", cache=name, key="k") == "unauthorized"
 
 
+@needs("sessions")
+def test_a_release_outlasts_a_late_token(sdk: Sdk) -> None:
+    name = sdk.name("lock")
+    token_name = name.replace("/", "-")
+    file = sdk.deployment.cluster.folder / token_name
+    file.write_text(sdk.admin("token.create", name=token_name, role="app")["token"])
+    client = sdk.connect(token=None, token_file=str(file), session_ttl_ms=LONG_MS)
+    lock = client.lock(name)
+    token = sdk.admin("token.rotate", name=token_name, ttl_ms=0)["token"]
+    assert client.fails("cache.get", cache=name, key="k") == "unauthorized"
+    assert lock.start("lock.release").error().code == "unauthorized"
+    file.write_text(token)
+    sdk.wait(lambda: not sdk.holders(name), "the lock is free")
+
+
 def test_a_certificate_of_another_ca_is_rejected(sdk: Sdk, other_ca: str) -> None:
     process = None if sdk.has("environment") else sdk.spawn(CONFORMANCE_CA=other_ca)
     error = rejection(sdk, process=process, ca=other_ca)

@@ -251,11 +251,12 @@ static void left_done(struct rk_call *call, void *context);
 /* The call keeps its number, so the cluster applies it at most once. */
 bool rk_call_resume(struct rk_call *call)
 {
-    if (call == NULL) return false;
+    if (call == NULL || !call->is_resumable) return false;
     struct rukun_client *client = call->client;
     bool is_unanswered = call->status == RK_ECANCELLED || call->status == RK_EUNKNOWN ||
                          call->status == RK_EUNAVAILABLE || call->status == RK_ECONNECT;
-    if (!call->is_resumable || !is_unanswered) return false;
+    bool is_token_late = call->status == RK_EAUTH && rk_token_may_be_late(client);
+    if (!is_unanswered && !is_token_late) return false;
     pthread_mutex_lock(&client->lock);
     call->is_resumable = call->is_done = call->has_caller = false;
     call->is_abandoned = false;
