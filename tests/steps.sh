@@ -245,14 +245,15 @@ step_allengines() {
     done
 }
 
-# Every scenario with every driver: on both engines, with and without TLS and tokens.
+# Every scenario with every driver: on both engines, with and without TLS and tokens. One thread does
+# the TLS handshakes of a worker's proxies, so the timeouts are doubled there.
 step_conformanceall() {
-    local kind secure
+    local kind
     for kind in embedded redis; do
-        for secure in '' 1; do
-            RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=$secure \
-                variant "$kind${secure:+ with TLS and tokens}" run_pytest tests/conformance
-        done
+        export RUKUN_TEST_ENGINE=$kind
+        RUKUN_TEST_SECURE='' variant "$kind" run_pytest tests/conformance
+        RUKUN_TEST_SECURE=1 RUKUN_SLOW=${RUKUN_SLOW:-2} \
+            variant "$kind with TLS and tokens" run_pytest tests/conformance
     done
 }
 
