@@ -17,7 +17,6 @@ from collections.abc import Iterable, Sequence
 from builds import CPUS
 from kit import SLOW, Cluster
 
-SECONDS_MAX = 900 * SLOW
 PASSED = re.compile(r"[1-9]\d* .*, 0 (broken|lost)")
 
 
@@ -30,6 +29,7 @@ class Part:
     environment: dict[str, str]
     #: If set, three nodes of this binary run at RUKUN_ENDPOINTS and RUKUN_HTTP.
     rukund: pathlib.Path | None = None
+    seconds_max: int = 900
 
     def is_named(self, name: str) -> bool:
         return f"{self.title}/".startswith(f"{name}/")
@@ -51,9 +51,9 @@ class Runner:
                 stderr=output, start_new_session=True)
             self.groups.add(process.pid)
             try:
-                process.wait(0 if self.is_stopping else SECONDS_MAX)
+                process.wait(0 if self.is_stopping else part.seconds_max * SLOW)
             except subprocess.TimeoutExpired:
-                print(f"\ntimed out after {SECONDS_MAX:.0f} s", file=output)
+                print(f"\ntimed out after {part.seconds_max * SLOW:.0f} s", file=output)
             self.kill(process.pid)
             output.seek(0)
             lines = output.read().splitlines() or ["no output"]
