@@ -245,8 +245,8 @@ step_allengines() {
     done
 }
 
-# Every scenario with every driver: on both engines, with and without TLS and tokens. One thread does
-# the TLS handshakes of a worker's proxies, so the timeouts are doubled there.
+# Every scenario with every driver: on both engines, with and without TLS and tokens. One thread
+# does the TLS handshakes of a worker's proxies, so the timeouts are doubled there.
 step_conformanceall() {
     local kind
     for kind in embedded redis; do
