@@ -30,6 +30,14 @@ LOST_GRANT = "a wrong result: the acquisition returned a lock that was already l
 CONNECTOR = "patches the private code that opened a lazy client; opening no longer blocks"
 DROPPED_LUA_LOCK = ("bindings/test_lua_layer.py", ' and released.count("forgotten") == 1', "")
 
+# Nodes now limit the messages in flight, so the test fills their memory with cache entries.
+CACHE_BALLAST = [("frameworks/transport_recovery.py", old, new) for old, new in (
+    ("queue.publish(os.urandom(size))", "queue.put(os.urandom(8).hex(), os.urandom(size))"),
+    ('{"topic": queue.topic, "visibility_ms": 600000}', '{"topic": "backlog"}'),
+    ('fill_memory(place.client.queue("backlog"),', """ballast = place.client.cache("ballast")
+        ballast.configure(policy="none", bytes_max=128 << 20)
+        fill_memory(ballast,"""))]
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
@@ -59,6 +67,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_values_everywhere.py", " is an integer above 64 bits", " is an integer"),
     ],
     "2f6f8116": [
+        *CACHE_BALLAST,
         # Two workers that take turns would each see only one application.
         ("frameworks/test_uwsgi.py", '["first", "second"] * 3', '["first"] * 3 + ["second"] * 3'),
         # Another thread can write between the arguments of an unbuffered print.
