@@ -164,9 +164,10 @@ class Terminal:
 
     def close(self):
         """The exit code as the parent sees it, negative after a signal."""
-        status = []
+        status, end = [], time.monotonic() + 90 * SLOW
         try:
             while self.read(0.1) and not status:
+                assert time.monotonic() < end, f"the command did not exit: {self.text!r}"
                 pid, code = os.waitpid(self.pid, os.WNOHANG)
                 status += [code] if pid else []
             if not status:

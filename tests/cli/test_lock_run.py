@@ -92,14 +92,17 @@ def test_a_key_in_a_terminal_signals_once(shell, listener, key, number):
     assert terminal.text.count("got") == 5
 
 
-def test_ctrl_c_ends_a_loop_of_the_shell(shell):
-    """A shell goes on with its loop unless its child died of the signal."""
+def test_ctrl_c_ends_a_loop_of_the_shell(shell, tmp_path):
+    """A shell goes on with its loop unless its child died of the signal.
+
+    The command handles no signal and calls no exec, so it cannot lose the SIGINT."""
+    (tmp_path / "log").write_text("begun\n")
     terminal = Terminal(
         shell,
         "bash",
         "-c",
         f"""
-        while :; do rukun lock run {shell.name()} -- sh -c 'echo begun; exec sleep 60'; done""",
+        while :; do rukun lock run {shell.name()} -- tail -f {tmp_path}/log; done""",
     )
     terminal.wait("begun")
     terminal.type("\x03")
