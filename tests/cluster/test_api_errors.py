@@ -464,6 +464,16 @@ def test_many_waits_on_one_connection(cluster):
         assert sorted(got) == list(range(300))
 
 
+def test_a_connection_that_was_full_is_read_again_while_its_waits_remain(cluster):
+    topic = "full-connection"
+    with cluster["n3"].connect() as rpc:
+        numbers = [rpc.send("queue.consume", topic=topic, wait_ms=300000) for _ in range(1023)]
+        for n in range(10):  # The first one is the 1,024th request in flight.
+            rpc.call("cache.put", key=topic, value=n)
+        rpc.call("queue.publish", topic=topic, data="job")
+        assert rpc.wait(numbers[0])["message"] == "job"
+
+
 def test_slow_reader_is_bounded(cluster):
     """A client that sends and never reads does not fill the node's memory."""
     node = cluster["n1"]

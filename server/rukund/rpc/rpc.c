@@ -90,8 +90,10 @@ static enum rk_flow flow(struct rk_connection *base)
                 connection->answers.own_size >
             RK_OUTPUT_PAUSE)
         return RK_FLOW_PAUSE;
-    bool is_low =
-        connection->in_flight <= most / 2 && connection->base.busy_count <= busy_most / 2;
+    /* Waits may last for minutes, so reading resumes at half of the room that they leave.
+     */
+    uint64_t room = most - (connection->in_flight - connection->base.busy_count);
+    bool is_low = connection->base.busy_count <= (room < busy_most ? room : busy_most) / 2;
     return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
