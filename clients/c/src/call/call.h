@@ -14,6 +14,10 @@ enum {
      * session alive must not stand behind those that wait. */
     RK_WAITS_FIRST = 128, /* that share a connection with all else */
     RK_WAITS_MAX = 900,   /* on one of their own */
+    /* A ping queues behind the waits before it, which get no response. Each one beyond
+     * RK_WAITS_FIRST gives the node this much more time, because reconnecting would only
+     * send a busy node all of them again. */
+    RK_WAIT_READ_MS = 20,
     RK_RETRY_FIRST_MS = 10,
     RK_RETRY_MAX_MS = 500,
 };

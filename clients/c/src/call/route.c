@@ -266,30 +266,33 @@ void rk_route_unauthorized(struct rk_link *link, const char *why)
         rk_io_visit(&client->calls->queued, fail_unauthorized, (void *)&why);
 }
 
+/* Dials an additional link. True if that keeps failing, as at a connection limit. */
+static bool fails_to_connect(struct rk_link *extra, uint64_t now)
+{
+    if (extra == NULL) return true;
+    rk_link_connect(extra, now);
+    return extra->failures > 2;
+}
+
 /* What takes long to send, or may be too much for the node and end the connection, goes
  * beside what keeps the session alive. */
 static struct rk_link *pick_large(struct rk_link *link, uint64_t now)
 {
     struct rk_link *large = rk_link_second(link, &link->large);
-    if (large == NULL || large->failures > 2) return link;
-    if (large->state == RK_LINK_READY) return large;
-    rk_link_connect(large, now);
-    return NULL;
+    if (large != NULL && large->state == RK_LINK_READY) return large;
+    return fails_to_connect(large, now) ? link : NULL;
 }
 
-/* So do calls that wait, where there are many. */
+/* So do calls that wait, where there are many. Without an additional link, the first one
+ * takes as many as leave room for releases and keepalives, and the rest stay queued. */
 static struct rk_link *pick_waiting(struct rk_link *link, uint64_t now)
 {
     struct rk_link *first = link;
     if (link->wait_count < RK_WAITS_FIRST) return link;
-    for (;;) {
-        link = rk_link_second(link, &link->waits);
-        if (link == NULL || link->failures > 2) return first;
-        if (link->state != RK_LINK_READY) break;
+    while ((link = rk_link_second(link, &link->waits)) != NULL &&
+           link->state == RK_LINK_READY)
         if (link->wait_count < RK_WAITS_MAX) return link;
-    }
-    rk_link_connect(link, now);
-    return NULL;
+    return fails_to_connect(link, now) && first->wait_count < RK_WAITS_MAX ? first : NULL;
 }
 
 static struct rk_link *pick(struct rk_call *call, uint64_t now, bool *may_forward)

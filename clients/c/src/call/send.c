@@ -118,7 +118,9 @@ void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
     if (is_first_due && !link->is_suspect) link->quiet_ms = now;
     call->via = link;
     link->sent_count++;
-    if (call->is_wait) link->wait_count++;
+    if (call->is_wait && ++link->wait_count > RK_WAITS_FIRST)
+        link->reading_ms =
+            now + (uint64_t)(link->wait_count - RK_WAITS_FIRST) * RK_WAIT_READ_MS;
     struct rk_buf out;
     rk_buf_init(&out);
     rk_envelope_request(&out, call->rpc_id, rk_op_info(call->op)->name);

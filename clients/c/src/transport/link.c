@@ -129,7 +129,7 @@ void rk_link_close(struct rk_link *link, const char *why)
     bool was_ready = link->state == RK_LINK_READY;
     link->state = RK_LINK_IDLE;
     link->has_asked = false;
-    link->pinged_ms = 0;
+    link->pinged_ms = link->reading_ms = 0;
     link->is_suspect = false;
     link->is_unauthorized = false;
     link->failing_ms = 0;

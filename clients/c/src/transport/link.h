@@ -61,6 +61,7 @@ struct rk_link {
     struct rk_mismatch mismatch;
     uint64_t quiet_ms;    /* since when the node owes an answer and says nothing */
     uint64_t pinged_ms;   /* when it was asked whether it is there; 0: not since then */
+    uint64_t reading_ms;  /* until when the node may still be reading a burst of waits */
     bool is_suspect;      /* a call was abandoned, and the node has been silent since */
     size_t pending_size;  /* bytes not yet sent or confirmed at the last look */
     bool has_greeted;     /* a hello has left on this connection */

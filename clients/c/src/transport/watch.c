@@ -50,6 +50,8 @@ static uint64_t due(const struct rk_link *link)
     if (link->state != RK_LINK_READY || link->sent_count >= WAITS_MAX) return UINT64_MAX;
     /* The check outlives an abandoned call, or short deadlines would keep preventing it. */
     if (link->sent_count == 0 && !link->is_suspect && !link->has_asked) return UINT64_MAX;
+    if (link->pinged_ms != 0 && link->reading_ms > link->pinged_ms)
+        return link->reading_ms + SILENT_MS;
     if (link->pinged_ms != 0) return link->pinged_ms + SILENT_MS;
     return link->quiet_ms + (is_urgent(link) ? ASK_MS : ASK_WAIT_MS);
 }

@@ -163,13 +163,18 @@ func (c *Cluster) extraLink(main *link, extra **link) *link {
 	return *extra
 }
 
+// linkForWait returns nil if main is full and no further link can be opened. The long poll then
+// stays in the client, which leaves room for releases and keepalives.
 func (c *Cluster) linkForWait(main *link) (l *link, maxWaits int) {
 	for l, maxWaits = main, maxSharedWaits; l.conn != nil; maxWaits = maxDedicatedWaits {
 		if waits, _ := l.conn.Load(); waits < maxWaits {
 			break
 		}
 		if l = c.extraLink(main, &l.waits); l == main {
-			return main, 0
+			if waits, _ := main.conn.Load(); waits >= maxDedicatedWaits {
+				return nil, 0
+			}
+			return main, maxDedicatedWaits
 		}
 	}
 	return l, maxWaits

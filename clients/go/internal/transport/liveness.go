@@ -15,6 +15,11 @@ const (
 	// kernel of a frozen node still accepts small requests.
 	minBacklog = 32 << 10
 
+	// A ping queues behind the long polls before it, which get no response. Beyond minBurst, they
+	// give the node more time, because reconnecting would only send a busy node all of them again.
+	minBurst     = 128
+	waitsPerTick = 5
+
 	pingID = 0
 )
 
@@ -32,6 +37,7 @@ type liveness struct {
 	owed    bool // a response is due at once, even if its caller has given up
 	pinged  bool
 	silence int   // ticks since the last sign of life, or since the ping
+	reading int   // ticks for which the node may still be reading a burst of long polls
 	backlog int64 // unsent bytes at the previous tick
 }
 
@@ -44,6 +50,9 @@ func (l *liveness) stop() {
 // expectResponse runs with c.mu held.
 func (c *Conn) expectResponse(waits bool) {
 	l := &c.liveness
+	if waits && c.waits > minBurst {
+		l.reading = (c.waits - minBurst) / waitsPerTick
+	}
 	if !waits && !l.owed {
 		l.owed = true
 		if !l.pinged {
@@ -75,13 +84,18 @@ func (c *Conn) tick(backlog int64) bool {
 	l := &c.liveness
 	draining := l.backlog >= minBacklog && backlog < l.backlog
 	l.backlog = backlog
-	l.silence++
+	if l.reading > 0 {
+		l.reading--
+	}
+	if !l.pinged || l.reading == 0 {
+		l.silence++
+	}
 	if c.heard.Swap(false) || draining {
 		l.silence, l.pinged, l.owed = 0, false, len(c.pending) > c.waits
 	}
 	switch {
 	case c.closed || len(c.pending) == 0 && !l.owed && !l.pinged:
-		l.running, l.silence = false, 0
+		l.running, l.silence, l.reading = false, 0, 0
 		return true
 	case l.pinged:
 		if l.silence >= ticksAfterPing {

@@ -18,6 +18,15 @@ func ticksUntilDead(waits bool, eachTick func(c *Conn, tick int64) (backlog int6
 	return 0
 }
 
+func burstAt(first int64, count int) func(*Conn, int64) int64 {
+	return func(c *Conn, tick int64) int64 {
+		for i := 0; tick == first && i < count; i++ {
+			must(c.Send(&Request{Waits: true}, func(Reply) {}))
+		}
+		return 0
+	}
+}
+
 func TestLiveness(t *testing.T) {
 	silent := func(*Conn, int64) int64 { return 0 }
 	for name, test := range map[string]struct {
@@ -27,6 +36,7 @@ func TestLiveness(t *testing.T) {
 	}{
 		"a silent node":                    {false, silent, 14},
 		"a silent node with long polls":    {true, silent, 30},
+		"a burst of long polls":            {true, burstAt(1, minBurst+50*waitsPerTick), 59},
 		"a caller that has given up":       {false, func(c *Conn, _ int64) int64 { c.Abandon(0); return 0 }, 14},
 		"a node that responds to pings":    {false, func(c *Conn, _ int64) int64 { c.heard.Store(c.liveness.pinged); return 0 }, 0},
 		"a slow upload":                    {false, func(_ *Conn, tick int64) int64 { return 1<<20 - tick }, 0},

@@ -23,6 +23,12 @@ const BYTES_PER_MS_MIN = 64;
 /** With this many requests in flight, a node may stop reading, and so responds to a ping late. */
 const BACKLOG_CALLS = 1000;
 const BACKLOG_MS = 3000;
+/**
+ * A ping queues behind the long polls before it, which get no response. Beyond this number, each
+ * gives the node more time, because reconnecting would only send a busy node all of them again.
+ */
+const BURST_WAITS = 128;
+const WAIT_READ_MS = 20;
 /** The array of the message and the array of its parameters. */
 const ENVELOPE_DEPTH = 2;
 
@@ -84,6 +90,8 @@ export class Connection {
   private depthMax = 64;
   private silentSince = 0;
   private pingedAt: number | undefined;
+  /** Until when the node may still be reading a burst of long polls. */
+  private readingUntil = 0;
   /** The sizes of the requests in flight, on a connection for large ones. */
   private readonly sizes = new Map<number, number>();
   private failHandshake: (error: DialError) => void = ignore;
@@ -138,7 +146,9 @@ export class Connection {
         `${this.node} accepts at most ${this.bytesMax}; send less at once`);
     }
     this.expect(call.isWait, time);
-    if (call.isWait) this.waitCount++;
+    if (call.isWait && ++this.waitCount > BURST_WAITS) {
+      this.readingUntil = time + (this.waitCount - BURST_WAITS) * WAIT_READ_MS;
+    }
     if (this.isForLarge) this.sizes.set(id, size);
     this.calls.set(id, call);
     call.connection = this;
@@ -238,7 +248,7 @@ export class Connection {
       if (time < pingAt) return this.watchdog.set(pingAt);
       this.ping();
     }
-    let closeAt = (this.pingedAt ?? time) + PING_TIMEOUT_MS;
+    let closeAt = Math.max(this.pingedAt ?? time, this.readingUntil) + PING_TIMEOUT_MS;
     for (const size of this.sizes.values()) closeAt += size / BYTES_PER_MS_MIN;
     if (this.calls.size + this.cancelled.size >= BACKLOG_CALLS) closeAt += BACKLOG_MS;
     if (time >= closeAt) this.close(FROZEN);

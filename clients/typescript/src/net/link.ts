@@ -136,7 +136,10 @@ export class Link {
     }
     if (!extra) return this.connection;
     extra.connect(time);
-    return extra.connection ?? (extra.failures > EXTRA_FAILURES_MAX ? this.connection : undefined);
+    if (extra.connection || extra.failures <= EXTRA_FAILURES_MAX) return extra.connection;
+    // The main connection must keep room for releases and keepalives.
+    const isFull = call.isWait && (this.connection?.waitCount ?? 0) >= WAITS_MAX;
+    return isFull ? undefined : this.connection;
   }
 
   close(): void {
