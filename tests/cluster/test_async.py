@@ -14,7 +14,8 @@ ASYNC = BUILD / "tests" / "client" / "client_async"
 @pytest.mark.sanitize
 @pytest.mark.full
 def test_many_waits(cluster):
-    waits = 10000 if SLOW == 1 else 1000
+    is_slow = SLOW > 1 or b"__tsan_init" in ASYNC.read_bytes()
+    waits = 2000 if is_slow else 10000
     endpoints = ",".join(node.rpc for node in cluster)
     done = subprocess.run([ASYNC, endpoints, str(waits)], text=True, capture_output=True,
                           timeout=240 * SLOW)
