@@ -316,10 +316,11 @@ func (k *call) timeForBusyRetry(ctx context.Context) time.Duration {
 	return time.Until(deadline) - margin
 }
 
-// isBrokenWait reports whether a node cancelled this wait because its earlier connection closed.
+// isBrokenWait reports whether a cancellation was the cluster's own. It cancels a wait if an earlier
+// connection closed, or if the node that has the connection stalled.
 func (k *call) isBrokenWait() bool {
 	method := k.request.Method
-	return k.id != nil && k.attempts >= 2 &&
+	return k.id != nil &&
 		(method == api.LockAcquireRequest{}.Method() || method == api.QueueConsumeRequest{}.Method())
 }
 

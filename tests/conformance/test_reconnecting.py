@@ -53,6 +53,14 @@ def test_an_interrupted_wait_times_out_normally(sdk: Sdk, fault: str) -> None:
     assert client.jobs(take) == []
 
 
+def test_a_wait_that_the_cluster_cancels_starts_again(sdk: Sdk) -> None:
+    """A leader cancels the waits of a node that stalls for 2 s. That node reports it afterwards."""
+    proxy, cancellation = sdk.proxy(), Reject("cancelled")
+    proxy.script("lock.acquire", cancellation)
+    assert sdk.connect(proxy).lock(sdk.name("lock"), wait_ms=LONG_MS).is_held
+    assert cancellation.reached.is_set()
+
+
 def test_an_http_client_keeps_reconnecting_to_an_unavailable_endpoint(sdk: Sdk) -> None:
     """A load balancer may pick the same node again before its health check fails."""
     if sdk.has("rpc"):

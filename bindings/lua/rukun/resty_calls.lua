@@ -313,7 +313,6 @@ local function travel(self, operation, name, next_body, ends)
         else
             self.cluster:served()
             if not is_forwarding and status < 400 then learn(self, name, headers, address) end
-            is_lost = is_lost or has_renewed and answer.code == "cancelled"
             if status >= 400 then return take_problem(answer, address, is_lost) end
             return answer
         end
@@ -327,10 +326,10 @@ local function wait_left_ms(wait_ms, started)
     return math.max(wait_ms - math.floor((now() - started) * 1000), 1)
 end
 
--- Whether a node cancelled this wait because an earlier connection closed. It granted nothing.
-local function is_broken_wait(operation, code, details)
-    return code == "cancelled" and details.outcome == "unknown"
-        and (operation == "lock.acquire" or operation == "queue.consume")
+-- Whether the cluster cancelled this wait because an earlier connection closed or the node
+-- stalled. It granted nothing.
+local function is_broken_wait(operation, code)
+    return code == "cancelled" and (operation == "lock.acquire" or operation == "queue.consume")
 end
 
 --- Like call, and returns as a fifth value the request's change: see rukun.resty_leases.
@@ -356,7 +355,7 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
     end
     local answer, message, code, details = travel(self, operation, name, next_body, ends)
     settle(identity, seq)
-    if waits and is_broken_wait(operation, code, details) then
+    if waits and is_broken_wait(operation, code) then
         if change then leases.resolve(change) end
         request.wait_ms = wait_left_ms(fields.wait_ms, started)
         return self:change(operation, name, request, wait_ms, ends)

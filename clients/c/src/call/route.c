@@ -45,11 +45,11 @@ static bool renumber(struct rk_call *call)
     return true;
 }
 
-/* Whether a node cancelled this wait because a connection closed. It granted nothing. */
-static bool is_broken_wait(const struct rk_call *call)
+/* The cluster cancels a wait if an earlier connection closed, or if the node that has the
+ * connection stalled. It has granted nothing then. */
+static bool can_wait(const struct rk_call *call)
 {
-    bool can_wait = call->op == RK_OP_LOCK_ACQUIRE || call->op == RK_OP_QUEUE_CONSUME;
-    return can_wait && call->attempts >= 2;
+    return call->op == RK_OP_LOCK_ACQUIRE || call->op == RK_OP_QUEUE_CONSUME;
 }
 
 bool rk_route_is_held_back(const struct rk_call *call)
@@ -150,7 +150,7 @@ static bool retry_rejected(const struct rk_link *link, struct rk_call *call,
     case RK_EFULL: return retry_settling(call);
     case RK_EAUTH: return retry_with_new_token(call, link->token_version);
     case RK_ECANCELLED:
-        if (!is_broken_wait(call) || !renumber(call)) return false;
+        if (!can_wait(call) || !renumber(call)) return false;
         retry(call, false);
         return true;
     default: return false;

@@ -365,8 +365,8 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
         return Math.min(retryAt, lastAt);
       }
       case "cancelled":
-        // A node cancelled the wait because an earlier connection closed. It granted nothing.
-        if (!call.isWrite || !call.info.waits || call.attempts < 2) return undefined;
+        // An earlier connection closed, or the node stalled. The cluster has granted nothing.
+        if (!call.isWrite || !call.info.waits) return undefined;
         this.assignSeq(call);
         call.unsureCount = 0;
         call.lastCode = undefined;
