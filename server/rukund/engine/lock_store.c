@@ -505,11 +505,22 @@ bool rk_lock_store_is_full(const struct rk_lock_store *store)
     return store->memory != MEMORY_FREE;
 }
 
+/* The host repeats a batch that takes very long. Each part has its own deadline, so such a
+ * batch is making progress, and would never finish if it started again. */
+static bool is_in_progress(const struct rk_lock_store *store,
+                           const struct rk_host_store_batch *batch)
+{
+    return store->step >= STEP_BEGIN && store->batch.term == batch->term &&
+           store->batch.seq == batch->seq && store->batch.id == batch->id;
+}
+
 void rk_lock_store_write(struct rk_lock_store *store,
                          const struct rk_host_store_batch *batch)
 {
-    forget(store);
+    bool is_repeated = is_in_progress(store, batch);
     store->batch = *batch;
+    if (is_repeated) return;
+    forget(store);
     store->next = 0;
     store->step = batch->is_whole ? STEP_BEGIN : STEP_WRITE;
     if (is_refused(store)) return;

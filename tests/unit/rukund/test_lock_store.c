@@ -27,6 +27,9 @@ struct test {
     char loss[128];
     char steps[128];     /* of the script, a letter each, those in a row once */
     const char *refused; /* the step that is answered "again" */
+    uint32_t step_count;
+    uint32_t repeat_after; /* steps, after which the host repeats the batch; 0: never */
+    uint64_t number;       /* of the last answer to a batch */
 };
 static struct test test;
 
@@ -54,6 +57,7 @@ static void on_stored(void *context, const struct rk_host_store_answer *answer)
     (void)context;
     test.answers++;
     test.status = answer->status;
+    test.number = answer->number;
 }
 
 static const char *cluster(void *context)
@@ -71,6 +75,7 @@ static const char *refusal(void *context)
 static void note_step(const char *step)
 {
     size_t size = strlen(test.steps);
+    test.step_count++;
     if (size > 0 && test.steps[size - 1] == step[0]) return;
     assert_true(size < sizeof(test.steps) - 1);
     test.steps[size] = step[0];
@@ -177,12 +182,12 @@ static enum rk_status write_batch(uint32_t count, bool is_whole)
                                              .holder_count = 1,
                                              .owners_shown = 10,
                                              .waiters_shown = 20};
-    const struct rk_host_store_batch batch = {.number = test.answers + 1,
-                                              .is_whole = is_whole,
-                                              .seq = 2,
-                                              .id = 22,
-                                              .changes = changes,
-                                              .change_count = count};
+    struct rk_host_store_batch batch = {.number = test.answers + 1,
+                                        .is_whole = is_whole,
+                                        .seq = 2,
+                                        .id = 22,
+                                        .changes = changes,
+                                        .change_count = count};
     for (uint32_t i = 0; i < 20; i++)
         names[i] = RK_SLICE_LITERAL("alice");
     for (uint32_t i = 0; i < count; i++)
@@ -192,8 +197,15 @@ static enum rk_status write_batch(uint32_t count, bool is_whole)
             .record = i % 10 == 0 ? RK_SLICE_EMPTY : RK_SLICE_LITERAL("lock"),
             .view = i % 10 == 0 ? NULL : &view};
     memset(test.steps, 0, sizeof(test.steps));
+    uint32_t answers = test.answers + 1;
     rk_lock_store_write(test.store, &batch);
-    turn_until(&test.world, &test.answers, (uint32_t)batch.number);
+    if (test.repeat_after != 0) {
+        turn_until(&test.world, &test.step_count, test.repeat_after);
+        batch.number++;
+        rk_lock_store_write(test.store, &batch);
+    }
+    turn_until(&test.world, &test.answers, answers);
+    assert_int_equal(test.number, batch.number);
     return test.status;
 }
 
@@ -219,11 +231,22 @@ static void test_a_large_batch_goes_in_parts(void **state)
     end();
 }
 
+static void test_a_repeated_batch_continues(void **state)
+{
+    (void)state;
+    begin();
+    test.repeat_after = 3;
+    assert_int_equal(write_batch(LARGE / 5, true), RK_OK);
+    assert_string_equal(test.steps, "bscV");
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_claim_reads_one_state),
         cmocka_unit_test(test_a_large_batch_goes_in_parts),
+        cmocka_unit_test(test_a_repeated_batch_continues),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
