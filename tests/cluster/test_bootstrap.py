@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import pytest
+from harness.ports import free_ports
 from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 
@@ -71,3 +72,27 @@ def test_the_first_node_of_a_grown_cluster_loses_its_data():
         assert cluster["n2"].post("/cluster/replace", {"name": "n1"}).status == 200
         cluster.wait_ready()
         assert first.post("/cache/get", {"k": "kept"})["value"] == 1
+
+
+@pytest.mark.full
+def test_the_running_cluster_reaches_only_one_of_the_empty_nodes():
+    with Cluster(size=2) as cluster:
+        first, second = cluster.wait_ready().nodes
+        survivor = cluster.grow("n3")
+        survivor.start()
+        assert first.post("/cluster/add", {"name": "n3", "peer": survivor.peer}).status == 200
+        cluster.wait_ready()
+        for node in (first, second):
+            node.kill()
+            node.wipe()
+        first.peer = f"127.0.0.1:{free_ports(1)[0]}"
+        cluster.peers = f"n1={first.peer},n2={second.peer}"
+        second.start()
+        wait_until(lambda: "not bootstrapping" in second.log_text())
+        first.start()
+        wait_until(lambda: first.log_text().count("for=rpc") == 2)
+        time.sleep(2)  # Bootstrapping takes 0.1 s.
+        assert first.log_text().count("joined cluster") == 1
+
+        survivor.kill()
+        cluster.wait_ready([first, second])

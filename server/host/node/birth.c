@@ -115,6 +115,7 @@ static bool is_unborn(const struct rk_node *node)
 
 static void probe_send(struct rk_node *node, struct rk_member *to)
 {
+    if (!rk_node_may_probe(node, to)) return;
     rk_node_version_send(node, to);
     struct rk_buf *out = rk_node_section(node, to, RK_LINK_CONTROL, RK_SECTION_BIRTH_PROBE);
     rk_buf_blob(out, rk_slice_of_string(node->cluster_wish));
@@ -314,6 +315,7 @@ static void probe_receive(struct rk_node *node, struct rk_member *from, uint64_t
         return;
     }
     from->probe_backup = backup;
+    from->is_sighted = false;
     bool is_awaited = loop->is_running && from->number != 0 && from->disk == 0 &&
                       backup == 0 && names_agree(wish, node->cluster_name) &&
                       !is_spent(node, disk);

@@ -79,6 +79,7 @@ struct rk_member {
     uint64_t leads_until_ms; /* boot time until which it counts as busy with own entries */
     uint64_t reads_until_ms; /* and as serving reads of groups that are led here */
     uint64_t probe_ms;       /* boot time of its last birth probe; 0: never */
+    bool is_sighted;         /* it runs in a cluster that this empty node is a member of */
     uint64_t probe_disk;
     uint64_t probe_backup; /* digest of the backup that it is to begin from; 0: none */
     char probe_cluster[RK_HOST_NAME_MAX + 1];

@@ -88,9 +88,10 @@ struct rk_node {
     bool is_caught_up;   /* see readiness.c */
     uint64_t applied_ms; /* boot time at which the backlog was applied; 0: not yet */
     uint32_t bootstrap_wait_ms;
-    bool has_sighted_cluster;  /* see sighting.c: this node must not bootstrap */
-    uint64_t sighting_warn_ms; /* boot time before which no other sighting is logged */
-    bool is_sweeping;          /* over all calls, for those that have no leader in reach */
+    bool has_sighted_cluster;   /* see sighting.c: this node must not bootstrap */
+    uint64_t sighting_until_ms; /* boot time until which that cluster counts as running */
+    uint64_t sighting_warn_ms;  /* boot time before which no other sighting is logged */
+    bool is_sweeping;           /* over all calls, for those that have no leader in reach */
     uint32_t sweep_slot;
     char refused[256];
     char differs[256]; /* how another node's backup differs; "": it does not */
@@ -227,6 +228,7 @@ void rk_node_version_receive(struct rk_node *node, struct rk_member *from, uint6
 /* A frame came from a running node that has this node's name in its member table. */
 void rk_node_cluster_sighted(struct rk_node *node, const char *from,
                              const struct rk_cluster_id *cluster);
+bool rk_node_may_probe(const struct rk_node *node, const struct rk_member *member);
 
 /* balance.c */
 /* The member is a healthy voter that is up, and it is not leaving. */

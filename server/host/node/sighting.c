@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-enum { WARN_AGAIN_MS = 60000 };
+enum { WARN_AGAIN_MS = 60000, SIGHTING_FRESH_MS = 10000 };
 
 void rk_node_cluster_sighted(struct rk_node *node, const char *from,
                              const struct rk_cluster_id *cluster)
@@ -14,8 +14,10 @@ void rk_node_cluster_sighted(struct rk_node *node, const char *from,
     struct rk_loop *loop = node->loop;
     if (!loop->is_running) {
         /* A node of --peers also rejects the probes, which explains the wait. */
-        bool is_listed = rk_node_member_by_name(node, rk_slice_of_string(from)) != NULL;
-        if (!node->has_sighted_cluster && !is_listed)
+        struct rk_member *listed = rk_node_member_by_name(node, rk_slice_of_string(from));
+        if (listed != NULL) listed->is_sighted = true;
+        node->sighting_until_ms = rk_loop_now(loop) + SIGHTING_FRESH_MS;
+        if (!node->has_sighted_cluster && listed == NULL)
             rk_loop_log(loop, RK_LOG_WARN,
                         "not bootstrapping a new cluster: %s is a member of the running "
                         "cluster of node %s",
@@ -31,4 +33,11 @@ void rk_node_cluster_sighted(struct rk_node *node, const char *from,
         "two clusters are running: node %s of cluster %016" PRIx64 "%016" PRIx64
         " counts %s as a member. Stop the nodes of the cluster that you do not want",
         from, cluster->high, cluster->low, loop->name);
+}
+
+/* The first node of --peers bootstraps once all others probe it. The running cluster may be
+ * unable to reach that node, so a node that it does reach withholds its probes. */
+bool rk_node_may_probe(const struct rk_node *node, const struct rk_member *member)
+{
+    return member->is_sighted || rk_loop_now(node->loop) >= node->sighting_until_ms;
 }
