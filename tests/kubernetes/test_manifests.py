@@ -56,6 +56,24 @@ def test_every_pod_gets_the_values_for_pods(render):
     assert ["podAntiAffinity" in pod["spec"]["affinity"] for pod in pods] == [True] + [False] * 3
 
 
+def test_jobs_have_the_limits_of_the_nodes(render):
+    limits, requests = {"memory": "4Gi"}, {"cpu": 1}
+    _, *jobs = pod_templates(render({**BACKUP, "resources": {"limits": limits},
+                                     "jobResources": {"requests": requests}}))
+    assert [job["spec"]["containers"][0]["resources"] for job in jobs] == \
+        [{"limits": limits, "requests": requests}] * 3
+
+
+def test_an_image_with_a_digest_gets_no_tag(render):
+    (pod,) = pod_templates(render({"image": {"repository": "own/rukun@sha256:abc"}}))
+    assert pod["spec"]["containers"][0]["image"] == "own/rukun@sha256:abc"
+
+
+def test_the_service_names_https_if_the_nodes_require_it(render):
+    assert [by_name(render(values))["Service", "rukun"]["spec"]["ports"][0].get("appProtocol")
+            for values in ({}, ISSUED)] == [None, "https"]
+
+
 def test_the_values_of_helm_create_are_accepted(programs, render, tmp_path):
     subprocess.run([programs / "helm", "create", tmp_path / "new"], check=True)
     values = yaml.safe_load((tmp_path / "new/values.yaml").read_text())

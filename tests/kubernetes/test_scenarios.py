@@ -141,6 +141,7 @@ def released_image_with_this_chart(release):
 
 @scenario
 def install_waits_with_backups_and_restores(release):
+    release.kubectl("create", "quota", "memory", "--hard=requests.memory=20Gi,limits.memory=40Gi")
     release.helm(*WAIT, "--wait-for-jobs", backup={"enabled": True}, nodeSelector={"pool": "ssd"},
                  tolerations=[{"key": "ssd", "operator": "Exists"}])
     release.settle(3)
@@ -171,11 +172,40 @@ def install_waits_with_backups_and_restores(release):
 
 
 @scenario
+def backups_survive_a_typo_and_a_lost_claim(release):
+    release.helm(*WAIT, replicas=1, backup={"enabled": True, "deadlineSeconds": 5})
+    release.cli("cache", "put", "kept", "1")
+    release.stop()
+    release.helm(replicas=0, adminTokenSecret="mistyped")
+    assert release.run_job("backup")[0] is False
+    release.helm(replicas=1, adminTokenSecret="", backup={"deadlineSeconds": WAIT_SECONDS})
+    release.settle(1)
+    succeeds(release, "backup")
+
+    release.stop()
+    release.kubectl("delete", "pvc", "data-rukun-0")
+    release.scale(1)
+    eventually(lambda: release.assert_pods(1))
+    release.stop()
+    succeeds(release, "restore")
+    release.scale(1)
+    release.settle(1)
+    assert release.cli("cache", "get", "kept").strip() == "1"
+
+
+@scenario
 def helm_upgrade_after_kubectl_scale(release):
     install(release)
     resize(release, 5)
     release.helm(settings={"log-level": "info"})
     release.settle(5)
+
+    before = release.containers(5)
+    release.kubectl("delete", "statefulset", "rukun", "--cascade=orphan")
+    release.helm(storage={"size": "15Gi"})
+    release.settle(5)
+    assert release.containers(5) == before
+
     resize(release, 3, with_helm=True)
     release.finish_load()
 

@@ -203,24 +203,45 @@ def test_the_schema_names_a_mistake(template, values, cause):
     assert done.returncode != 0 and re.search(cause, done.stderr), done.stderr
 
 
-def test_failed_backups_do_not_displace_good_ones(render, tmp_path):
-    job = backup_job(render("backup: {enabled: true, keep: 2}"))["spec"]["jobTemplate"]
+def run_backup(render, volume, keep, names, capacity=99):
+    """Returns the job's exit code and the older files that remain. `capacity` counts files."""
+    job = backup_job(render({"backup": {"enabled": True, "keep": keep}}))["spec"]["jobTemplate"]
     *shell, script = job["spec"]["template"]["spec"]["containers"][0]["command"]
-    good = [f"rukun-2020010{day}T031700Z" for day in (1, 2)]
-    invalid = [f"rukun-2020010{day}T031700Z.invalid" for day in (3, 4)]
-    for name in (*good, *invalid, "rukun-20200105T031700Z.part"):
-        (tmp_path / name).touch()
-    script = 'rukun() { touch "$3"; }\n' + script.replace("/backup/", f"{tmp_path}/")
-    subprocess.run([*shell, script], check=True)
-    *older, _ = sorted(path.name for path in tmp_path.iterdir())
-    assert older == [good[1], invalid[1]]
+    for name in names:
+        (volume / name).touch()
+    cli = f"""rukun() {{
+        [ $2 = verify ] || [ $(ls {volume} | wc -l) -lt {capacity} ] ||
+            {{ echo "$3.part: No space left on device" >&2; return 1; }}
+        touch "$3"
+    }}\n"""
+    code = subprocess.run([*shell, cli + script.replace("/backup/", f"{volume}/")]).returncode
+    return code, sorted(path.name for path in volume.glob("rukun-2020*"))
+
+
+GOOD = [f"rukun-2020010{day}T031700Z" for day in (1, 2, 3)]
+
+
+def test_failed_backups_do_not_displace_good_ones(render, tmp_path):
+    invalid = [f"rukun-2020010{day}T031700Z.invalid" for day in (4, 5)]
+    names = [*GOOD[:2], *invalid, "rukun-20200106T031700Z.part"]
+    assert run_backup(render, tmp_path, 2, names) == (0, [GOOD[1], invalid[1]])
+
+
+@pytest.mark.parametrize("keep, code, remaining", [(1, 0, []), (3, 0, GOOD[1:]), (4, 1, GOOD)])
+def test_a_full_backup_volume(render, tmp_path, keep, code, remaining):
+    assert run_backup(render, tmp_path, keep, GOOD, capacity=3) == (code, remaining)
+
+
+def test_a_full_backup_volume_keeps_its_only_backup(render, tmp_path):
+    assert run_backup(render, tmp_path, 1, GOOD[:1], capacity=1) == (1, GOOD[:1])
 
 
 def test_names_of_releases_and_namespaces(template, render):
     settings_of(render({}, release="r" * 52, namespace="n" * 63))
     binding = of_kind(render({}, namespace="2024"), "RoleBinding")
     assert binding["subjects"][0]["namespace"] == "2024"
-    for release, values in (("1st", "{}"), ("a.b", "{}"), ("r" * 46, "backup: {enabled: true}")):
+    for release, values in (("1st", "{}"), ("a.b", "{}"), ("no", "{}"),
+                            ("r" * 46, "backup: {enabled: true}")):
         assert "release name" in template(values, release=release).stderr
 
 

@@ -5,7 +5,7 @@ replicas:
 replicaCount: # another name for replicas, which takes precedence
 
 image:
-  name: rukun
+  name: rukun # with a digest, as in rukun@sha256:..., the tag is not used
   repository: "" # another name for image.name, which takes precedence
   tag: 0.3.0
   pullPolicy: IfNotPresent
@@ -26,6 +26,8 @@ storage:
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
+# Each key replaces a default of the jobs. They request 10m and 64Mi, and have the limits above.
+jobResources: {}
 
 # required: never put two pods on one machine. preferred: allow it if no other machine fits.
 antiAffinity: preferred
@@ -105,6 +107,7 @@ backup:
   enabled: false
   schedule: "17 3 * * *"
   keep: 14
+  deadlineSeconds: 21600 # after which a job fails, so that the next one can start
   size: 20Gi
   class: ""
 

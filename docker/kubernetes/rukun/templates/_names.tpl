@@ -16,15 +16,26 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "rukun.image" -}}
-image: "{{ .Values.image.repository | default .Values.image.name }}:{{ include "rukun.text" .Values.image.tag | default .Chart.AppVersion }}"
+{{- $name := .Values.image.repository | default .Values.image.name -}}
+image: "{{ $name }}{{ if not (contains "@" $name) }}:{{ include "rukun.text" .Values.image.tag | default .Chart.AppVersion }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
-{{- /* The count in the values, or else that of the running StatefulSet, or else 3. */}}
+{{- /* The count in the values, or else that of the running StatefulSet, or else 3. An upgrade that
+creates the StatefulSet again counts its orphaned pods. */}}
 {{- define "rukun.replicas" -}}
 {{- if not (kindIs "invalid" .Values.replicaCount) }}{{ .Values.replicaCount }}
 {{- else if not (kindIs "invalid" .Values.replicas) }}{{ .Values.replicas }}
-{{- else }}{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "rukun.name" .) | dig "spec" "replicas" 3 }}
+{{- else }}
+  {{- $name := include "rukun.name" . }}
+  {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $count := 3 }}
+  {{- if and .Release.IsUpgrade (not $live) }}
+    {{- range until 7 }}
+      {{- if lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}{{ $count = add1 . }}{{ end }}
+    {{- end }}
+  {{- end }}
+  {{- dig "spec" "replicas" $count $live }}
 {{- end }}
 {{- end }}
 

@@ -61,6 +61,13 @@ securityContext: {{- include "rukun.override" (list $security .Values.podSecurit
 securityContext: {{- include "rukun.override" (list $security .Values.securityContext) | nindent 2 }}
 {{- end }}
 
+{{- /* A ResourceQuota rejects containers without resources. A restore loads the state as a node does. */}}
+{{- define "rukun.jobContainer" -}}
+{{- $resources := dict "requests" (dict "cpu" "10m" "memory" "64Mi") "limits" ((.Values.resources).limits | default dict) -}}
+{{ include "rukun.container" . }}
+resources: {{- include "rukun.override" (list $resources .Values.jobResources) | nindent 2 }}
+{{- end }}
+
 {{- /* (list $ AFFINITY): the start of a job's pod template, up to the fields of its spec.
 Anti-affinity is meant for the nodes, and could keep a job from every machine. */}}
 {{- define "rukun.jobPod" -}}

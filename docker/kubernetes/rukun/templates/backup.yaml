@@ -25,26 +25,20 @@ spec:
     spec:
       # The retries outlast the minutes in which the nodes pick up a new admin token.
       backoffLimit: 5
+      # A job whose pod cannot start would otherwise block all later ones.
+      activeDeadlineSeconds: {{ .Values.backup.deadlineSeconds | default 21600 | int }}
       template:
         {{- include "rukun.jobPod" (list . dict) | nindent 8 }}
           automountServiceAccountToken: false
           containers:
             - name: backup
-              {{- include "rukun.container" . | nindent 14 }}
+              {{- include "rukun.jobContainer" . | nindent 14 }}
               command:
                 - sh
                 - -ec
                 - |
-                  if [ -e /etc/rukun/token/token ]; then
-                      export RUKUN_TOKEN="$(cat /etc/rukun/token/token)"
-                  fi
-                  file=/backup/rukun-$(date -u +%Y%m%dT%H%M%SZ)
-                  rukun snapshot save "$file"
-                  rukun snapshot verify "$file"
-                  ls -r /backup/rukun-*Z | tail -n +{{ add1 .Values.backup.keep }} | xargs -r rm --
-                  # Failed runs do not count. The last invalid file stays for diagnosis.
-                  ls -r /backup/rukun-*Z.invalid 2>/dev/null | tail -n +2 | xargs -r rm --
-                  rm -f /backup/rukun-*Z.part
+                  keep={{ int .Values.backup.keep }}
+                  {{- .Files.Get "files/backup" | trim | nindent 18 }}
               env: {{- include "rukun.client" . | nindent 16 }}
               volumeMounts:
                 - {name: backup, mountPath: /backup}
@@ -66,7 +60,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-bind-{{ print .Release.Revision $pod (include "rukun.container" .) | sha256sum | trunc 8 }}
+  name: {{ $name }}-bind-{{ print .Release.Revision $pod (include "rukun.jobContainer" .) | sha256sum | trunc 8 }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 spec:
   template:
@@ -74,7 +68,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: bind
-          {{- include "rukun.container" . | nindent 10 }}
+          {{- include "rukun.jobContainer" . | nindent 10 }}
           command: [test, -w, /backup]
           volumeMounts:
             - {name: backup, mountPath: /backup}

@@ -13,6 +13,9 @@
 {{- if or (gt (len $fullname) $longest) (not (regexMatch "^[a-z][-a-z0-9]*$" $fullname)) }}
   {{- fail (printf "release name %q: it must start with a letter, contain no dots and have at most %d characters; change it or set fullnameOverride" $fullname $longest) }}
 {{- end }}
+{{- if regexMatch "^(y|n|yes|no|on|off|true|false|null)$" $fullname }}
+  {{- fail (printf "release name %q: YAML does not read it as text; change it or set fullnameOverride" $fullname) }}
+{{- end }}
 {{- if (.Values.autoscaling).enabled }}
   {{- fail "autoscaling.enabled: every node holds all data, so more nodes add no capacity; raise resources instead" }}
 {{- end }}

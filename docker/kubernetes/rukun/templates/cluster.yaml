@@ -12,7 +12,7 @@ spec:
   type: {{ (.Values.service).type | default "ClusterIP" }}
   selector: {{- include "rukun.labels" . | nindent 4 }}
   ports:
-    - {name: http, port: {{ include "rukun.httpPort" . }}, targetPort: http}
+    - {name: http, port: {{ include "rukun.httpPort" . }}, targetPort: http{{ if include "rukun.requiresTls" . }}, appProtocol: https{{ end }}}
     - {name: rpc, port: 7500, targetPort: rpc}
     {{- if include "rukun.hasSqs" . }}
     - {name: sqs, port: 7700, targetPort: sqs}

@@ -32,7 +32,7 @@ spec:
           serviceAccountName: {{ $job }}
           containers:
             - name: restore
-              {{- include "rukun.container" . | nindent 14 }}
+              {{- include "rukun.jobContainer" . | nindent 14 }}
               command: [sh, /etc/rukun/member/restore]
               env:
                 - name: POD_NAMESPACE

@@ -27,7 +27,7 @@ spec:
       serviceAccountName: {{ $name }}-scale
       containers:
         - name: scale
-          {{- include "rukun.container" . | nindent 10 }}
+          {{- include "rukun.jobContainer" . | nindent 10 }}
           command:
             - sh
             - -ec
