@@ -19,17 +19,21 @@ RUN dpkg-buildpackage -us -uc -b && mkdir /packages && mv ../rukun-*.deb /packag
 FROM ${BASE}
 COPY --from=packages /packages /packages
 # Create the user before the package does, so that files in volumes have a stable UID.
+# The data directory's mode also admits `--user`, and a tmpfs, which inherits it.
 RUN groupadd --system --gid 7400 rukun \
     && useradd --system --uid 7400 --gid rukun --home-dir /var/lib/rukun --create-home rukun \
     && apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         ca-certificates curl systemd-standalone-sysusers /packages/*.deb \
+    && chmod 1777 /var/lib/rukun \
     && rm -rf /packages /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/*-old /var/log/*
+COPY docker/healthcheck /usr/lib/rukun/healthcheck
 LABEL org.opencontainers.image.title="rukun" \
       org.opencontainers.image.description="Distributed lock, queue and cache service" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="0.3.0"
-USER rukun
+# Kubernetes checks runAsNonRoot only for a numeric user.
+USER 7400:7400
 WORKDIR /var/lib/rukun
 VOLUME /var/lib/rukun
 EXPOSE 7400 7500 7600 7700
@@ -38,8 +42,7 @@ ENV RUKUND_DATA=/var/lib/rukun \
     RUKUND_RPC=[::]:7500 \
     RUKUND_PEER=[::]:7600
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=5 \
-    CMD curl --fail --silent --insecure --output /dev/null \
-        "http${RUKUND_TLS_CERT:+s}://127.0.0.1:${RUKUND_HTTP##*:}/readyz"
+    CMD ["sh", "/usr/lib/rukun/healthcheck"]
 # On SIGTERM, the node transfers its leaderships and exits.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["rukund"]

@@ -13,6 +13,7 @@ import urllib.request
 import pytest
 import rukun
 
+from harness.authority import Authority
 from harness.paths import ROOT
 from harness.sqs_client import Client as SqsClient
 from harness.waiting import wait_until
@@ -38,6 +39,11 @@ def image():
     return "rukun:local"
 
 
+def wait_healthy():
+    wait_until(lambda: docker("inspect", "-f", "{{.State.Health.Status}}", NAME).stdout ==
+               "healthy\n", 60, "a healthy container", pause=0.5)
+
+
 @pytest.fixture
 def start(image):
     """Replaces the container, and returns the host addresses of HTTP, RPC and SQS."""
@@ -48,8 +54,7 @@ def start(image):
     def replace():
         docker("rm", "-f", NAME, check=False)
         docker(*shlex.split(line), image, "--insecure")
-        wait_until(lambda: docker("inspect", "-f", "{{.State.Health.Status}}", NAME).stdout ==
-                   "healthy\n", 60, "a healthy container", pause=0.5)
+        wait_healthy()
         return [docker("port", NAME, port).stdout.strip() for port in ("7400", "7500", "7700")]
 
     yield replace
@@ -57,9 +62,36 @@ def start(image):
     docker("volume", "rm", NAME, check=False)
 
 
+def test_a_node_that_is_not_ready_fails_the_health_check(image):
+    try:
+        docker("run", "-d", "--name", NAME, "--network", "none", image, "--insecure",
+               "--peers", "n1=127.0.0.1:7600,n2=127.0.0.1:7601")
+        wait_until(lambda: "for=http" in docker("logs", NAME).stderr)
+        assert docker("exec", NAME, "sh", "/usr/lib/rukun/healthcheck", check=False).returncode == 1
+    finally:
+        docker("rm", "-fv", NAME, check=False)
+
+
 def test_an_open_node_needs_the_flag(image):
     done = docker("run", "--rm", image, check=False)
     assert done.returncode != 0 and "or pass --insecure" in done.stderr
+
+
+@pytest.mark.parametrize("options, flags", [
+    ("--user 1000:1000", "--insecure"),
+    ("--tmpfs /var/lib/rukun:size=512m --read-only", "--insecure"),
+    ("-e http_proxy=http://127.0.0.1:9", "--insecure"),
+    ("--init", "--insecure --http 0.0.0.0:8080"),
+    ("--user 0", "{tls} --tls-client-auth required"),
+])
+def test_the_container_becomes_healthy(image, tmp_path, options, flags):
+    flags = flags.format(tls=shlex.join(Authority(tmp_path / "ca").node("n1").flags))
+    try:
+        docker("run", "-d", "--name", NAME, "--network", "none", "-v", f"{tmp_path}:{tmp_path}:ro",
+               *options.split(), image, *shlex.split(flags))
+        wait_healthy()
+    finally:
+        docker("rm", "-fv", NAME, check=False)
 
 
 def test_a_new_container_serves_the_data_of_the_volume(start):
