@@ -24,7 +24,9 @@ build = {
     type = "command",
     build_command = "cmake -S . -B build/luarocks -DRK_TESTS=OFF -DRK_SERVER=OFF -DRK_TOOL=OFF -DRK_PYTHON=OFF"
         .. " -DRK_BINDINGS=ON"
-        .. " -DRK_LUA_INCLUDE=$(LUA_INCDIR) && cmake --build build/luarocks --parallel --target rukun_lua",
+        .. " -DRK_LUA_INCLUDE=$(LUA_INCDIR) && cmake --build build/luarocks --target rukun_lua"
+        -- Without a number, make starts a compiler for every file at once.
+        .. " --parallel `getconf _NPROCESSORS_ONLN`",
     install = {
         lua = {
             ["rukun"] = "bindings/lua/rukun/init.lua",
