@@ -64,8 +64,10 @@ def test_jobs_have_the_limits_of_the_nodes(render):
         [{"limits": limits, "requests": requests}] * 3
 
 
-def test_an_image_with_a_digest_gets_no_tag(render):
-    (pod,) = pod_templates(render({"image": {"repository": "own/rukun@sha256:abc"}}))
+@pytest.mark.parametrize("image", [{"repository": "own/rukun@sha256:abc"},
+                                   {"name": "own/rukun@sha256", "tag": "abc"}])
+def test_an_image_with_a_digest(render, image):
+    (pod,) = pod_templates(render({"image": image}))
     assert pod["spec"]["containers"][0]["image"] == "own/rukun@sha256:abc"
 
 

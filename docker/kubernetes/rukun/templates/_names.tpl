@@ -17,7 +17,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- define "rukun.image" -}}
 {{- $name := .Values.image.repository | default .Values.image.name -}}
-image: "{{ $name }}{{ if not (contains "@" $name) }}:{{ include "rukun.text" .Values.image.tag | default .Chart.AppVersion }}{{ end }}"
+image: "{{ $name }}{{ if not (regexMatch "@.+:" $name) }}:{{ include "rukun.text" .Values.image.tag | default .Chart.AppVersion }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
