@@ -79,6 +79,27 @@ def test_a_backlog_drains_when_another_program_fills_the_disk():
             check_recovery(cluster, rpc, backlog)
 
 
+@pytest.mark.parametrize("free_mib", [10, 30])
+def test_consumers_do_not_wait_for_a_log_that_cannot_shrink(free_mib):
+    """The log has begun a file of 64 MiB. With 10 MiB free, segment writes can fail too. If
+    every consume waited for the log, this would take 1,000 s."""
+    backlogs = [Backlog(f"t{i}", size=400_000, batch=1, producers=1) for i in range(9)]
+    with open_cluster(1, 512, 12288) as cluster:
+        node = leader(cluster)
+        with node.connect() as rpc:
+            for number in range(200):
+                backlogs[number % 9].publish(rpc, 1)
+            cluster.disk(node).fill(keep=free_mib << 20)
+            wait_until(lambda: node.metric("rukun_log_space_bytes")
+                       > 2 * node.metric("rukun_log_space_limit_bytes"), 30, "the log is too long")
+            wait_until(lambda: node.metric("rukun_backlog_disk_messages") > 100, 30, "spills")
+
+            def take_one():
+                return not any(backlog.drain(rpc, 1) for backlog in backlogs)
+            wait_until(take_one, 150, "the topics are drained", pause=0)
+            check_recovery(cluster, rpc, Backlog("jobs", size=SIZE, batch=25, producers=1))
+
+
 def test_a_large_fan_out_leaves_the_disk_to_others():
     """The copies of one publish take a fortieth of the disk."""
     with open_cluster(1, 320, 64) as cluster, leader(cluster).connect() as rpc:

@@ -389,6 +389,7 @@ void rk_host_written(struct rk_host *host, enum rk_status status)
     loop->metrics.log_bytes += batch->result.written_bytes;
     loop->metrics.log_space = batch->result.space.file_bytes;
     loop->metrics.log_limit = batch->result.space.limit_bytes;
+    loop->is_log_over = batch->result.space.is_over;
     rk_shard_written(host->shard);
     if (loop->is_dead) return;
     if (loop->is_running && batch->result.space.is_over &&

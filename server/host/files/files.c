@@ -208,5 +208,6 @@ void rk_files_run(struct rk_files *files)
     rk_files_backlog_run(files);
     rk_files_peaks_note(files);
     rk_files_snapshots_run(files);
+    files->loop->is_log_shrinking = rk_files_is_log_shrinking(files);
     if (!files->loop->is_dead) rk_files_transfers_run(files);
 }

@@ -305,6 +305,8 @@ enum rk_status rk_files_load(struct rk_fs *fs, const char *dir, struct rk_snapsh
 uint64_t rk_files_snapshot_threshold(const struct rk_files_group *group);
 /* Whether entries may no longer be kept for peers that are catching up. */
 bool rk_files_is_log_too_long(const struct rk_files_group *group);
+/* Whether the log is far above its limit, and snapshots can shorten it. */
+bool rk_files_is_log_shrinking(const struct rk_files *files);
 /* Records the peak size of each group's state. Call it after entries were applied. */
 void rk_files_peaks_note(struct rk_files *files);
 /* The group to take a snapshot of so that a replay fits into memory. NULL: it fits. */

@@ -51,6 +51,16 @@ bool rk_files_is_log_too_long(const struct rk_files_group *group)
            metrics->log_space > 2 * metrics->log_limit + extra * group->loop->group_count;
 }
 
+/* Size alone does not tell. A large current file stays until it is full, and snapshots can
+ * fail until consumers have freed space. */
+bool rk_files_is_log_shrinking(const struct rk_files *files)
+{
+    const struct rk_loop *loop = files->loop;
+    return loop->is_log_over && loop->metrics.log_space > 2 * loop->metrics.log_limit &&
+           rk_loop_now(loop) >= files->taking.retry_ms &&
+           !rk_backlog_is_failing(loop->backlog);
+}
+
 void rk_files_peaks_note(struct rk_files *files)
 {
     for (uint32_t id = 0; id <= files->loop->group_count; id++) {

@@ -52,6 +52,8 @@ struct rk_loop {
     uint64_t writing_bytes;       /* its size then; the disk thread changes the batch */
     uint64_t writing_ms;          /* boot time at which the disk got it */
     bool is_urgent;               /* filling must be durable soon */
+    bool is_log_over;             /* is_over of the last batch; see struct rk_wal_space */
+    bool is_log_shrinking;        /* snapshots are about to free much of the log's space */
 
     struct rk_random random;
     uint64_t boot_id;

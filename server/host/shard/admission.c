@@ -144,7 +144,7 @@ static enum rk_standing team_standing(const struct review *review)
 static void claim_disk(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
-    const struct rk_host_metrics *metrics = &review->call->group->loop->metrics;
+    const struct rk_loop *loop = review->call->group->loop;
     struct rk_claim claim = {.resource = RK_RESOURCE_DISK,
                              .purpose = growth->purpose,
                              .amount = 1,
@@ -161,15 +161,14 @@ static void claim_disk(struct review *review)
         return;
     /* These take disk space before the old copies are gone, so they must not outrun the
      * compactions and snapshots. */
-    check(review,
-          &(struct rk_claim){
-              .resource = RK_RESOURCE_DISK,
-              .amount = 1,
-              .used = review->account->outlook.disk,
-              .pace = RK_DISK_LOW,
-              .is_being_freed =
-                  is_recent(review, review->account->compacting_ms, SETTLE_MS) ||
-                  (review->may_wait && metrics->log_space > 2 * metrics->log_limit)});
+    check(review, &(struct rk_claim){
+                      .resource = RK_RESOURCE_DISK,
+                      .amount = 1,
+                      .used = review->account->outlook.disk,
+                      .pace = RK_DISK_LOW,
+                      .is_being_freed =
+                          is_recent(review, review->account->compacting_ms, SETTLE_MS) ||
+                          (review->may_wait && loop->is_log_shrinking)});
 }
 
 static void claim_memory(struct review *review, enum rk_purpose purpose)
