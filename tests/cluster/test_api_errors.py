@@ -453,6 +453,7 @@ def test_abandoned_consume_takes_nothing(cluster, at, way):
     assert got["message"] == 1 and got["attempt"] == 1
 
 
+@pytest.mark.no_failover("pipelined requests are not resent")
 def test_many_waits_on_one_connection(cluster):
     topic = "many-waits"
     with cluster["n3"].connect() as rpc:
@@ -464,6 +465,7 @@ def test_many_waits_on_one_connection(cluster):
         assert sorted(got) == list(range(300))
 
 
+@pytest.mark.no_failover("pipelined requests are not resent")
 def test_a_connection_that_was_full_is_read_again_while_its_waits_remain(cluster):
     topic = "full-connection"
     with cluster["n3"].connect() as rpc:
@@ -497,6 +499,7 @@ def test_slow_reader_is_bounded(cluster):
 
 
 @pytest.mark.parametrize("node", NODES)
+@pytest.mark.no_failover("a node is not ready without Redis")
 def test_pages(cluster, node):
     at = cluster[node]
     for path in ("/health", "/livez", "/readyz"):

@@ -139,6 +139,7 @@ def test_resubscribing_and_unsubscribing(cluster, t):
     assert data(take(node, t("b"), 1)) == ["new"]
 
 
+@pytest.mark.no_failover("pipelined requests are not resent")
 def test_listing_in_pages_and_the_limit_per_topic(cluster, t):
     expected = [(t("a"), t(f"{i:03}")) for i in range(256)] + [(t("ab"), t("x"))]
     with cluster["n1"].connect() as rpc:

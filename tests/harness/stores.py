@@ -37,6 +37,7 @@ class Faults(threading.Thread):
         self.deployment = deployment
         self.rng = random.Random(int(os.environ.get("RUKUN_SEED", "1")))
         self.is_over = threading.Event()
+        self.lock = threading.Lock()  # held during a fault
         self.counts = {}  # kind -> how many
         self.error = None
         self.start()
@@ -44,7 +45,8 @@ class Faults(threading.Thread):
     def run(self):
         try:
             while not self.is_over.wait(self.pause):
-                self.once()
+                with self.lock:
+                    self.once()
         except Exception as error:  # pylint: disable=broad-except
             self.error = error  # the run fails by it, see engines.py
 
