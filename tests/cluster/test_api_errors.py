@@ -492,7 +492,9 @@ def test_slow_reader_is_bounded(cluster):
     after = node.metric("process_resident_memory_bytes")
     rpc.close()
     assert after - before < (300 << 20) * SLOW  # sanitizers keep what is freed
-    wait_until(node.is_ready, 5, "the node is ready")
+    # Redis may still be working on those reads, and no node is ready while it does not respond.
+    wait_until(lambda: node.post("/cache/get", {"k": "large-answer"}).status == 200, 5, "a read")
+    cluster.wait_ready(timeout=5)
 
 
 # What a node tells.
