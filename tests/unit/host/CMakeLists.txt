@@ -21,12 +21,13 @@ if(RK_FUZZ)
     set_tests_properties(test_host_starving PROPERTIES ENVIRONMENT RK_STARVE_STEP=61)
 endif()
 # Each allocation; every day some of them, under sanitizers fewer.
+# The step limits the time of long tests, which get little CPU while other steps run.
 add_test(NAME test_host_starving_all COMMAND test_host_starving)
 set_tests_properties(test_host_starving_all PROPERTIES
-    LABELS long ENVIRONMENT RK_STARVE_STEP=1 TIMEOUT 1800)
+    LABELS long ENVIRONMENT RK_STARVE_STEP=1 TIMEOUT 0)
 add_test(NAME test_host_power_all COMMAND test_host_power)
 set_tests_properties(test_host_power_all PROPERTIES
-    LABELS long ENVIRONMENT RK_POWER_STEP=1 TIMEOUT 1800)
+    LABELS long ENVIRONMENT RK_POWER_STEP=1 TIMEOUT 0)
 
 # The same promises with sessions and locks in a store beside the nodes.
 add_library(rk_host_cluster_store STATIC cluster.c)

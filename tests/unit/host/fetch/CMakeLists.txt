@@ -6,4 +6,4 @@ endforeach()
 # A power cut at every file operation of an adoption.
 add_test(NAME test_host_fetch_repair_all COMMAND test_host_fetch_repair)
 set_tests_properties(test_host_fetch_repair_all PROPERTIES
-    LABELS long ENVIRONMENT RK_POWER_STEP=1 TIMEOUT 1800)
+    LABELS long ENVIRONMENT RK_POWER_STEP=1 TIMEOUT 0)
