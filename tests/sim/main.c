@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -99,7 +100,7 @@ void sim_say(const struct sim *sim, const char *format, ...)
 static void on_signal(int number)
 {
     fprintf(stderr, "sim: FAILED: signal %d%s\n", number,
-            number == SIGALRM ? ": it does not end" : "");
+            number == SIGPROF ? ": it does not end" : "");
     if (running != NULL) place_print(running);
     fflush(stderr);
     _exit(1);
@@ -123,7 +124,9 @@ static uint64_t seed_run(uint64_t seed, const struct options *options,
     sim->is_verbose = options->is_verbose;
     sim->expected = options->expected;
     running = sim;
-    (void)alarm(options->fixed.days != 0 ? 10 * SEED_SECONDS : SEED_SECONDS);
+    /* CPU time, because other tests can leave the simulator very little of it. */
+    time_t seconds = options->fixed.days != 0 ? 10 * SEED_SECONDS : SEED_SECONDS;
+    (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
     (sim->overload != NULL ? overload_run : sim_run)(sim);
     running = NULL;
     uint64_t trace = sim->trace;
@@ -323,7 +326,7 @@ int main(int count, char **arguments)
     if (given.is_overload) overload_meter_enable();
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
-    (void)signal(SIGALRM, on_signal);
+    (void)signal(SIGPROF, on_signal);
     if (options.expected != SIM_SITUATIONS) return !situation_find(&options);
     for (uint64_t seed = options.from; seed <= options.to; seed++) {
         if (options.goes_on) {
