@@ -8,8 +8,9 @@
 
 enum {
     PAGE = 4096,
-    SHORT_MIN = 16 << 10, /* the size of a segment on a full disk: at least this, */
-    SHORT_DIVISOR = 4,    /* and this part of the free space, which snapshots need too */
+    SHORT_MIN = 16 << 10,    /* the size of a segment on a full disk: at least this, */
+    SHORT_DIVISOR = 4,       /* and this part of the free space, which snapshots need too */
+    OPENING_ROOM = 2 * PAGE, /* for the head and the opening batch of a segment */
 };
 
 static const char fill_name[] = "fill.tmp";
@@ -161,8 +162,7 @@ enum rk_status rk_wal_fill_step(struct rk_wal *wal, uint64_t bytes,
     return status;
 }
 
-/* Makes a spare segment at once. The write that needs it cannot wait for space, so a
- * smaller segment will do. */
+/* Makes a spare segment at once. A write is waiting for it, so a smaller one will do. */
 static enum rk_status fill_now(struct rk_wal *wal, struct rk_storage_error *error)
 {
     uint64_t size = wal->fill.segment != NULL ? wal->fill.size : next_size(wal);
@@ -175,15 +175,51 @@ static enum rk_status fill_now(struct rk_wal *wal, struct rk_storage_error *erro
     return status;
 }
 
+static enum rk_status ensure_spare(struct rk_wal *wal, struct rk_storage_error *error)
+{
+    if (!rk_list_is_empty(&wal->spare)) return RK_OK;
+    wal->stats.fill_stalls++;
+    return fill_now(wal, error);
+}
+
+/* Appends zeros. The write that uses them also syncs them. */
+static enum rk_status extend_spare(struct rk_wal *wal, struct rk_wal_segment *segment,
+                                   uint64_t size, struct rk_storage_error *error)
+{
+    while (segment->size < size) {
+        enum rk_status status =
+            wal->fs->pwrite(segment->file, segment->size, wal->zeros, PAGE);
+        if (status != RK_OK)
+            return rk_storage_fail(error, status, "cannot extend %s: %s", segment->path,
+                                   rk_storage_reason(status));
+        segment->size += PAGE;
+        wal->spare_bytes += PAGE;
+    }
+    return RK_OK;
+}
+
+enum rk_status rk_wal_allocate(struct rk_wal *wal, const struct rk_wal_batch *batch,
+                               struct rk_storage_error *error)
+{
+    if (wal->is_failed || rk_wal_batch_is_empty(batch)) return RK_OK;
+    uint64_t room = rk_wal_batch_room(batch->buf.size - RK_WAL_BATCH_HEAD);
+    if (wal->offset + room <= rk_wal_current(wal)->size) return RK_OK;
+    enum rk_status status = ensure_spare(wal, error);
+    if (status == RK_OK) {
+        struct rk_wal_segment *next = rk_wal_segment_of(rk_list_first(&wal->spare));
+        if (next->size < wal->options.segment_first)
+            status = extend_spare(wal, next, OPENING_ROOM + room, error);
+    }
+    if (status != RK_OK && status != RK_EFULL) wal->is_failed = true;
+    return status;
+}
+
 /* A spare segment, made now if none is ready. */
 static enum rk_status take_spare(struct rk_wal *wal, struct rk_wal_segment **out,
                                  struct rk_storage_error *error)
 {
-    if (rk_list_is_empty(&wal->spare)) {
-        wal->stats.fill_stalls++;
-        enum rk_status status = fill_now(wal, error);
-        if (status != RK_OK) return status;
-    }
+    enum rk_status status = ensure_spare(wal, error);
+    if (status != RK_OK) return status;
     struct rk_wal_segment *segment = rk_wal_segment_of(rk_list_first(&wal->spare));
     rk_list_remove(&segment->link);
     wal->spare_count--;

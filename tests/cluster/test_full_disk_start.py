@@ -25,21 +25,25 @@ def take_all_space(cluster, node):
     cluster.disk(node).fill()
 
 
-def exhaust_log(cluster, node):
-    """Requests that add no data are accepted until the node cannot write its log."""
-    disk = cluster.disk(node)
-    node.process.allow_exit(70)
+def use_up_log(cluster, node, timeout):
+    """Sends requests that add no data until the node exits or one of them times out."""
     node.pause()  # or a snapshot could use the space of the deleted reserve
     take_all_space(cluster, node)
     node.resume()
     with contextlib.suppress(OSError, EOFError), node.connect() as rpc:
+        rpc.sock.settimeout(timeout)
         while True:
-            disk.fill()
+            cluster.disk(node).fill()
             keys = [f"{n:0500}" for n in range(100)]
             for number in [rpc.send("cache.delete", key=key) for key in keys]:
                 rpc.wait(number)
+
+
+def exhaust_log(cluster, node):
+    node.process.allow_exit(70)
+    use_up_log(cluster, node, timeout=60)
     node.wait_exit(70)
-    disk.fill()
+    cluster.disk(node).fill()
 
 
 def check_space_returns(cluster, node):
@@ -73,6 +77,17 @@ def test_consumers_free_space_after_the_log_was_exhausted(cluster):
     with leader(cluster).connect() as rpc:
         assert backlog.drain(rpc) == 750
     check_space_returns(cluster, node)
+
+
+def test_the_log_waits_for_space_that_returns(cluster):
+    """The filler stands for a snapshot that takes all space, fails and is deleted."""
+    node = leader(cluster)
+    assert node.post("/cache/put", {"key": "kept", "value": 1}).status == 200
+    use_up_log(cluster, node, timeout=0.5)
+    cluster.disk(node).make_space()
+    assert node.is_running, node.log_text()
+    assert node.post("/cache/delete", {"key": "other"}).status == 200
+    assert node.post("/cache/get", {"key": "kept"})["value"] == 1
 
 
 def test_a_node_says_how_much_space_it_needs(cluster):

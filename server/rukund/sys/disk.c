@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "rukund/sys/clock.h"
 #include "storage/reserve.h"
+#include "storage/wal_release.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -13,6 +14,8 @@
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
+
+enum { SPACE_RETRY_MS = 10, SPACE_RETRIES = 300 };
 
 struct rk_disk {
     struct rk_disk_options options;
@@ -67,6 +70,14 @@ static void report(struct rk_disk *disk, enum rk_status status,
     wake_loop(disk);
 }
 
+/* The log needs the reserve, and soon. */
+static void note_refusal(struct rk_disk *disk)
+{
+    if (disk->reserve.level != RK_RESERVE_CRITICAL) disk->polled_ms = 0;
+    disk->is_refused = true;
+    atomic_store(&disk->is_full, true);
+}
+
 /* Care between batches; false when the log is lost. */
 static bool tend(struct rk_disk *disk, struct rk_wal *wal, bool is_idle)
 {
@@ -75,10 +86,7 @@ static bool tend(struct rk_disk *disk, struct rk_wal *wal, bool is_idle)
     enum rk_status status = rk_wal_tend(wal, is_idle, &more, &error);
     if (is_idle) disk->is_tended = status != RK_OK || !more;
     if (status == RK_EFULL) {
-        /* The log needs what was kept back, and soon. */
-        if (disk->reserve.level != RK_RESERVE_CRITICAL) disk->polled_ms = 0;
-        disk->is_refused = true;
-        atomic_store(&disk->is_full, true);
+        note_refusal(disk);
         return true;
     }
     if (status == RK_OK) return true;
@@ -150,11 +158,30 @@ static bool wait_batch(struct rk_disk *disk, uint64_t ms)
     return disk->batch != NULL;
 }
 
+/* A snapshot or backlog segment that does not fit occupies all free space until its write
+ * has failed and its file is deleted. The log waits for that. If no space returns, the
+ * write itself decides whether the batch still fits. */
+static enum rk_status allocate(struct rk_disk *disk, struct rk_wal *wal,
+                               const struct rk_wal_batch *batch,
+                               struct rk_storage_error *error)
+{
+    const struct timespec pause = {.tv_nsec = SPACE_RETRY_MS * 1000000L};
+    for (int attempt = 0; attempt < SPACE_RETRIES; attempt++) {
+        enum rk_status status = rk_wal_allocate(wal, batch, error);
+        if (status != RK_EFULL) return status;
+        note_refusal(disk);
+        poll_reserve(disk);
+        (void)nanosleep(&pause, NULL);
+    }
+    return RK_OK;
+}
+
 static bool write_batch(struct rk_disk *disk, struct rk_wal *wal,
                         struct rk_wal_batch *batch)
 {
     struct rk_storage_error error = {""};
-    enum rk_status status = rk_wal_write(wal, batch, &error);
+    enum rk_status status = allocate(disk, wal, batch, &error);
+    if (status == RK_OK) status = rk_wal_write(wal, batch, &error);
     report(disk, status, &error, false);
     disk->is_tended = false;
     return status == RK_OK && tend(disk, wal, false);

@@ -312,6 +312,37 @@ static void test_release_and_short_segments(void **state)
     driver_fini(&driver);
 }
 
+/* Other files take all space, and return it only while the log waits. The batches grow
+ * beyond the size of a short segment. */
+static void test_allocation_can_be_repeated(void **state)
+{
+    (void)state;
+    struct driver driver;
+    int wait_count = 0;
+    driver_init(&driver, 14);
+    driver.options.segment_first = driver.options.segment_later = 256 << 10;
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    for (int i = 1; i <= 30; i++) {
+        for (int n = 0; n < i; n++)
+            driver_append(&driver, 0, 1, 1, 1900);
+        rk_memfs_set_capacity(driver.memfs, rk_memfs_used(driver.memfs));
+        enum rk_status status = rk_wal_allocate(driver.wal, &driver.batch, NULL);
+        if (status != RK_OK) {
+            assert_int_equal(status, RK_EFULL);
+            wait_count++;
+            rk_memfs_set_capacity(driver.memfs, rk_memfs_used(driver.memfs) + (80 << 10));
+            assert_int_equal(rk_wal_allocate(driver.wal, &driver.batch, NULL), RK_OK);
+        }
+        rk_memfs_set_capacity(driver.memfs, rk_memfs_used(driver.memfs));
+        assert_int_equal(driver_write(&driver), RK_OK);
+    }
+    assert_true(wait_count > 10);
+    rk_memfs_set_capacity(driver.memfs, 8 << 20);
+    reopen(&driver);
+    driver_check(&driver, false);
+    driver_fini(&driver);
+}
+
 /* The bytes of version 1, as written by the first release. */
 static const uint8_t golden_head[] = {
 #include "golden_segment.inc"
@@ -490,6 +521,7 @@ int main(void)
         cmocka_unit_test(test_full_disk),
         cmocka_unit_test(test_small_segments_on_a_nearly_full_disk),
         cmocka_unit_test(test_release_and_short_segments),
+        cmocka_unit_test(test_allocation_can_be_repeated),
         cmocka_unit_test(test_golden_write),
         cmocka_unit_test(test_golden_read),
         cmocka_unit_test(test_unknown_version),
