@@ -133,6 +133,7 @@ struct rk_wait {
     uint64_t home;
     uint64_t since_ms; /* group time */
     uint64_t wait_ms;
+    uint64_t ready_round; /* the last round that found it ready; a hint of this node */
     int32_t priority;
     bool is_bulk;
     bool is_upgrade;     /* holds it shared, wants it alone */
@@ -165,6 +166,7 @@ struct rk_locks {
     struct rk_list *looked;   /* of waits, the last one looked at, or NULL; this node's */
     uint64_t mark;            /* of the last search */
     struct rk_wait *entering; /* made by the acquire under way; answered in its reply */
+    uint64_t round;           /* of serving queues; each grant begins a new one */
     struct rk_ranks by_waiters;
     struct rk_lock_totals totals; /* derived, or of this node alone */
 };

@@ -50,11 +50,13 @@ static bool place_is_ready(const struct rk_place *place)
 
 /* An owner has each lock once: what it took meanwhile by another request, it must give
  * back before this one is granted. Every lock of a wait may ask this in one entry, so the
- * place that blocked it last time is checked first. */
+ * place that blocked it last time is checked first, and a wait that is ready but must wait
+ * for a later entry is checked once per round. */
 static bool wait_is_ready(const struct rk_machine *machine, struct rk_wait *wait)
 {
     const struct rk_session *session = wait->owner->session;
     if (session != NULL && session->is_over) return false;
+    if (wait->ready_round == machine->locks->round) return true;
     bool has_grants = !wait->is_upgrade && !rk_list_is_empty(&wait->owner->grants);
     for (uint32_t i = 0; i < wait->place_count; i++) {
         const struct rk_place *place = &wait->places[wait->blocked_at];
@@ -63,6 +65,7 @@ static bool wait_is_ready(const struct rk_machine *machine, struct rk_wait *wait
             return false;
         if (++wait->blocked_at == wait->place_count) wait->blocked_at = 0;
     }
+    wait->ready_round = machine->locks->round;
     return true;
 }
 
@@ -412,6 +415,7 @@ static enum rk_status serve_queues(struct rk_machine *machine, struct rk_apply *
 {
     struct rk_list *dirty = &machine->locks->dirty;
     uint32_t left = step_of(machine);
+    machine->locks->round++;
     while (!rk_list_is_empty(dirty)) {
         struct rk_lock *lock = RK_CONTAINER(dirty->next, struct rk_lock, dirty);
         rk_list_remove(&lock->dirty);
@@ -420,6 +424,7 @@ static enum rk_status serve_queues(struct rk_machine *machine, struct rk_apply *
         for (; status == RK_OK && wait != NULL && left > 0; left--) {
             if (is_step_over(machine, apply)) break;
             status = grant_wait(machine, apply, wait);
+            machine->locks->round++;
             wait = next_ready(machine, lock);
         }
         if (status == RK_OK && wait != NULL) status = put_off(machine, apply, lock);

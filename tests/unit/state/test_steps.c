@@ -263,6 +263,44 @@ static void test_a_wait_costs_the_same_whichever_lock_blocks_it(void **state)
     assert_true(cost_of_timeouts("n999") < 10 * cost_of_timeouts("n0"));
 }
 
+/* One release makes all waits ready, but an entry grants only one of them. */
+static void test_a_postponed_wait_is_not_checked_for_each_of_its_locks(void **state)
+{
+    (void)state;
+    enum { WAITS = 10 };
+    static char names[WAITS * COUNT][32];
+    static struct rk_resource_in resources[WAITS * COUNT];
+    char owner[32];
+    struct world *world = opened(6);
+    const char *session = world_session(world, "c", 60000);
+    for (int i = 0; i < WAITS * COUNT; i++)
+        resources[i] =
+            (struct rk_resource_in){text(number_of(names[i], i)), RK_MODE_EXCLUSIVE};
+    clock_t start = clock();
+    for (int i = 0; i < 2 * WAITS; i++) {
+        struct rk_request request = ask(RK_OP_LOCK_ACQUIRE);
+        request.owner = text(number_of(owner, i));
+        request.resources = resources + i % WAITS * COUNT;
+        request.resource_count = COUNT;
+        request.wait_ms = 10000;
+        RK_SET(&request, OWNER);
+        RK_SET(&request, RESOURCES);
+        RK_SET(&request, WAIT_MS);
+        if (i < WAITS) request.session = text(session);
+        if (i < WAITS) RK_SET(&request, SESSION);
+        assert_int_equal(world_send(world, "c", 0, &request)->is_pending, i >= WAITS);
+    }
+    clock_t acquiring = clock() - start;
+    struct rk_request close = ask(RK_OP_SESSION_CLOSE);
+    close.session = text(session);
+    RK_SET(&close, SESSION);
+    start = clock();
+    assert_int_equal(world_call(world, "c", &close)->status, RK_OK);
+    clock_t closing = clock() - start;
+    assert_true(closing < acquiring);
+    world_close(world);
+}
+
 /* Waits are admitted by the memory that is free when they arrive. Their grants are not. */
 static void test_grants_take_little_more_memory_than_their_waits(void **state)
 {
@@ -296,6 +334,7 @@ int main(void)
         cmocka_unit_test(test_a_broken_lock_is_lost_at_once_and_cleared_in_steps),
         cmocka_unit_test(test_a_broken_lock_keeps_its_delay),
         cmocka_unit_test(test_a_wait_costs_the_same_whichever_lock_blocks_it),
+        cmocka_unit_test(test_a_postponed_wait_is_not_checked_for_each_of_its_locks),
         cmocka_unit_test(test_grants_take_little_more_memory_than_their_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
