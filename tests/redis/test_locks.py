@@ -437,6 +437,28 @@ def test_a_session_with_very_many_locks_ends(cluster, store):
     assert regresses(cluster) == 0
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["session", "leases"])
+def test_very_many_locks_survive_a_leader_and_end_together(cluster, store, end):
+    """Loading or releasing them in one turn of the loop would take an election timeout."""
+    count, each = 400, 1000
+    leader = cluster.leader()
+    with leader.connect(timeout=120) as rpc:
+        session = rpc.call("session.open", ttl_ms=600000)["session"]
+        terms = {"session": session} if end == "session" else {"lease_ms": 45000}
+        for n in range(count):
+            rpc.call("lock.acquire", owner="alice", deadline_ms=100000, **terms,
+                     resources=[{"resource": f"many/{n}/{i}"} for i in range(each)])
+    leader.kill()
+    with others(cluster, leader)[0].connect(timeout=120) as rpc:
+        assert rpc.call("lock.check", resource=f"many/{count - 1}/0", owner="alice",
+                        deadline_ms=100000)["held"]
+        rpc.call("session.close", session=session, deadline_ms=100000)
+        wait_until(lambda: store("HLEN", "rukun:{lock}:names") == 0, timeout=180, what="all free")
+        assert rpc.call("lock.acquire", resource="many/0/0", owner="bob")["granted"]
+    assert regresses(cluster) == 0
+
+
 def redis_faults(cluster, store, recorder):
     """One after the other, each with a little time to work in."""
     def restart():

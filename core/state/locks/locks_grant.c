@@ -5,6 +5,8 @@
 #include "state/idempotency/dedup.h"
 #include "state/kernel/changes.h"
 
+enum { STORED_LOCKS_STEP = 16384 };
+
 static uint32_t step_of(const struct rk_machine *machine)
 {
     return machine->version >= 4 ? rk_machine_step(machine, RK_LOCK_STEP) : UINT32_MAX;
@@ -451,18 +453,22 @@ enum rk_status rk_locks_end_session(struct rk_machine *machine, struct rk_apply 
                                     struct rk_session *session)
 {
     uint32_t left = step_of(machine);
-    for (; left > 0 && !rk_list_is_empty(&session->waits); left--) {
+    /* A leader encodes every changed lock for its store in one turn of its loop. */
+    int64_t locks_left = machine->changes.is_on ? STORED_LOCKS_STEP : INT64_MAX;
+    for (; left > 0 && locks_left > 0 && !rk_list_is_empty(&session->waits); left--) {
         struct rk_wait *wait =
             RK_CONTAINER(session->waits.next, struct rk_wait, session_link);
+        locks_left -= wait->place_count;
         struct rk_reply reply;
         begin_reply(&reply, wait);
         enum rk_status status = rk_refuse(&reply, RK_ERROR(SESSION_ENDED));
         if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
         if (status != RK_OK) return status;
     }
-    for (; left > 0 && !rk_list_is_empty(&session->grants); left--) {
+    for (; left > 0 && locks_left > 0 && !rk_list_is_empty(&session->grants); left--) {
         struct rk_grant *grant =
             RK_CONTAINER(session->grants.next, struct rk_grant, session_link);
+        locks_left -= grant->hold_count;
         enum rk_status status = session->is_expired ? rk_grant_lose(machine, apply, grant)
                                                     : give_back(machine, apply, grant);
         if (status != RK_OK) return status;

@@ -204,6 +204,7 @@ void rk_files_set_memory_short(struct rk_files *files, bool is_short)
 void rk_files_run(struct rk_files *files)
 {
     rk_backlog_tick(files->loop->backlog);
+    rk_files_lock_load_run(files);
     rk_files_repair_run(files);
     rk_files_backlog_run(files);
     rk_files_peaks_note(files);

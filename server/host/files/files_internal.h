@@ -103,6 +103,7 @@ enum rk_work_kind {
     RK_WORK_VERIFY,
     RK_WORK_RESTORE,
     RK_WORK_FORGET, /* the backup that was restored */
+    RK_WORK_LOCKS,  /* builds the state of the locks in a store */
 };
 
 /* The segments of a backup that is being read from this node. */
@@ -191,6 +192,7 @@ struct rk_host_work {
     struct rk_snapshot_survey survey;
     struct rk_files_restore *restore;
     struct rk_backlog_job *job;
+    struct rk_lock_load locks;
     struct rk_snapshot_block block;
     struct rk_storage_error error;
 };
@@ -340,6 +342,7 @@ void rk_files_file_close(struct rk_host_file *file);
 void rk_files_work_close(struct rk_files *files);
 /* Starts the backlog store's jobs on its idle lanes. */
 void rk_files_backlog_run(struct rk_files *files);
+void rk_files_lock_load_run(struct rk_files *files);
 
 /* snapshots.c */
 void rk_files_snapshots_run(struct rk_files *files);

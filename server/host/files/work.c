@@ -118,6 +118,7 @@ void rk_host_work_run(struct rk_host_work *work)
     case RK_WORK_FORGET:
         work->status = rk_files_restore_forget(work->restore, work->fs, &work->error);
         break;
+    case RK_WORK_LOCKS: rk_lock_load_run(&work->locks); break;
     case RK_WORK_BACKLOG: rk_backlog_job_run(work->job); break;
     case RK_WORK_NONE: break;
     }
@@ -140,6 +141,7 @@ void rk_files_work_init(struct rk_files *files)
     for (int lane = 0; lane < RK_HOST_LANES; lane++) {
         files->works[lane].lane = (enum rk_work_lane)lane;
         rk_buf_init(&files->works[lane].block.bytes);
+        rk_lock_load_init(&files->works[lane].locks);
     }
 }
 
@@ -175,6 +177,13 @@ void rk_files_backlog_run(struct rk_files *files)
         work->job = rk_backlog_job_next(backlog, (enum rk_backlog_lane)lane);
         if (work->job != NULL) rk_files_work_start(files, work, RK_WORK_BACKLOG);
     }
+}
+
+void rk_files_lock_load_run(struct rk_files *files)
+{
+    struct rk_host_work *work = rk_files_work_idle(files, RK_LANE_LONG);
+    if (work != NULL && rk_shard_lock_load_take(files->shard, &work->locks))
+        rk_files_work_start(files, work, RK_WORK_LOCKS);
 }
 
 /* --- files on their way -------------------------------------------------------------- */
@@ -240,6 +249,7 @@ static void long_done(struct rk_files *files, struct rk_host_work *work,
     case RK_WORK_RESTORE:
         rk_node_restored(files->node, work->status, work->error.message);
         break;
+    case RK_WORK_LOCKS: rk_shard_lock_load_done(files->shard, &work->locks); break;
     case RK_WORK_RECEIVED: rk_files_received(&files->groups[work->id.group], work); break;
     case RK_WORK_CLEAN:
         if (work->status != RK_OK)
@@ -281,6 +291,7 @@ void rk_files_work_close(struct rk_files *files)
         rk_snapshot_source_free(work->source);
         rk_snapshot_sink_free(work->sink);
         rk_machine_free(work->machine);
+        rk_lock_load_clear(&work->locks);
         rk_buf_fini(&work->survey.segments);
         rk_buf_fini(&work->block.bytes);
     }

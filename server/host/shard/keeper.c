@@ -2,15 +2,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* From the leadership of group 0 to the service: the store is claimed for the term and
  * read, what it is goes into the log, and only then is anybody served. The mark in the log
  * is how a later leader notices that the store lost what this one is about to write. */
 
 enum {
-    RECORD_META = 1,      /* the first byte of the machine's own record */
-    FENCE_STEP = 1 << 20, /* of fences a second, as births count them */
+    INLINE_RECORDS_MAX = 4096, /* a larger load runs on a worker thread */
+    FENCE_STEP = 1 << 20,      /* of fences a second, as births count them */
 };
 static const uint64_t YEAR_2020 = 1577836800; /* in seconds since 1970 */
 static const char MARK_KEY[] = "store";
@@ -22,7 +21,7 @@ enum rk_status rk_keeper_new(struct rk_shard *shard, uint32_t hold_ms)
     keeper->shard = shard;
     keeper->loop = shard->loop;
     keeper->hold_span_ms = hold_ms;
-    rk_buf_init(&keeper->records);
+    rk_lock_load_init(&keeper->load);
     rk_buf_init(&keeper->changed);
     rk_buf_init(&keeper->answers);
     rk_arena_init(&keeper->views);
@@ -32,21 +31,11 @@ enum rk_status rk_keeper_new(struct rk_shard *shard, uint32_t hold_ms)
     return RK_OK;
 }
 
-static void records_drop(struct rk_keeper *keeper)
-{
-    rk_buf_fini(&keeper->records);
-    rk_buf_init(&keeper->records);
-    rk_free(keeper->places);
-    keeper->places = NULL;
-    keeper->place_count = keeper->place_capacity = 0;
-}
-
 void rk_keeper_free(struct rk_keeper *keeper)
 {
     if (keeper == NULL) return;
     rk_machine_free(keeper->machine);
-    records_drop(keeper);
-    rk_buf_fini(&keeper->records);
+    rk_lock_load_clear(&keeper->load);
     rk_buf_fini(&keeper->changed);
     rk_buf_fini(&keeper->answers);
     rk_arena_fini(&keeper->views);
@@ -89,7 +78,8 @@ static void give_up(struct rk_keeper *keeper)
 {
     rk_machine_free(keeper->machine);
     keeper->machine = NULL;
-    records_drop(keeper);
+    rk_lock_load_clear(&keeper->load);
+    keeper->is_building = false;
     rk_buf_reset(&keeper->answers);
     keeper->number++;
     keeper->is_asked = keeper->has_batch = keeper->is_stored = false;
@@ -260,35 +250,10 @@ static void claim(struct rk_keeper *keeper)
         .term = keeper->term,
         .history = rk_machine_history(shard->groups[0]->machine),
         .marked = mark.term};
-    records_drop(keeper);
+    rk_lock_load_clear(&keeper->load);
     keeper->is_asked = true;
     keeper->asked_ms = rk_loop_now(loop);
     loop->io.store_claim(loop->io.context, &claim);
-}
-
-static bool record_id(struct rk_slice record, uint64_t *id)
-{
-    struct rk_reader in;
-    rk_reader_init(&in, record);
-    *id = 0;
-    if (rk_read_u8(&in) != RECORD_META) *id = rk_read_varint(&in);
-    return !in.is_failed;
-}
-
-static bool place_add(struct rk_keeper *keeper, uint64_t id, struct rk_slice record)
-{
-    if (keeper->place_count == keeper->place_capacity) {
-        size_t capacity = keeper->place_capacity == 0 ? 256 : keeper->place_capacity * 2;
-        struct rk_keeper_record *places =
-            rk_realloc_array(keeper->places, capacity, sizeof(*places));
-        if (places == NULL) return false;
-        keeper->places = places;
-        keeper->place_capacity = capacity;
-    }
-    keeper->places[keeper->place_count++] =
-        (struct rk_keeper_record){id, keeper->records.size, record.size};
-    rk_buf_append_slice(&keeper->records, record);
-    return !keeper->records.is_failed;
 }
 
 static bool is_awaited(const struct rk_keeper *keeper, uint64_t number)
@@ -300,45 +265,10 @@ void rk_shard_store_record(struct rk_shard *shard, uint64_t number, struct rk_sl
 {
     struct rk_loop *loop = shard->loop;
     struct rk_keeper *keeper = shard->keeper;
-    uint64_t id;
     if (loop->is_dead || !is_awaited(keeper, number) || keeper->state != RK_KEEPER_LOADING)
         return;
-    /* One that can not be read shows in what is missing. */
-    if (!record_id(record, &id)) return;
-    if (!place_add(keeper, id, record)) keeper->records.is_failed = true;
+    rk_lock_load_add(&keeper->load, record);
     keeper->asked_ms = rk_loop_now(loop);
-}
-
-static int place_compare(const void *a, const void *b)
-{
-    const struct rk_keeper_record *left = a, *right = b;
-    return left->id < right->id ? -1 : left->id > right->id;
-}
-
-static enum rk_status restore(struct rk_keeper *keeper, uint64_t index)
-{
-    struct rk_machine *machine = keeper->machine;
-    if (keeper->place_count > 1)
-        qsort(keeper->places, keeper->place_count, sizeof(*keeper->places), place_compare);
-    for (size_t i = 0; i < keeper->place_count; i++) {
-        const struct rk_keeper_record *place = &keeper->places[i];
-        if (i > 0 && place->id == place[-1].id) continue; /* told twice */
-        struct rk_slice record = rk_slice_of(keeper->records.data + place->at, place->size);
-        enum rk_status status = rk_machine_restore(machine, record);
-        char why[RK_MACHINE_WHY_SIZE] = "";
-        if (status == RK_EUNSUPPORTED) rk_machine_explain_record(machine, record, why);
-        if (status == RK_OK) continue;
-        rk_keeper_put_off(keeper, status,
-                          why[0] != '\0' ? why
-                                         : "cannot load a record from the lock store");
-        return status;
-    }
-    if (keeper->place_count == 0) return RK_OK;
-    enum rk_status status = rk_machine_restore_finish(machine, index);
-    if (status != RK_OK)
-        rk_keeper_put_off(keeper, status,
-                          "records in the lock store are missing or inconsistent");
-    return status;
 }
 
 /* What it says of the hold is new. */
@@ -352,11 +282,11 @@ static void mark_again(struct rk_keeper *keeper)
 
 /* What the last leader left in the log is not what the store says. */
 static const char *loss_of(const struct rk_keeper_mark *mark,
-                           const struct rk_host_store_found *found)
+                           const struct rk_keeper_found *found)
 {
-    if (found->loss != NULL) return found->loss;
+    if (found->loss[0] != '\0') return found->loss;
     if (mark->term == 0) return NULL;
-    if (!rk_slice_is_equal(found->identity,
+    if (!rk_slice_is_equal(rk_slice_of(found->identity, found->identity_size),
                            rk_slice_of(mark->identity, mark->identity_size)))
         return "Redis restarted or failed over since the previous leader";
     return NULL;
@@ -401,8 +331,7 @@ static uint64_t fence_floor(const struct rk_keeper *keeper,
     return floor > marked ? floor : marked;
 }
 
-static enum rk_status take_over(struct rk_keeper *keeper,
-                                const struct rk_host_store_found *found)
+static enum rk_status take_over(struct rk_keeper *keeper)
 {
     struct rk_shard *shard = keeper->shard;
     struct rk_loop *loop = keeper->loop;
@@ -410,21 +339,15 @@ static enum rk_status take_over(struct rk_keeper *keeper,
     struct rk_machine *machine = keeper->machine;
     struct rk_keeper_mark mark;
     mark_read(keeper, &mark);
-    const char *loss = loss_of(&mark, found);
-    keeper->seq = found->seq;
-    keeper->id = found->id;
+    const char *loss = loss_of(&mark, &keeper->found);
+    keeper->seq = keeper->found.seq;
+    keeper->id = keeper->found.id;
     keeper->index = rk_machine_index(machine);
     keeper->base_boot_ms = rk_loop_now(loop);
     keeper->base_ms = rk_group_time(group);
     if (rk_machine_time(machine) > keeper->base_ms)
         keeper->base_ms = rk_machine_time(machine);
     rk_machine_lead(machine, keeper->base_ms);
-    enum rk_status status = rk_machine_changes_all(machine);
-    if (status != RK_OK) return status;
-    rk_machine_changes_taken(machine);
-    /* Whoever waited for a grant that was held back is served by the birth below. */
-    rk_machine_hold_grants(machine, true);
-    rk_machine_hold_grants(machine, false);
     uint64_t history = rk_machine_history(machine);
     if (loss != NULL) {
         rk_loop_log(loop, RK_LOG_ERROR, "locks: the lock store may have lost grants: %s",
@@ -440,15 +363,41 @@ static enum rk_status take_over(struct rk_keeper *keeper,
     uint64_t floor = fence_floor(keeper, &mark);
     keeper->doubted = loss != NULL ? rk_machine_fence(machine) : mark.doubted;
     rk_machine_doubt_grants(machine, keeper->doubted);
-    status = rk_keeper_birth(keeper, history, floor);
+    enum rk_status status = rk_keeper_birth(keeper, history, floor);
     keeper->lead_fence = rk_machine_fence(machine);
     return status;
 }
 
-static void load_failed(struct rk_keeper *keeper)
+static void load_finish(struct rk_keeper *keeper, struct rk_lock_load *load)
 {
-    rk_machine_free(keeper->machine);
-    keeper->machine = NULL;
+    const struct rk_keeper_found *found = &keeper->found;
+    if (load->status != RK_OK) {
+        rk_keeper_put_off(keeper, load->status, load->why);
+        return;
+    }
+    keeper->machine = load->machine;
+    load->machine = NULL;
+    rk_keeper_done(keeper);
+    enum rk_status status = take_over(keeper);
+    if (status != RK_OK) {
+        rk_machine_free(keeper->machine);
+        keeper->machine = NULL;
+        rk_keeper_put_off(keeper, status, NULL);
+        return;
+    }
+    rk_keeper_mark_take(keeper, rk_slice_of(found->identity, found->identity_size));
+    keeper->state = RK_KEEPER_MARKING;
+}
+
+static void found_copy(struct rk_keeper_found *out, const struct rk_host_store_found *found)
+{
+    size_t size = found->identity.size;
+    if (size > sizeof(out->identity)) size = sizeof(out->identity);
+    *out = (struct rk_keeper_found){
+        .seq = found->seq, .id = found->id, .identity_size = (uint8_t)size};
+    if (size > 0) memcpy(out->identity, found->identity.data, size);
+    if (found->loss != NULL)
+        (void)snprintf(out->loss, sizeof(out->loss), "%s", found->loss);
 }
 
 void rk_shard_store_loaded(struct rk_shard *shard,
@@ -468,28 +417,35 @@ void rk_shard_store_loaded(struct rk_shard *shard,
             rk_keeper_put_off(keeper, answer->status, answer->text);
         return;
     }
-    enum rk_status status = keeper->records.is_failed ? RK_ENOMEM : RK_OK;
-    if (status == RK_OK)
-        status = rk_group_machine_new(0, loop->machine_version, &keeper->machine);
-    if (status != RK_OK) {
-        rk_keeper_put_off(keeper, status, NULL);
-        return;
+    found_copy(&keeper->found, found);
+    keeper->load.number = keeper->number;
+    keeper->load.index = found->index;
+    keeper->load.version = loop->machine_version;
+    /* A leader that blocks its loop for an election timeout is replaced, and so is each
+     * successor that does the same. */
+    keeper->is_building = keeper->load.count > INLINE_RECORDS_MAX;
+    if (keeper->is_building) return;
+    rk_lock_load_run(&keeper->load);
+    load_finish(keeper, &keeper->load);
+}
+
+bool rk_shard_lock_load_take(struct rk_shard *shard, struct rk_lock_load *out)
+{
+    struct rk_keeper *keeper = shard->keeper;
+    if (keeper == NULL || !keeper->is_building || keeper->load.count == 0) return false;
+    *out = keeper->load;
+    rk_lock_load_init(&keeper->load);
+    return true;
+}
+
+void rk_shard_lock_load_done(struct rk_shard *shard, struct rk_lock_load *load)
+{
+    struct rk_keeper *keeper = shard->keeper;
+    if (keeper->is_building && keeper->number == load->number) {
+        keeper->is_building = false;
+        load_finish(keeper, load);
     }
-    status = restore(keeper, found->index);
-    records_drop(keeper);
-    if (status != RK_OK) {
-        load_failed(keeper);
-        return;
-    }
-    rk_keeper_done(keeper);
-    status = take_over(keeper, found);
-    if (status != RK_OK) {
-        load_failed(keeper);
-        rk_keeper_put_off(keeper, status, NULL);
-        return;
-    }
-    rk_keeper_mark_take(keeper, found->identity);
-    keeper->state = RK_KEEPER_MARKING;
+    rk_lock_load_clear(load);
 }
 
 void rk_keeper_silence_check(struct rk_keeper *keeper)
@@ -507,8 +463,8 @@ bool rk_keeper_start(struct rk_keeper *keeper)
     struct rk_loop *loop = keeper->loop;
     uint64_t now = rk_loop_now(loop);
     bool is_born = rk_machine_history(shard->groups[0]->machine) != 0;
-    if (keeper->state == RK_KEEPER_LOADING && !keeper->is_asked && is_born &&
-        now >= keeper->again_ms)
+    if (keeper->state == RK_KEEPER_LOADING && !keeper->is_asked && !keeper->is_building &&
+        is_born && now >= keeper->again_ms)
         claim(keeper);
     if (keeper->state != RK_KEEPER_MARKING || !rk_keeper_is_marked(keeper)) return false;
     keeper->state = RK_KEEPER_SERVING;

@@ -6,6 +6,7 @@
 #ifndef RK_HOST_KEEPER_H
 #define RK_HOST_KEEPER_H
 
+#include "host/shard/lock_load.h"
 #include "host/shard/shard_internal.h"
 
 enum {
@@ -36,9 +37,12 @@ struct rk_keeper_mark {
     uint8_t identity[RK_KEEPER_IDENTITY_MAX];
 };
 
-struct rk_keeper_record {
-    uint64_t id;
-    size_t at, size; /* in records */
+/* A copy of struct rk_host_store_found. */
+struct rk_keeper_found {
+    uint64_t seq, id;
+    char loss[128]; /* empty: none */
+    uint8_t identity_size;
+    uint8_t identity[RK_KEEPER_IDENTITY_MAX];
 };
 
 struct rk_keeper {
@@ -67,9 +71,9 @@ struct rk_keeper {
     bool is_marked;
     uint64_t marked_ms; /* boot time at which that was proposed */
 
-    struct rk_buf records; /* being loaded */
-    struct rk_keeper_record *places;
-    size_t place_count, place_capacity;
+    struct rk_lock_load load; /* the records read so far */
+    struct rk_keeper_found found;
+    bool is_building; /* a worker thread has the load, or is about to take it */
 
     bool is_changed;   /* the machine, since the last batch */
     bool is_whole_due; /* the store lost what it had: the next batch is all there is */

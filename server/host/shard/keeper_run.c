@@ -197,7 +197,8 @@ static void due_apply(struct rk_keeper *keeper)
     while (!keeper->loop->is_dead &&
            rk_machine_changes_count(keeper->machine) < RK_KEEPER_OBJECTS_MAX) {
         rk_buf_reset(&request);
-        if (rk_machine_due(keeper->machine, now, RK_HOST_DUE_MAX, &request) == 0) break;
+        /* One timer at a time, because each can change a thousand locks. */
+        if (rk_machine_due(keeper->machine, now, 1, &request) == 0) break;
         const struct rk_command command = {.stamp_ms = time,
                                            .request = rk_buf_slice(&request)};
         /* Without memory they come again after a while, as entries that were lost. */

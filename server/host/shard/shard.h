@@ -11,6 +11,7 @@
 #include "host/loop/loop.h"
 #include "state/backlog.h"
 #include "host/shard/call.h"
+#include "host/shard/lock_load.h"
 #include "raft/raft.h"
 #include "state/machine.h"
 #include "storage/entry_log.h"
@@ -165,6 +166,10 @@ void rk_shard_store_record(struct rk_shard *shard, uint64_t number, struct rk_sl
 void rk_shard_store_loaded(struct rk_shard *shard,
                            const struct rk_host_store_answer *answer,
                            const struct rk_host_store_found *found);
+/* Hands out a load that is too large for the loop. False: there is none. The caller runs it
+ * and returns it to rk_shard_lock_load_done, which clears it. */
+bool rk_shard_lock_load_take(struct rk_shard *shard, struct rk_lock_load *out);
+void rk_shard_lock_load_done(struct rk_shard *shard, struct rk_lock_load *load);
 void rk_shard_stored(struct rk_shard *shard, const struct rk_host_store_answer *answer);
 bool rk_shard_store_status(const struct rk_shard *shard, struct rk_host_store_status *out);
 

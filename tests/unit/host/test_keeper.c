@@ -626,6 +626,66 @@ static void test_records_that_are_damaged(void **state)
     assert_true(cluster_ask(cluster, at, RK_OP_LOCK_CHECK, TAKE("r", "x"))->held);
 }
 
+/* One grant of a thousand locks. */
+static void take_many(int number, const char *terms)
+{
+    static char json[32 << 10];
+    int size = snprintf(json, sizeof(json), "{\"owner\":\"x\",%s,\"resources\":[", terms);
+    for (int i = 0; i < 1000; i++)
+        size += snprintf(json + size, sizeof(json) - (size_t)size,
+                         "{\"resource\":\"%d/%d\"}%s", number, i, i < 999 ? "," : "]}");
+    (void)granted(leader(), json);
+}
+
+/* Replaces the leader with one whose worker thread needs 20 s for the locks. */
+static uint32_t start_slow_takeover(void)
+{
+    uint32_t old = leader();
+    for (int i = 0; i < 5; i++)
+        take_many(i, "\"lease_ms\":600000");
+    for (uint32_t node = 0; node < 3; node++)
+        for (int lane = 0; lane < RK_HOST_LANES; lane++)
+            cluster->nodes[node].work_ms[lane] = 20000;
+    cluster_kill(cluster, old, RK_MEMFS_CRASH_LOSE_ALL);
+    cluster_run(cluster, 5000);
+    assert_false(status_of(leader()).is_keeping);
+    assert_string_equal(status_of(leader()).reason, "loading lock state");
+    return old;
+}
+
+static void test_many_locks_are_loaded_outside_the_loop(void **state)
+{
+    (void)state;
+    (void)start_slow_takeover();
+    uint32_t at = leader();
+    cluster_run(cluster, 20000);
+    assert_int_equal(leader(), at);
+    assert_true(cluster_ask(cluster, at, RK_OP_LOCK_CHECK, TAKE("4/999", "x"))->held);
+    assert_int_equal(metrics_of(at)->store_regresses, 0);
+}
+
+/* The other nodes grant a lock while the load of a deposed leader is still running. */
+static void test_a_load_ends_with_its_leadership(void **state)
+{
+    (void)state;
+    uint32_t a = start_slow_takeover(), slow = leader(), b = 3 - a - slow;
+    cluster_start(cluster, a);
+    for (uint32_t node = 0; node < 3; node++)
+        memset(cluster->nodes[node].work_ms, 0, sizeof(cluster->nodes[node].work_ms));
+    cluster_run(cluster, 1000);
+    cluster_cut(cluster, slow, a, true);
+    cluster_cut(cluster, slow, b, true);
+    cluster_run(cluster, 4000);
+    (void)granted(a, TAKE("r", "y"));
+    cluster_cut(cluster, slow, a, false);
+    cluster_cut(cluster, slow, b, false);
+    cluster_run(cluster, 20000);
+    cluster_settle(cluster, 5000);
+    for (uint32_t node = 0; node < 3; node++)
+        assert_int_equal(status_of(node).is_keeping, node == leader());
+    assert_true(cluster_ask(cluster, slow, RK_OP_LOCK_CHECK, TAKE("r", "y"))->held);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -651,6 +711,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_leader_that_slept, setup, teardown),
         cmocka_unit_test_setup_teardown(test_records_that_are_damaged, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_locks_are_loaded_outside_the_loop, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_load_ends_with_its_leadership, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
