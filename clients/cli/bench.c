@@ -136,7 +136,9 @@ static void *call_on(void *context)
 {
     struct caller *caller = context;
     uint64_t began_us = now_us();
-    while (began_us / 1000 < caller->bench->end_ms && spawn_stops() == 0) {
+    /* A thread that starts late still measures one call. */
+    while ((caller->count == 0 || began_us / 1000 < caller->bench->end_ms) &&
+           spawn_stops() == 0) {
         if (caller->step(caller, &caller->err) != RUKUN_OK || caller->has_all) break;
         uint64_t ended_us = now_us();
         if (caller->count < SAMPLES_MAX)

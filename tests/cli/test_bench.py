@@ -16,6 +16,11 @@ def test_bench(shell):
     assert json.loads(left.stdout)["topics"] == []
 
 
+def test_the_shortest_run_has_figures(shell):
+    done = shell.run("rukun", "bench", "--for", "1ms", "--callers", "3", "-o", "json")
+    assert all(line["per_s"] > 0 for line in json.loads(done.stdout)["results"])
+
+
 def test_refusals(shell):
     assert shell.run("rukun", "bench", "--callers", "0").returncode == 64
     assert shell.run("rukun", "bench", "--callers", "1000").returncode == 64
