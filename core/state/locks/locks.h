@@ -285,6 +285,9 @@ RK_MUST_CHECK enum rk_status rk_wait_prefer(struct rk_machine *machine,
  * many as one entry may; the others follow by the lock's timer. */
 RK_MUST_CHECK enum rk_status rk_locks_settle(struct rk_machine *machine,
                                              struct rk_apply *apply);
+/* How many locks one step of a break or of a session's end may change. A leader encodes
+ * every changed lock for its store in one iteration of its event loop. */
+int64_t rk_locks_per_step(const struct rk_machine *machine);
 /* The session is over: its waits and grants go, as many as one entry may end. Settle
  * after. */
 RK_MUST_CHECK enum rk_status rk_locks_end_session(struct rk_machine *machine,

@@ -18,11 +18,25 @@ static enum rk_status lose_holds(struct rk_machine *machine, struct rk_apply *ap
     return status;
 }
 
+/* How many of the lock's oldest grants the next step removes. */
+static uint32_t grants_per_step(const struct rk_machine *machine,
+                                const struct rk_lock *lock)
+{
+    uint32_t most = rk_machine_step(machine, RK_LOCK_STEP), count = 0;
+    int64_t locks_left = rk_locks_per_step(machine);
+    for (struct rk_list *link = lock->holds.next;
+         link != &lock->holds && count < most && locks_left > 0; link = link->next) {
+        locks_left -= rk_hold_at(link)->grant->hold_count;
+        count++;
+    }
+    return count;
+}
+
 enum rk_status rk_lock_break_step(struct rk_machine *machine, struct rk_apply *apply,
                                   struct rk_lock *lock)
 {
     enum rk_status status =
-        lose_holds(machine, apply, lock, rk_machine_step(machine, RK_LOCK_STEP));
+        lose_holds(machine, apply, lock, grants_per_step(machine, lock));
     if (status != RK_OK) return status;
     lock->is_broken = lock->hold_count > 0;
     uint64_t duration_ms = lock->is_broken ? 0 : lock->delay_ms;
@@ -35,7 +49,7 @@ static enum rk_status break_all(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_lock *lock)
 {
     apply->reply->count = lock->hold_count;
-    if (machine->version < 5 || lock->hold_count <= rk_machine_step(machine, RK_LOCK_STEP))
+    if (machine->version < 5 || lock->hold_count <= grants_per_step(machine, lock))
         return lose_holds(machine, apply, lock, UINT32_MAX);
     enum rk_status status = rk_object_touch(machine, &lock->object);
     if (status != RK_OK) return status;

@@ -7,6 +7,11 @@
 
 enum { STORED_LOCKS_STEP = 16384 };
 
+int64_t rk_locks_per_step(const struct rk_machine *machine)
+{
+    return machine->changes.is_on ? STORED_LOCKS_STEP : INT64_MAX;
+}
+
 static uint32_t step_of(const struct rk_machine *machine)
 {
     return machine->version >= 4 ? rk_machine_step(machine, RK_LOCK_STEP) : UINT32_MAX;
@@ -453,8 +458,7 @@ enum rk_status rk_locks_end_session(struct rk_machine *machine, struct rk_apply 
                                     struct rk_session *session)
 {
     uint32_t left = step_of(machine);
-    /* A leader encodes every changed lock for its store in one turn of its loop. */
-    int64_t locks_left = machine->changes.is_on ? STORED_LOCKS_STEP : INT64_MAX;
+    int64_t locks_left = rk_locks_per_step(machine);
     for (; left > 0 && locks_left > 0 && !rk_list_is_empty(&session->waits); left--) {
         struct rk_wait *wait =
             RK_CONTAINER(session->waits.next, struct rk_wait, session_link);

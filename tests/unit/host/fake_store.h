@@ -6,7 +6,7 @@
 #include "base/random.h"
 #include "host/host.h"
 
-enum { FAKE_RECORDS_MAX = 8192, FAKE_ASKED_MAX = 64 };
+enum { FAKE_RECORDS_MAX = 32768, FAKE_ASKED_MAX = 64 };
 
 struct fake_record {
     uint8_t kind;

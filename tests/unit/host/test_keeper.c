@@ -626,12 +626,15 @@ static void test_records_that_are_damaged(void **state)
     assert_true(cluster_ask(cluster, at, RK_OP_LOCK_CHECK, TAKE("r", "x"))->held);
 }
 
-/* One grant of a thousand locks. */
-static void take_many(int number, const char *terms)
+/* One grant of a thousand locks. The first is "all", which all such grants share. */
+static void take_many(int number)
 {
     static char json[32 << 10];
-    int size = snprintf(json, sizeof(json), "{\"owner\":\"x\",%s,\"resources\":[", terms);
-    for (int i = 0; i < 1000; i++)
+    int size = snprintf(json, sizeof(json),
+                        "{\"owner\":\"x%d\",\"lease_ms\":600000,\"resources\":["
+                        "{\"resource\":\"all\",\"mode\":\"shared\"},",
+                        number);
+    for (int i = 1; i < 1000; i++)
         size += snprintf(json + size, sizeof(json) - (size_t)size,
                          "{\"resource\":\"%d/%d\"}%s", number, i, i < 999 ? "," : "]}");
     (void)granted(leader(), json);
@@ -642,7 +645,7 @@ static uint32_t start_slow_takeover(void)
 {
     uint32_t old = leader();
     for (int i = 0; i < 5; i++)
-        take_many(i, "\"lease_ms\":600000");
+        take_many(i);
     for (uint32_t node = 0; node < 3; node++)
         for (int lane = 0; lane < RK_HOST_LANES; lane++)
             cluster->nodes[node].work_ms[lane] = 20000;
@@ -660,7 +663,7 @@ static void test_many_locks_are_loaded_outside_the_loop(void **state)
     uint32_t at = leader();
     cluster_run(cluster, 20000);
     assert_int_equal(leader(), at);
-    assert_true(cluster_ask(cluster, at, RK_OP_LOCK_CHECK, TAKE("4/999", "x"))->held);
+    assert_true(cluster_ask(cluster, at, RK_OP_LOCK_CHECK, TAKE("4/999", "x4"))->held);
     assert_int_equal(metrics_of(at)->store_regresses, 0);
 }
 
@@ -684,6 +687,27 @@ static void test_a_load_ends_with_its_leadership(void **state)
     for (uint32_t node = 0; node < 3; node++)
         assert_int_equal(status_of(node).is_keeping, node == leader());
     assert_true(cluster_ask(cluster, slow, RK_OP_LOCK_CHECK, TAKE("r", "y"))->held);
+}
+
+static void test_a_break_of_many_locks_is_stored_in_steps(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 20; i++)
+        take_many(i);
+    uint32_t at = leader();
+    const struct rk_host_metrics *metrics = metrics_of(at);
+    uint64_t first = metrics->store_changes;
+    uint64_t call = cluster_call(cluster, at, RK_OP_LOCK_BREAK, "{\"resource\":\"all\"}");
+    for (int i = 0; i < 200; i++) {
+        uint64_t changes = metrics->store_changes, batches = metrics->store_batches;
+        cluster_step(cluster);
+        assert_in_range(metrics->store_changes - changes, 0,
+                        (metrics->store_batches - batches) * 18000);
+    }
+    assert_int_equal(cluster_answer(cluster, call, 300)->count, 20);
+    assert_true(metrics->store_changes - first > 20 * 999);
+    (void)granted(at, TAKE("all", "y"));
+    (void)granted(at, TAKE("19/999", "y"));
 }
 
 int main(void)
@@ -715,6 +739,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_load_ends_with_its_leadership, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_break_of_many_locks_is_stored_in_steps,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
