@@ -1,5 +1,6 @@
 """A client with more waits than one connection can carry."""
 
+import collections
 import time
 
 import pytest
@@ -26,6 +27,12 @@ def waits_sent(proxy: Proxy) -> int:
     return sum(bool(it.request.get("wait_ms")) for it in proxy.exchanges("lock.acquire"))
 
 
+def most_waits_on_one_connection(proxy: Proxy) -> int:
+    """Only those in flight, because a client sends its waits again after a leader change."""
+    return max(collections.Counter(it.connection for it in proxy.exchanges("lock.acquire")
+                                   if it.response is None).values(), default=0)
+
+
 def test_waits_do_not_block_a_release_while_further_connections_fail(sdk: Sdk) -> None:
     """A node stops reading from a connection with 1,024 requests in flight."""
     proxy, client = connect(sdk)
@@ -37,7 +44,7 @@ def test_waits_do_not_block_a_release_while_further_connections_fail(sdk: Sdk) -
     attempts = len(proxy.exchanges("hello"))
     sdk.wait(lambda: len(proxy.exchanges("hello")) >= attempts + 2, "the client keeps dialing")
     own.release()
-    assert waits_sent(proxy) < 1024
+    assert most_waits_on_one_connection(proxy) < 1024
     refusal.times = 0
     sdk.wait(lambda: waits_sent(proxy) >= 1100, "the other waits use a further connection")
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import itertools
 import re
 import threading
 from collections.abc import Callable
@@ -29,6 +30,7 @@ class Exchange:
     """A request, and the node's response once the proxy has received it."""
 
     node: Node
+    connection: int
     method: str
     request: Fields
     response: Fields | None = None
@@ -103,6 +105,7 @@ class Proxy:
         self._flowing = {node: asyncio.Event() for node in deployment.nodes}
         self._steps: dict[str, list[Step]] = {}
         self._exchanges: list[Exchange] = []
+        self._connection_numbers = itertools.count()
         self.thaw()
 
     def address(self, node: Node, protocol: str) -> str:
@@ -166,6 +169,7 @@ class Proxy:
         return step
 
     async def _serve(self, node: Node, framing: Framing, client: Stream, server: Stream) -> None:
+        connection = next(self._connection_numbers)
         pending: dict[int | None, Exchange] = {}
 
         def forward(frame: Frame, to: Stream, step: Step | None) -> None:
@@ -180,7 +184,7 @@ class Proxy:
         async def requests() -> None:
             async for frame in framing.read(client[0]):
                 await self._flowing[node].wait()
-                exchange = Exchange(node, frame.method, frame.fields)
+                exchange = Exchange(node, connection, frame.method, frame.fields)
                 self._exchanges.append(exchange)
                 step = self._step(frame.method, frame.fields, (Reject, HoldRequest))
                 if isinstance(step, Reject):
