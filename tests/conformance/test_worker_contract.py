@@ -196,8 +196,9 @@ def test_a_job_waits_for_its_token_if_it_cannot_be_snoozed(sdk: Sdk, code: str) 
     proxy, topic = sdk.proxy(), publish(sdk, 1, deliveries_max=1)
     rejection = reject_snoozes(proxy, code)
     limit = empty_limiter(sdk, LONG_MS)
+    # An expiry would make the job a dead letter, so the timeout must outlast a stalled node.
     worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1, limit=limit,
-                                      visibility_ms=VISIBILITY_MS)
+                                      visibility_ms=4 * VISIBILITY_MS)
     rejection.wait()
     seen = len(proxy.exchanges("queue.extend"))
     sdk.wait(lambda: len(proxy.exchanges("queue.extend")) >= seen + 2, "the job is kept alive")
