@@ -1,5 +1,7 @@
 """A backlog on a small file system: publishes are rejected, draining works and frees the space."""
 
+import time
+
 from harness import mounts
 import pytest
 from harness.backlog_load import Backlog, body, leader, segments
@@ -143,3 +145,16 @@ def test_a_team_that_stores_little_is_served_while_the_disk_is_low():
         for topic in rpc.call("queue.list", prefix="b/", limit=1000)["topics"]:
             rpc.call("queue.drop", topic=topic["topic"])
         check_recovery(cluster, rpc, backlog)
+
+
+def test_a_busy_node_keeps_up_with_its_free_space():
+    """A fast consumer that creates dead letters can fill the last margin in under a second."""
+    with open_cluster(1, 400, 128) as cluster, leader(cluster).connect() as rpc:
+        node = cluster["n1"]
+        disk = cluster.disk(node)
+        for step in range(1, 6):
+            (disk.path / f"other{step}").write_bytes(bytes(40 << 20))
+            time.sleep(0.02)  # longer than the least interval between two measurements
+            for _ in range(2):  # the second write follows the measurement after the first
+                rpc.call("cache.put", key="k", value=step)
+            assert node.metric("rukun_disk_free_bytes") < disk.free() + (30 << 20)

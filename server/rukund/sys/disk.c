@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SPACE_RETRY_MS = 10, SPACE_RETRIES = 300 };
+enum { SPACE_RETRY_MS = 10, SPACE_RETRIES = 300, MEASURE_MS = 10 };
 
 struct rk_disk {
     struct rk_disk_options options;
@@ -46,7 +46,7 @@ struct rk_disk {
     bool is_reserve_lost;
     bool is_refused;
     bool is_tended;
-    uint64_t polled_ms;
+    uint64_t measured_ms, polled_ms;
 };
 
 static void wake_loop(struct rk_disk *disk)
@@ -109,19 +109,27 @@ static void report_reserve(struct rk_disk *disk, enum rk_status status,
     wake_loop(disk);
 }
 
+/* Admission slows writes down in a margin that a fast client can fill in a fraction of a
+ * second, so a busy node measures much more often than it polls the reserve. */
+static void measure_space(struct rk_disk *disk, uint64_t now_ms)
+{
+    struct rk_fs_space space;
+    disk->measured_ms = now_ms;
+    if (disk->options.fs->space(disk->options.fs, &space, disk->options.data) != RK_OK)
+        return;
+    atomic_store(&disk->total_bytes, space.total_bytes);
+    atomic_store(&disk->free_bytes, space.free_bytes);
+}
+
 static void poll_reserve(struct rk_disk *disk)
 {
     struct rk_storage_error error = {""};
     enum rk_reserve_level level = RK_RESERVE_OK;
     bool more = false;
     uint64_t now_ms = rk_clock_read_ms(CLOCK_MONOTONIC);
+    if (now_ms - disk->measured_ms >= MEASURE_MS) measure_space(disk, now_ms);
     if (now_ms - disk->polled_ms < RK_RESERVE_POLL_MS) return;
     disk->polled_ms = now_ms;
-    struct rk_fs_space space;
-    if (disk->options.fs->space(disk->options.fs, &space, disk->options.data) == RK_OK) {
-        atomic_store(&disk->total_bytes, space.total_bytes);
-        atomic_store(&disk->free_bytes, space.free_bytes);
-    }
     if (!disk->has_reserve) {
         enum rk_status status =
             rk_reserve_open(&disk->reserve, disk->options.fs, disk->options.data,
