@@ -48,7 +48,9 @@ def exhaust_log(cluster, node):
 
 def check_space_returns(cluster, node):
     wait_until(lambda: not segments(node), 60, "the segments are deleted")
-    assert node.is_running and cluster.disk(node).free() > MIB
+    # A deleted file loses its name before its space is free.
+    wait_until(lambda: cluster.disk(node).free() > MIB, 10, "their space is free")
+    assert node.is_running
 
 
 def test_a_purge_frees_space_with_the_help_of_the_preallocated_log(cluster):
