@@ -185,7 +185,14 @@ func TestWorkerOutlastsAnOutageAndEndsWithItsClient(t *testing.T) {
 	})
 	receive(t, failed)
 	must(t, node.Reset())
-	ok(node.Client(t).Queue("jobs").Publish(ctx, 1))
+	// The first poll does not wait. If it took the job and then missed the short deadline, the job
+	// would stay in flight for its visibility timeout.
+	queue := node.Client(t).Queue("jobs")
+	eventually(t, "the worker has a long poll", func() bool {
+		consumers := ok(queue.Consumers(ctx))
+		return len(consumers) > 0 && consumers[0].Waiting > 0
+	})
+	ok(queue.Publish(ctx, 1))
 	receive(t, handled)
 	must(t, client.Close())
 	wantError(t, receive(t, result), rukun.ErrClosed)

@@ -12,7 +12,7 @@ from ..drivers import Command, Fields, SdkError
 from ..sdk import LONG_MS, Client, Job, Lock
 from .application import Application, Lasting
 from .outage import REVOKED_PREFIX
-from .plan import SHORT_TTL_MS
+from .plan import LONG_TTL_MS, SHORT_TTL_MS
 
 
 class Activity:
@@ -233,18 +233,26 @@ class Acking(Activity):
         visibility_ms = self.app.plan.visibility_ms
         self.sdk.admin("queue.configure", topic=self.name, visibility_ms=visibility_ms,
                        retry_ms=1, retry_max_ms=1, deliveries_max=100)
-        self.sdk.admin("queue.publish", topic=self.name, data="job")
         self._worker = Lasting(self.app, self.app.client, "queue.run", topic=self.name,
                                concurrency=1, visibility_ms=visibility_ms) \
             if self.sdk.has("worker") else None
         self._running: list[Job] = []
         self._runs = 0
-        self.app.eventually(self._take, "the job starts")
+        # Only a long poll may take the job. Another consume can succeed after the short deadline,
+        # and the job then stays in flight for its visibility timeout.
+        if self._worker:
+            self.app.eventually(self._is_long_polling, "the worker has a long poll")
+        self.sdk.admin("queue.publish", topic=self.name, data="job")
+        self.app.eventually(lambda: self._take(wait_ms=LONG_TTL_MS), "the job starts")
 
-    def _take(self) -> list[Job]:
+    def _is_long_polling(self) -> bool:
+        consumers = self.sdk.admin("queue.consumers", topic=self.name)["consumers"]
+        return any(consumer["waiting"] for consumer in consumers)
+
+    def _take(self, wait_ms: int = 0) -> list[Job]:
         client = self.app.client
         jobs = [Job(client.process, job) for job in self._worker.events()] if self._worker else \
-            client.jobs(client.start("queue.take", topic=self.name, wait_ms=0))
+            client.jobs(client.start("queue.take", topic=self.name, wait_ms=wait_ms))
         self._running += jobs
         self._runs += len(jobs)
         return jobs
