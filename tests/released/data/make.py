@@ -1,7 +1,7 @@
 """Stores data with a program and notes what must be found again: how this folder was made.
 
     make.py RUKUND TOOL [FOLDER]      writes nodes.tar.xz, backup.xz, redis.txt, redis-nodes.tar.xz
-                                      and expect.json, by default beside itself
+                                      and expect.json.xz, by default beside itself
 
 For 3c74fb4 that is done, once and for all: what is here is of that program. A later release gets a
 folder of its own."""
@@ -573,10 +573,11 @@ def main():
     rukund, tool = (os.path.abspath(program) for program in sys.argv[1:3])
     out = pathlib.Path(sys.argv[3]) if len(sys.argv) > 3 else HERE
     first, second = embedded(rukund, tool, out), with_redis(rukund, out)
-    (out / "expect.json").write_text(json.dumps({
+    expect = json.dumps({
         "stored_ms": first.ended_ms, "redis_stored_ms": second.ended_ms, "folders": first.kept,
         "backup": first.restored, "redis": second.kept, "redis_metrics": second.metrics},
-        ensure_ascii=False, indent=0) + "\n")
+        ensure_ascii=False, indent=0) + "\n"
+    (out / "expect.json.xz").write_bytes(lzma.compress(expect.encode()))
 
 
 if __name__ == "__main__":
