@@ -10,7 +10,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PYTHON = "/usr/bin/python3"  # The binding is built for Debian's interpreter.
-RELEASES = ("3c74fb4", "bb09a4f", "2f6f8116")  # oldest first
+RELEASES = ("3c74fb4", "bb09a4f", "2f6f8116", "e5ec8546")  # oldest first
 CPUS = int(os.environ.get("RUKUN_JOBS") or len(os.sched_getaffinity(0)))
 
 

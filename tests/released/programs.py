@@ -3,7 +3,7 @@
 import pathlib
 from collections.abc import Iterator
 
-from builds import PYTHON, Build
+from builds import PYTHON, RELEASES, Build
 from kit import HERE
 from parts import Part
 
@@ -23,7 +23,7 @@ def c_program(source: str, *flags: str) -> Command:
 
 def part(title: str, command: Command, sdks: Build, nodes: Build | None = None) -> Part:
     """A command that can import the kit and the SDKs, with a cluster if `nodes` is given."""
-    paths = [HERE, HERE / "bb09a4f", HERE / "2f6f8116", sdks.environment["PYTHONPATH"]]
+    paths = [HERE, *(HERE / release for release in RELEASES[1:]), sdks.environment["PYTHONPATH"]]
     return Part(title, command, sdks.environment | {"PYTHONPATH": ":".join(map(str, paths))},
                 nodes and nodes.rukund)
 
@@ -50,4 +50,12 @@ def of_2f6f8116(sdks: Build, nodes: Build) -> Iterator[Part]:
     yield part("2f6f8116/lua", ["lua5.4", HERE / "2f6f8116/use.lua"], sdks, nodes)
 
 
-PROGRAMS = {"3c74fb4": of_3c74fb4, "bb09a4f": of_bb09a4f, "2f6f8116": of_2f6f8116}
+def of_e5ec8546(sdks: Build, nodes: Build) -> Iterator[Part]:
+    for name in "typescript", "go":
+        yield part(f"e5ec8546/{name}", python("e5ec8546/added.py", name, sdks.source), sdks, nodes)
+    yield part("e5ec8546/jobs", python("e5ec8546/jobs.py", nodes.rukund), sdks)
+    yield part("e5ec8546/lua", ["lua5.4", HERE / "e5ec8546/use.lua"], sdks, nodes)
+
+
+PROGRAMS = {"3c74fb4": of_3c74fb4, "bb09a4f": of_bb09a4f, "2f6f8116": of_2f6f8116,
+            "e5ec8546": of_e5ec8546}

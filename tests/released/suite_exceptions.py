@@ -81,6 +81,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
+    "e5ec8546": [],
 }
 
 #: These run, and must fail.
@@ -102,4 +103,5 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
         "bindings/test_python_lazy.py::test_a_waiter_keeps_its_deadline_and_close_ends_the_attempt":
             CONNECTOR,
     },
+    "e5ec8546": {},
 }
