@@ -1,6 +1,7 @@
 """Locates the programs of a build, and builds earlier releases from the git history."""
 
 import fcntl
+import hashlib
 import os
 import pathlib
 import re
@@ -12,6 +13,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PYTHON = "/usr/bin/python3"  # The binding is built for Debian's interpreter.
 RELEASES = ("3c74fb4", "bb09a4f", "2f6f8116", "e5ec8546")  # oldest first
 CPUS = int(os.environ.get("RUKUN_JOBS") or len(os.sched_getaffinity(0)))
+#: Neither optimization nor diagnostics, which together take more than half of the time.
+C_FLAGS = "-O0 -DNDEBUG -w -pipe -ftrack-macro-expansion=0"
 
 
 class Build:
@@ -61,8 +64,27 @@ def extract(release: str, folder: pathlib.Path, *paths: str) -> None:
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
+def build_typescript(source: pathlib.Path) -> pathlib.Path:
+    """Returns a compiled copy of a tree's TypeScript SDK, which parts with the same sources share."""
+    sdk = source / "clients/typescript"
+    files = {path.relative_to(sdk): path.read_bytes()
+             for path in sorted([*sdk.iterdir(), *sdk.glob("src/**/*")]) if path.is_file()}
+    package = ROOT / "build/released-packages" / hashlib.sha256(repr(files).encode()).hexdigest()[:16]
+    package.mkdir(parents=True, exist_ok=True)
+    with open(package / "state", "a+") as state:
+        fcntl.flock(state, fcntl.LOCK_EX)
+        state.seek(0)
+        if not state.read():
+            for name, content in files.items():
+                (package / name).parent.mkdir(parents=True, exist_ok=True)
+                (package / name).write_bytes(content)
+            run_quietly("tsc", "--build", package)
+            state.write("built\n")
+    return package
+
+
 def build_release(release: str) -> Build:
-    """Builds it in build/released-COMMIT. Without optimization, it compiles in half the time."""
+    """Builds it in build/released-COMMIT."""
     source = ROOT / "build" / f"released-{release}"
     folder = source / "build/release"
     source.mkdir(parents=True, exist_ok=True)
@@ -75,7 +97,7 @@ def build_release(release: str) -> Build:
             launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
             run_quietly("cmake", "-S", source, "-B", folder, "-G", "Ninja", *launcher,
                         "-DCMAKE_C_COMPILER=gcc", f"-DPython3_EXECUTABLE={PYTHON}", "-DRK_TESTS=OFF",
-                        "-DRK_LTO=OFF", "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 -DNDEBUG")
+                        "-DRK_LTO=OFF", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={C_FLAGS}")
             run_quietly("cmake", "--build", folder, "-j", str(CPUS), "--target", "product")
             state.write("built\n")
     return Build(folder)

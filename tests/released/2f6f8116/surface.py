@@ -23,7 +23,7 @@ from release import EARLIER, HERE, aws, notification, queue_arn, subscription, w
 import answers
 import names
 from api import documents, record
-from builds import ROOT
+from builds import ROOT, build_typescript
 from common import RECORDED, Access, Secured, ask, compare, done, wait_settled
 from kit import SLOW, Cluster, wait_until
 
@@ -345,20 +345,18 @@ def go(source):
 
 
 def typescript(source):
-    """Builds the package in a temporary node_modules, and uses it by its name."""
+    """Puts the compiled package in a temporary node_modules, and uses it by its name."""
     compiler = pathlib.Path(shutil.which("tsc")).resolve().parents[1]
     types = ROOT / "node_modules/@types"
     if not (types / "node").is_dir():
         run(ROOT, ROOT / "tests/sdk/build-typescript")
     with tempfile.TemporaryDirectory() as folder:
         modules = pathlib.Path(folder, "node_modules")
-        shutil.copytree(f"{source}/clients/typescript", modules / "rukun",
-                        ignore=shutil.ignore_patterns("dist", "build", "node_modules"))
+        shutil.copytree(build_typescript(pathlib.Path(source)), modules / "rukun")
         (modules / "typescript").symlink_to(compiler)
         (modules / "@types").symlink_to(types)
         for file in HERE / "names.js", HERE / "use.ts":
             shutil.copy(file, folder)
-        run(modules / "rukun", "tsc", "--build")
         compare(check, "typescript.txt", run(folder, "node", "names.js").splitlines())
         run(folder, "node", "use.js")
 
