@@ -14,6 +14,7 @@ import sys
 import time
 
 import dependencies
+import downloads
 import headers
 import layers
 import links
@@ -31,6 +32,7 @@ RULES = {
     "marks": style.check_marks,
     "builds": style.check_builds,
     "scripts": style.check_scripts,
+    "pins": downloads.check_pins,
     "links": links.check_links,
     "headers": headers.check_headers,
     "lint": lint.check_lint,

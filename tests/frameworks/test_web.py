@@ -15,7 +15,7 @@ def python(tmp_path_factory):
     folder = tmp_path_factory.mktemp("web")
     subprocess.run(["/usr/bin/python3", "-m", "venv", folder], check=True)
     subprocess.run([folder / "bin/pip", "-q", "install", "flask==3.1.3", "fastapi==0.168.3",
-                    "httpx==0.29.0"], check=True)
+                    "httpx==0.28.1"], check=True)
     return folder / "bin/python"
 
 

@@ -28,8 +28,8 @@ def find():
 
     if missing() and not given and shutil.which("micromamba"):
         subprocess.run(["micromamba", "install" if (prefix / "conda-meta").exists() else "create",
-                        "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge", *PACKAGES],
-                       check=True, timeout=900)
+                        "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge",
+                        "--file", ROOT / "tests/pins/conda.txt"], check=True, timeout=900)
     if missing():
         problem = (f"{prefix}/bin lacks {', '.join(missing())}; install micromamba, or set "
                    "RUKUN_KUBERNETES_TOOLS to a prefix with conda-forge's " + ", ".join(PACKAGES))
