@@ -38,6 +38,9 @@ CACHE_BALLAST = [("frameworks/transport_recovery.py", old, new) for old, new in 
         ballast.configure(policy="none", bytes_max=128 << 20)
         fill_memory(ballast,"""))]
 
+# tests/pins has one version of each package, and openapi-python-client rejects the newer one.
+PINNED_HTTPX = ("frameworks/test_web.py", "httpx==0.29.0", "httpx==0.28.1")
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
@@ -55,8 +58,11 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         BATCHED_EXTEND,
         DROPPED_LUA_LOCK,
         SILENT_NODE,
+        PINNED_HTTPX,
         # See DROPPED_LOCK.
         ("bindings/test_gevent.py", '"ended").acquire()', '"ended").acquire().release()'),
+        # The releases share the frameworks' sources.
+        ("frameworks/test_suites.py", ".mkdir()", ".mkdir(exist_ok=True)"),
         # Reworded messages.
         ("bindings/test_bounds.py", '0000 in one"', '0000"'),
         ("bindings/test_bounds.py", "deeper than 64 levels", "64 levels"),
@@ -75,13 +81,23 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         # See LOST_GRANT.
         ("../clients/go/lock_test.go", "func TestALossThatOvertakes", "func aLossThatOvertakes"),
         SILENT_NODE,
+        PINNED_HTTPX,
         # The test reads the requests. An endless wait no longer has a deadline to shorten it for.
         ("conformance/test_reconnecting.py", "waits[-1] <= waits[0] - 250", "len(waits) > 1"),
         # See CONNECTOR.
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
-    "e5ec8546": [],
+    "e5ec8546": [PINNED_HTTPX],
+}
+
+#: Helpers that a later release only added to. They count as equal when tests are compared.
+EXTENDED = {
+    "bb09a4f": {"frameworks/conftest.py": "e5ec8546"},
+    "2f6f8116": {
+        "frameworks/conftest.py": "e5ec8546",  # One more package.
+        "frameworks/transport_support.py": "e5ec8546",  # A task that crashes its worker.
+    },
 }
 
 #: These run, and must fail.

@@ -10,7 +10,10 @@ import pytest
 from suite_exceptions import EXPECTED_FAILURES, NOT_RUN
 
 EXPECTED = EXPECTED_FAILURES[pathlib.Path(__file__).parent.name]
+#: A later version runs the same code.
+REPEATED = set(pathlib.Path(__file__).with_name("repeated.txt").read_text().split())
 node_exits: list[str] = []
+repeated: list[pytest.Item] = []
 
 
 def names_of(item: pytest.Item) -> set[str]:
@@ -31,14 +34,17 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for name in EXPECTED.keys() - collected:
         if name.split("::")[0] in collected:
             raise pytest.UsageError(f"suite_exceptions.py names {name}, which does not exist")
-    items[:] = [item for item in items if not names_of(item) & NOT_RUN.keys()]
+    repeated.extend(item for item in items if names_of(item) & REPEATED)
+    items[:] = [item for item in items if not names_of(item) & (NOT_RUN.keys() | REPEATED)]
     for item in items:
         for name in names_of(item) & EXPECTED.keys():
             item.add_marker(pytest.mark.xfail(reason=EXPECTED[name], strict=True))
 
 
 def pytest_sessionstart() -> None:
-    """The harness of these releases forgets a node that has already exited."""
+    """The harness before e5ec8546 forgets a node that has already exited."""
+    if pathlib.Path(__file__).with_name("tests").joinpath("harness/crashes.py").exists():
+        return
     import rukun_cluster
     end = rukun_cluster.Node.end
 
@@ -54,6 +60,8 @@ def pytest_sessionstart() -> None:
 
 @pytest.hookimpl(trylast=True)
 def pytest_sessionfinish(session: pytest.Session) -> None:
+    if repeated and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+        session.exitstatus = pytest.ExitCode.OK  # Only slow tests of this file have changed.
     if node_exits:
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
@@ -70,5 +78,6 @@ def pytest_unconfigure(config: pytest.Config) -> None:
     for text in node_exits:
         print("BROKEN", text)
     excepted = len(reports.get("xfailed", []))
-    print(f"{len(reports.get('passed', [])) + excepted + len(failed)} tests, {excepted} excepted, "
+    total = len(reports.get("passed", [])) + excepted + len(failed) + len(repeated)
+    print(f"{total} tests, {len(repeated)} run elsewhere, {excepted} excepted, "
           f"{len(failed) + len(node_exits)} broken")
