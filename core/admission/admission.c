@@ -1,5 +1,6 @@
 #include "admission/admission.h"
 
+#include "base/assert.h"
 #include "base/mutant.h"
 
 enum { ANY = 0 };
@@ -99,6 +100,31 @@ enum rk_verdict rk_admit(const struct rk_claim *claim)
     return is_ahead && claim->is_being_freed && claim->standing == RK_HOLDS_MUCH
                ? RK_WAIT
                : RK_PROCEED;
+}
+
+/* Records cannot be taken back before they expire, so what a quota can use is held back in
+ * advance: its data, and its guarantee of records. */
+struct rk_record_share rk_record_share(uint64_t limit, uint32_t quota_count,
+                                       uint64_t quota_bytes)
+{
+    enum {
+        MOST_PERCENT = 56,
+        LEAST_PERCENT = 24,
+        OWNERS_MIN = 4,
+        QUOTA_FACTOR = 2, /* for the reserve of a quota; its outboxes can move to disk */
+    };
+    RK_ASSERT(quota_count != 0 || quota_bytes == 0);
+    uint64_t most = limit / 100 * MOST_PERCENT, least = limit / 100 * LEAST_PERCENT;
+    uint64_t left =
+        quota_bytes < most / QUOTA_FACTOR ? most - QUOTA_FACTOR * quota_bytes : 0;
+    /* Half of the share is divided equally among the quotas and everyone else. */
+    uint64_t parts =
+        2 * (quota_count < OWNERS_MIN ? OWNERS_MIN : (uint64_t)quota_count + 1);
+    uint64_t bytes = left / (parts + quota_count) * parts;
+    if (bytes < least) bytes = least;
+    const struct rk_record_share share = {.bytes = bytes, .guarantee = bytes / parts};
+    RK_ASSERT(share.bytes + quota_count * share.guarantee <= most);
+    return share;
 }
 
 /* The largest share ends below the use at which publishes are rejected. Waiting consumers

@@ -73,6 +73,17 @@ enum rk_verdict rk_admit(const struct rk_claim *claim);
 /* The most that `used` may be after the request; UINT64_MAX: there is no such limit. */
 uint64_t rk_claim_ceiling(const struct rk_claim *claim);
 
+/* The memory of retained records. */
+struct rk_record_share {
+    uint64_t bytes;     /* the limit of their claims */
+    uint64_t guarantee; /* an owner with less holds little */
+};
+
+/* Their share of a memory limit, beside `quota_count` quotas that have a limit and together
+ * allow `quota_bytes`. */
+struct rk_record_share rk_record_share(uint64_t limit, uint32_t quota_count,
+                                       uint64_t quota_bytes);
+
 /* The memory that connections may take, and likewise waiting requests, while `used` of
  * `limit` is in use. Some is always left, so that clients can drain a full node. */
 uint64_t rk_waiters_share(uint64_t limit, uint64_t used);

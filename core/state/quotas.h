@@ -22,10 +22,15 @@ struct rk_quota_rules {
     uint64_t prefix_hash; /* of all prefixes; 0 if there are none */
 };
 
+struct rk_quota_totals {
+    uint32_t limited_count; /* quotas that have a limit */
+    uint64_t bytes_max;     /* of those not nested in another with a bytes_max; saturates */
+};
+
 /* A value that changes whenever the table does. */
 uint64_t rk_machine_quotas_revision(const struct rk_machine *machine);
-/* How many quotas have a limit. O(quotas). */
-uint32_t rk_machine_limited_quota_count(const struct rk_machine *machine);
+/* O(quotas). */
+struct rk_quota_totals rk_machine_quota_totals(const struct rk_machine *machine);
 /* RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_quota_rules_init(struct rk_quota_rules *out,
                                                  const struct rk_machine *machine);

@@ -71,16 +71,22 @@ static enum rk_status apply_delete(struct rk_machine *machine, struct rk_apply *
     return RK_OK;
 }
 
-uint32_t rk_machine_limited_quota_count(const struct rk_machine *machine)
+struct rk_quota_totals rk_machine_quota_totals(const struct rk_machine *machine)
 {
     struct rk_names_walk walk;
-    uint32_t count = 0;
+    struct rk_quota_totals totals = {0};
+    const struct rk_name_node *outer = NULL; /* its nested quotas follow it directly */
     rk_names_walk_begin(&walk, &machine->quotas->by_prefix, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
     for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;) {
         const struct rk_quota *quota = RK_CONTAINER(node, struct rk_quota, order);
-        count += quota->bytes_max != 0 || quota->objects_max != 0;
+        totals.limited_count += quota->bytes_max != 0 || quota->objects_max != 0;
+        if (quota->bytes_max == 0) continue;
+        if (outer != NULL && rk_slice_has_prefix(node->name, outer->name)) continue;
+        outer = node;
+        uint64_t left = UINT64_MAX - totals.bytes_max;
+        totals.bytes_max += quota->bytes_max < left ? quota->bytes_max : left;
     }
-    return count;
+    return totals;
 }
 
 /* The broker adds the usage. */

@@ -6,14 +6,7 @@
 
 #include <string.h>
 
-enum {
-    SURVEY_MS = 2,
-    /* The share of retained records, in percent of the memory limit. It is smaller where
-     * quotas promise memory to several teams. */
-    RECORDS_PERCENT = 56,
-    RECORDS_WITH_QUOTAS_PERCENT = 24,
-    OWNERS_MIN = 4,
-};
+enum { SURVEY_MS = 2 };
 
 static void add(struct rk_reservation *sum, const struct rk_reservation *part,
                 uint64_t sign)
@@ -24,21 +17,18 @@ static void add(struct rk_reservation *sum, const struct rk_reservation *part,
     sum->route_changes += (uint32_t)sign * part->route_changes;
 }
 
-/* Half of the share is divided equally among the limited quotas and everyone else. */
 static void divide_records(struct rk_shard_account *account,
                            const struct rk_machine *settings)
 {
     uint64_t revision = rk_machine_quotas_revision(settings);
     if (revision != account->quotas_revision)
-        account->limited_quota_count = rk_machine_limited_quota_count(settings);
+        account->quotas = rk_machine_quota_totals(settings);
     account->quotas_revision = revision;
-    uint32_t owners = account->limited_quota_count + 1;
     account->record_bytes =
         rk_holdings_records(&account->holdings) - account->holdings.bytes[RK_HOLDS_JOBS];
-    account->record_share = rk_account_percent(
-        account, owners > 1 ? RECORDS_WITH_QUOTAS_PERCENT : RECORDS_PERCENT);
-    account->record_guarantee =
-        account->record_share / 2 / (owners > OWNERS_MIN ? owners : OWNERS_MIN);
+    account->record_share =
+        rk_record_share(account->outlook.limit_bytes, account->quotas.limited_count,
+                        account->quotas.bytes_max);
 }
 
 void rk_shard_forget_survey(struct rk_shard *shard)

@@ -8,6 +8,7 @@
 #include "host/shard/call.h"
 #include "host/shard/shard.h"
 #include "state/command.h"
+#include "state/quotas.h"
 #include "state/resources.h"
 
 enum {
@@ -30,12 +31,12 @@ struct rk_shard_account {
     struct rk_outlook outlook;
     struct rk_holdings holdings;
     uint64_t hot_bytes, spillable_bytes;
-    uint64_t evictable_bytes;            /* in caches, at the last check for evictions */
-    uint64_t record_bytes, record_share; /* job records are not included */
-    uint64_t record_guarantee;           /* an owner with less holds little */
+    uint64_t evictable_bytes; /* in caches, at the last check for evictions */
+    uint64_t record_bytes;    /* job records are not included */
+    struct rk_record_share record_share;
     uint64_t jobs_floor; /* the job records that an owner keeps in the current eviction */
     uint64_t quotas_revision;
-    uint32_t limited_quota_count;
+    struct rk_quota_totals quotas;
 
     struct rk_reservation reserved; /* by the calls in the logs of groups that advance */
     struct rk_reservation applied;  /* since the survey, which does not include them */

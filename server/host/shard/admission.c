@@ -137,8 +137,8 @@ static enum rk_standing team_standing(const struct review *review)
     for (uint32_t id = 1; id <= group->loop->group_count; id++)
         bytes += rk_machine_stored_bytes(group->shard->groups[id]->machine, prefix);
     uint64_t reserve = account->outlook.disk_margin / TEAM_RESERVE_DIVISOR;
-    return bytes <= reserve / (account->limited_quota_count + 1) ? RK_HOLDS_LITTLE
-                                                                 : RK_HOLDS_MUCH;
+    return bytes <= reserve / (account->quotas.limited_count + 1) ? RK_HOLDS_LITTLE
+                                                                  : RK_HOLDS_MUCH;
 }
 
 static void claim_disk(struct review *review)
@@ -287,14 +287,14 @@ static void claim_records(struct review *review, enum rk_holding kind, uint64_t 
     struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
                              .purpose = review->growth.purpose,
                              .amount = amount,
-                             .limit = account->record_share,
+                             .limit = account->record_share.bytes,
                              .used = account->record_bytes,
                              .is_being_freed =
                                  is_recent(review, account->expiring_ms, SETTLE_MS)};
     if (rk_admit(&claim) == RK_PROCEED) return;
     struct rk_slice owner =
         kind >= RK_HOLDS_FIRST_OWNED ? command_owner(review) : prefix_owner(review, bytes);
-    if (held_by(review, owner, kind) < account->record_guarantee)
+    if (held_by(review, owner, kind) < account->record_share.guarantee)
         claim.standing = RK_HOLDS_LITTLE;
     note(review, &claim, kind, owner);
 }
@@ -308,14 +308,14 @@ static void claim_job_texts(struct review *review)
     const struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
                                    .purpose = RK_FOR_STORING,
                                    .amount = review->growth.result_bytes,
-                                   .limit = account->record_share,
+                                   .limit = account->record_share.bytes,
                                    .used = account->record_bytes +
                                            account->holdings.bytes[RK_HOLDS_JOBS]};
     if (review->growth.ends_jobs || rk_admit(&claim) == RK_PROCEED) return;
     struct rk_slice owner = prefix_owner(review, bytes);
     const struct rk_holdings held =
         rk_shard_owner_holdings(review->call->group->shard, owner);
-    if (held.bytes[RK_HOLDS_JOBS] >= account->record_guarantee)
+    if (held.bytes[RK_HOLDS_JOBS] >= account->record_share.guarantee)
         note(review, &claim, RK_HOLDS_JOBS, owner);
 }
 

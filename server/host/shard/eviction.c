@@ -82,10 +82,10 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
     bool is_critical =
         account->outlook.used_bytes >= rk_account_percent(account, CRITICAL_PERCENT) &&
         total > account->outlook.limit_bytes / RECORDS_KEEP_DIVISOR;
-    account->jobs_floor = account->record_guarantee;
+    account->jobs_floor = account->record_share.guarantee;
     while (!evict_all(shard, evict_jobs, bytes)) {
         if (account->jobs_floor == 0 ||
-            (!is_critical && total <= account->record_share / 2))
+            (!is_critical && total <= account->record_share.bytes / 2))
             return false;
         account->jobs_floor /= FLOOR_STEP;
     }
@@ -129,8 +129,8 @@ void rk_shard_evict(struct rk_shard *shard)
                 rk_machine_evictable_bytes(shard->groups[id]->machine);
 
     uint64_t bytes = excess(used, rk_account_percent(account, EVICT_PERCENT));
-    uint64_t records =
-        excess(account->record_bytes, account->record_share / 100 * RECORDS_EVICT_PERCENT);
+    uint64_t records = excess(account->record_bytes,
+                              account->record_share.bytes / 100 * RECORDS_EVICT_PERCENT);
     bool is_short = bytes != 0;
     evict_for_disk(shard);
     if (bytes < account->wanted_bytes) bytes = account->wanted_bytes;

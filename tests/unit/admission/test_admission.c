@@ -76,12 +76,35 @@ static void test_verdicts(void **state)
     assert_int_equal(rk_admit(&claim), RK_PROCEED);
 }
 
+static void test_records_get_what_quotas_cannot_use(void **state)
+{
+    (void)state;
+    static const uint64_t rows[][3] = {
+        /* Quotas, their bytes, and the share of 10,000 bytes. */
+        {0, 0, 5600},   {1, 0, 4976},    {1, 100, 4800},
+        {9, 100, 3720}, {3, 1250, 2400}, {1000, UINT64_MAX, 2400},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct rk_record_share share =
+            rk_record_share(10000, (uint32_t)rows[i][0], rows[i][1]);
+        struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
+                                 .purpose = RK_FOR_STORING,
+                                 .limit = share.bytes};
+        assert_int_equal(rk_claim_ceiling(&claim), rows[i][2]);
+        /* Every guarantee still fits when one owner has taken the whole share. */
+        claim.standing = RK_HOLDS_LITTLE;
+        assert_true(rk_claim_ceiling(&claim) >=
+                    rows[i][2] + (rows[i][0] + 1) * share.guarantee);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_holding_less_never_lowers_a_ceiling),
         cmocka_unit_test(test_recovery_has_reserves),
         cmocka_unit_test(test_verdicts),
+        cmocka_unit_test(test_records_get_what_quotas_cannot_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

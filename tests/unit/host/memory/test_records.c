@@ -56,12 +56,12 @@ static void add_jobs(int count)
                     RK_OK);
 }
 
-static uint64_t job_bytes(void)
+static uint64_t held_bytes(enum rk_holding kind)
 {
     struct rk_holdings held = {{0}};
     for (uint32_t id = 1; id <= cluster->groups; id++)
         rk_machine_holdings(rk_host_machine(cluster->nodes[0].host, id), &held);
-    return held.bytes[RK_HOLDS_JOBS];
+    return held.bytes[kind];
 }
 
 static const struct rk_reply *take(int count)
@@ -78,14 +78,15 @@ static void test_records_of_unfinished_jobs_are_limited(void **state)
     add_jobs(JOBS);
     for (int i = 0; i < JOBS / 40; i++)
         assert_int_equal(take(20)->message_count, 20);
-    uint64_t before = job_bytes();
+    uint64_t before = held_bytes(RK_HOLDS_JOBS);
     report_use(LIMIT, 78);
     const struct rk_reply *reply = take(20);
     assert_int_equal(reply->status, RK_EFULL);
     assert_non_null(strstr(reply->text, "ack or nack the messages in flight"));
-    assert_int_equal(job_bytes(), before);
+    assert_int_equal(held_bytes(RK_HOLDS_JOBS), before);
     cluster_run(cluster, 15000);
-    assert_in_range(job_bytes(), 1, LIMIT / 100 * 7); /* what each owner may keep */
+    assert_in_range(held_bytes(RK_HOLDS_JOBS), 1,
+                    LIMIT / 100 * 7); /* what each owner may keep */
     assert_int_equal(take(20)->message_count, 20);
 }
 
@@ -100,13 +101,13 @@ static void test_results_lose_their_guarantee_when_memory_is_critical(void **sta
                         (int)id.size, (const char *)id.data, 0)
                         ->status == RK_OK);
     }
-    uint64_t before = job_bytes();
+    uint64_t before = held_bytes(RK_HOLDS_JOBS);
     report_use(LIMIT, 83);
     cluster_run(cluster, 1000);
-    assert_int_equal(job_bytes(), before);
+    assert_int_equal(held_bytes(RK_HOLDS_JOBS), before);
     report_use(LIMIT, 85);
     cluster_run(cluster, 1000);
-    assert_in_range(job_bytes(), 0, LIMIT / 256);
+    assert_in_range(held_bytes(RK_HOLDS_JOBS), 0, LIMIT / 256);
 }
 
 static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
@@ -155,6 +156,41 @@ static void test_responses_stop_when_other_data_has_taken_their_share(void **sta
     assert_int_equal(ask(RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":2}")->status, RK_OK);
 }
 
+static void set_quota(const char *prefix, const char *limit, int value)
+{
+    assert_int_equal(
+        ask(RK_OP_QUOTA_SET, "{\"prefix\":\"%s\",\"%s\":%d}", prefix, limit, value)->status,
+        RK_OK);
+    cluster_run(cluster, 200);
+}
+
+/* Returns the size of all publish IDs at the first rejection. */
+static uint64_t fill_with_publish_ids(void)
+{
+    static int number;
+    const struct rk_reply *reply;
+    while ((reply = ask(RK_OP_QUEUE_PUBLISH,
+                        "{\"topic\":\"t\",\"data\":1,\"publish_id\":\"%0100d\"}", number++))
+               ->status == RK_OK)
+        assert_int_equal(ask(RK_OP_QUEUE_PURGE, "{\"topic\":\"t\"}")->status, RK_OK);
+    assert_non_null(strstr(reply->text, "publish IDs exceed their share"));
+    return held_bytes(RK_HOLDS_PUBLISH_IDS);
+}
+
+static void test_quotas_hold_back_only_what_they_can_use(void **state)
+{
+    (void)state;
+    enum { PERCENT = 4000 };
+    report_use(100 * PERCENT, 10);
+    set_quota("a/", "bytes_max", 20 * PERCENT);
+    set_quota("a/nested/", "bytes_max", 20 * PERCENT);
+    set_quota("b/", "objects_max", 1000);
+    assert_in_range(fill_with_publish_ids(), 20 * PERCENT, 24 * PERCENT);
+    set_quota("a/", "bytes_max", PERCENT);
+    assert_in_range(fill_with_publish_ids(), 36 * PERCENT, 40 * PERCENT);
+    assert_int_equal(keyed_write("quiet", 0)->status, RK_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +202,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_responses_stop_when_other_data_has_taken_their_share, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_quotas_hold_back_only_what_they_can_use, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
