@@ -89,7 +89,7 @@ rk_library(rk_store
         ${lua_clock} ${lua_meta} ${lua_topics} ${lua_batch}
         ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
-        queues/queues_watch.c queues/store_grace.c ${lua_grace}
+        queues/queues_allowance.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.

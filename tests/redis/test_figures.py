@@ -120,6 +120,16 @@ def test_lines_of_topics_are_added_up_and_ranked(topics):
     assert found[3::2] == [b"a/dead", b"b", b"c"] and found[4] == b"-"
 
 
+def test_topics_are_ranked_by_their_finished_jobs(topics):
+    run = Script(topics.redis, "figures.lua", "lines size traffic topics names none jobs".split())
+    for name, size in ("a", 70000), ("b", 90000), ("c", 80000):
+        run("note", name, f"{line(10)} 0 0 0 {size}")
+    assert run("jobs", 2) == [1, b"b", 90000, b"c", 80000]
+    run("note", "a", line(11))
+    topics.redis("HSET", "lines", "b", line(11))  # as a node of an earlier release does
+    assert run("jobs", 2) == run("jobs", 1) == [0, b"c", 80000]
+
+
 def test_lines_of_caches(topics):
     redis = topics.redis
     run = Script(redis, "caches/cache_figures.lua", ["names", "lines", "size", "none"])

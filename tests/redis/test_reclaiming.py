@@ -131,6 +131,32 @@ def test_many_topics_do_not_each_keep_a_large_result(topics, server):
     assert int(server.info("used_memory")) < 0.9 * limit
 
 
+@pytest.mark.parametrize("use", [0.95, 1.1])
+def test_other_data_evicts_no_results_within_the_allowance(topics, server, use):
+    taken = deliveries(topics, 15)
+    topics.settle("ack", "t", *taken[:13], value=RESULT)
+    topics.at(topics.now + 60_000)
+    topics.redis("SETRANGE", "another application", 60 * MIB, "x")
+    set_maxmemory(topics, int(server.info("used_memory")) / use)
+    topics.settle("ack", "t", taken[13], value=RESULT)
+    topics.run("numbers", "t")
+    assert len(finished(topics)) == 14
+    # The node passes a smaller allowance if other topics need the reserve too.
+    topics.settle("ack", "t", taken[14], value=RESULT, delay=550_000)
+    assert (len(finished(topics)) < 14) == (use > 1)
+    topics.run("numbers", "t", 550_000)
+    assert finished(topics) == [id for id, _ in taken[10:]]
+
+
+def test_expired_results_take_nothing_from_the_reserve(topics):
+    topics.settle("ack", "t", *deliveries(topics, 2), value=RESULT)
+    assert topics.info("t")["jobs_bytes"] > 2 * len(RESULT)
+    topics.at(topics.now + 3600000)
+    set_maxmemory(topics, 1000 * MIB)
+    topics.run("numbers", "t")
+    assert topics.info("t")["jobs_bytes"] == 0
+
+
 def test_a_nack_in_a_full_redis_loses_its_reason(topics):
     taken = deliveries(topics, 2)
     batch = Recorder(topics.redis)

@@ -1,17 +1,20 @@
 -- What all topics hold, as nodes note it of those that changed: nobody has to look at them all.
 -- KEYS: 1 name -> line, '' -> the sums of all; 2 names by their messages; 3 those through which
 -- most has passed, by that; 4 the list of topics; 5 its names in order; 6 one that never exists,
--- for want of which a Cluster runs no script while the slot moves.
+-- for want of which a Cluster runs no script while the slot moves; 7 names by their finished jobs.
 -- A line: time in us, ready, delayed, in flight, dead, bytes, published, delivered, acked, failed,
 -- expired, whether paused, since when the oldest could have been handed out in ms; '-' of a name
 -- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
--- and unrouted messages follow in both, unless they are 0.
--- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many.
+-- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
+-- in a line, unless they are 0 too.
+-- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many; jobs
+-- and how many, whose response is SIZES in layout.def.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
 -- for their topic, have '-' there, too.
 local call, format = redis.call, string.format
 local SUMS, MORE = 11, 3
+local JOBS_AT = SUMS + 2 + MORE + 1
 local TRAFFIC_MAX = 1000
 
 local function numbers(line)
@@ -39,8 +42,14 @@ local function is_part(name)
     return base and call('HEXISTS', KEYS[4], base) == 1
 end
 
-local function rank(name, line)
-    local n = is_part(name) and {} or numbers(line)
+local function rank(name, old, line)
+    local n = numbers(line)
+    if n[JOBS_AT] then
+        call('ZADD', KEYS[7], format('%.0f', n[JOBS_AT]), name)
+    elseif numbers(old)[JOBS_AT] then
+        call('ZREM', KEYS[7], name)
+    end
+    if is_part(name) then n = {} end
     local size = (n[2] or 0) + (n[3] or 0) + (n[4] or 0) + (n[5] or 0) + (n[14] or 0)
     if size > 0 then
         call('ZADD', KEYS[2], format('%.0f', size), name)
@@ -74,7 +83,7 @@ local function note()
             local less, more = share(name, old), share(name, line)
             for k = 1, SUMS + MORE do sums[k] = (sums[k] or 0) + more[k] - less[k] end
             call('HSET', KEYS[1], name, line)
-            rank(name, line)
+            rank(name, old, line)
         end
     end
     if not sums then return end
@@ -112,6 +121,23 @@ local function find(prefix, after, most)
     return call('ZRANGEBYLEX', KEYS[5], from, to, 'LIMIT', 0, most + 1)
 end
 
+-- A node of an earlier release replaces lines without updating the ranking, so the lines decide.
+local function job_sizes(most)
+    local names = call('ZREVRANGE', KEYS[7], 0, most - 1)
+    local out = {[RK_SIZES_UNREAD] = call('ZCARD', KEYS[7]) - #names}
+    local pattern = '^' .. ('%d+ '):rep(JOBS_AT - 1) .. '(%d+)'
+    for i, line in ipairs(#names > 0 and call('HMGET', KEYS[1], unpack(names)) or {}) do
+        local bytes, at = line and line:match(pattern), #out
+        if bytes then
+            out[at + RK_SIZED_TOPIC], out[at + RK_SIZED_BYTES] = names[i], bytes + 0
+        else
+            call('ZREM', KEYS[7], names[i])
+        end
+    end
+    return out
+end
+
+if ARGV[RK_INDEX_OP] == 'jobs' then return job_sizes(ARGV[RK_TOP_LIMIT] + 0) end
 if ARGV[RK_INDEX_OP] == 'note' then
     note()
     return answer({})

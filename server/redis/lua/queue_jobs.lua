@@ -8,6 +8,8 @@
 -- else one more than have ended, and `jobs_bytes` the sum of those. Nodes of 0.1.0 know no jobs;
 -- what they end, and what a purge of very many leaves, is found by such a look.
 local JOB_BYTES = 384                   -- counted beside its texts
+local JOB_TABLE_BYTES = 768             -- what Redis needs in addition, if a text is not tiny
+local JOBS_KEPT_MIN = 2 ^ 16            -- bytes that every topic keeps, outside the reserve
 local JOB_TRIES_MAX = 8                 -- the oldest go
 local JOBS_ENDED_MAX = 64 * 2 ^ 20      -- bytes of those of a topic that ended; the oldest go
 local JOBS_EVICT_MAX = 2000             -- in one call
@@ -64,12 +66,40 @@ local function job_forget(home, line)
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - bytes, 0))
 end
 
+-- Redis expires the records by itself. This takes the next ones out of `jobs_bytes`.
+local function jobs_expire(home)
+    local ended = home.base .. ':ended'
+    if call('EXISTS', ended) == 0 then
+        begin()
+        set(home, 'jobs_bytes', 0)
+    end
+    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, 64)) do
+        begin()
+        job_forget(home, line)
+    end
+end
+
 -- The bytes that count toward maxmemory, and that limit or 0. nil without the INFO permission.
 local function memory_read()
     local info = redis.pcall('INFO', 'memory')
     if type(info) ~= 'string' then return nil end
     local function field(name) return tonumber(info:match('\n' .. name .. ':(%d+)')) or 0 end
     return field('used_memory') - field('mem_not_counted_for_evict'), field('maxmemory')
+end
+
+-- The memory that the topic's finished jobs take from the reserve.
+local function jobs_footprint(home)
+    if home.jobs_bytes <= JOBS_KEPT_MIN then return 0 end
+    return home.jobs_bytes + JOB_TABLE_BYTES * call('ZCARD', home.base .. ':ended')
+end
+
+-- The `jobs_bytes` that a topic keeps however full Redis is. Their footprint is what the node has
+-- given the topic (queues_allowance.c), or else the whole reserve.
+local function jobs_allowance(home, given, limit)
+    local reserve, footprint = (limit or 0) / RK_JOBS_DIVISOR, jobs_footprint(home)
+    if footprint == 0 then return JOBS_KEPT_MIN end
+    local part = math.min(tonumber(given) or reserve, reserve) / footprint
+    return math.max(part * home.jobs_bytes, JOBS_KEPT_MIN)
 end
 
 -- Evicts `bytes` of the oldest finished jobs, while the topic has more than `kept` bytes of them.
@@ -110,10 +140,7 @@ local function job_end(home, id, how, at, least_ms)
     end
     call('HSET', key, 'state', how, 'ended', text(at))
     call('PEXPIRE', key, keep_ms(left))
-    if call('EXISTS', ended) == 0 then set(home, 'jobs_bytes', 0) end
-    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, 64)) do
-        job_forget(home, line)
-    end
+    jobs_expire(home)
     add(home, 'jobs', 1)
     add(home, 'jobs_bytes', bytes)
     local own_line = format('%015.0f %s %.0f', home.jobs, id, bytes)

@@ -98,6 +98,7 @@ local function info(topic)
     out[RK_INFO_UNROUTED], out[RK_INFO_DEAD_TOPIC] = topic.unrouted or 0, topic.dead_topic or ''
     out[RK_INFO_SUBSCRIPTIONS] = topic.subscriptions or 0
     out[RK_INFO_TENANTS] = topic.tenants and topic.tenants.named_count(topic) or 0
+    out[RK_INFO_JOBS_BYTES], out[RK_INFO_MAXMEMORY] = jobs_footprint(topic), topic.maxmemory or 0
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out

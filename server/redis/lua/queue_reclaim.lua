@@ -1,21 +1,23 @@
 -- Part of the admin and read scripts: frees memory in steps, when a topic is checked. Each function
 -- returns whether another step should follow soon.
 local JOBS_SHARE = 0.85        -- of maxmemory; cache writes are rejected from 0.9
-local JOBS_LAST_SHARE = 0.89   -- from here on, a topic keeps only its recent jobs
+local JOBS_LAST_SHARE = 0.89   -- from here on, only recent jobs stay beyond the allowance
 local JOBS_RECENT_MS = 30000
-local JOBS_KEPT_MIN = 2 ^ 16   -- bytes of a topic's finished jobs that are never evicted
 
--- Finished jobs give way to other writes, except those of a topic that has few.
+-- Finished jobs beyond the topic's allowance give way to other writes.
 local function jobs_reclaim(home)
     if home.jobs_bytes <= JOBS_KEPT_MIN then return false end
     local used, limit = memory_read()
     if not used then return lacks_memory() and jobs_evict(home, SMALL_BYTES, SMALL_BYTES) end
+    home.maxmemory = limit -- for the response
     if limit == 0 then return false end
+    jobs_expire(home) -- expired jobs must not lower the allowance of other topics
+    local allowance = jobs_allowance(home, ARGV[RK_READ_ALLOWANCE], limit)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     local before, excess = home.jobs_bytes, used - JOBS_SHARE * limit
-    if jobs_evict(home, excess, math.max(kept, JOBS_KEPT_MIN)) then return true end
+    if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
     excess = used - JOBS_LAST_SHARE * limit - (before - home.jobs_bytes)
-    return jobs_evict(home, excess, JOBS_KEPT_MIN, now - JOBS_RECENT_MS)
+    return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
 end
 
 -- Publish IDs, deduplication windows and watermarks are keys of their own. An index of them would

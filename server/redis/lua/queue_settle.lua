@@ -266,9 +266,12 @@ local function main()
         if m and status == RK_OK then one(topic, m) end
         statuses[#statuses + 1] = status
     end
-    if is_full and (operation == 'ack' or operation == 'delete') then
+    local ends_jobs = operation == 'ack' or operation == 'delete'
+    if is_full and ends_jobs and home.jobs_bytes > SMALL_BYTES then
+        local _, limit = memory_read()
+        local kept = math.max(jobs_allowance(home, ARGV[RK_SETTLE_ALLOWANCE], limit), SMALL_BYTES)
         -- Twice what the call can have added, so that draining lowers the used memory.
-        jobs_evict(home, 2 * id_count * (JOB_BYTES + #ARGV[RK_SETTLE_VALUE]), SMALL_BYTES)
+        jobs_evict(home, 2 * id_count * (JOB_BYTES + #ARGV[RK_SETTLE_VALUE]), kept)
     end
     return remember(answer_of(unpack(statuses)))
 end

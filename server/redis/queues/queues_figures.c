@@ -41,12 +41,14 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
                                       RK_INFO_EXPIRED,   RK_INFO_PAUSED,  RK_INFO_SINCE};
     uint64_t outbox = rk_answer_number(reply, RK_INFO_OUTBOX);
     uint64_t unrouted = rk_answer_number(reply, RK_INFO_UNROUTED);
+    uint64_t jobs_bytes = rk_answer_number(reply, RK_INFO_JOBS_BYTES);
     rk_buf_printf(line, "%" PRIu64, rk_answer_number(reply, RK_REPLY_TIME_US));
     for (size_t i = 0; i < sizeof(numbers); i++)
         rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, numbers[i]));
-    if (outbox + unrouted != 0)
+    if (outbox + unrouted + jobs_bytes != 0)
         rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64, outbox,
                       rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
+    if (jobs_bytes != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
@@ -54,6 +56,7 @@ static void numbered(struct rk_ask *job, const struct redisReply *reply)
 {
     if (!rk_script_ok(job, reply)) return;
     rk_figures_told(job, reply);
+    rk_allowances_checked(job, reply);
     if (rk_answer_number(reply, RK_INFO_AGAIN) != 0)
         rk_topic_changed(job->store, job->topic);
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
@@ -85,7 +88,8 @@ bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep)
     struct rk_ask *job = rk_topic_job(store, name, asked);
     if (job == NULL) return false;
     store->queues->noting.asking++;
-    rk_args_begin(&args, job, "numbers", RK_ARG_END, 0);
+    rk_args_begin(&args, job, "numbers", RK_READ_END, 0);
+    rk_args_allowance(&args, RK_READ_ALLOWANCE, job);
     rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, is_sweep ? swept : numbered);
     return true;
 }

@@ -114,7 +114,9 @@ static void settle(struct rk_ask *call)
     uint32_t follow_ups = request->message_count;
     rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_SETTLE_END,
                   follow_ups * RK_FOLLOW_UP_END + settling->count * RK_RECEIPT_END + 1);
-    if (RK_HAS(request, DELAY_MS))
+    if (request->op == RK_OP_QUEUE_ACK || request->op == RK_OP_QUEUE_DELETE)
+        rk_args_allowance(&args, RK_SETTLE_ALLOWANCE, call);
+    else if (RK_HAS(request, DELAY_MS))
         rk_args_number(&args, RK_SETTLE_DELAY_MS, request->delay_ms);
     if (request->dead) rk_args_number(&args, RK_SETTLE_BURY, 1);
     if (request->if_in_flight) rk_args_number(&args, RK_SETTLE_IF_IN_FLIGHT, 1);

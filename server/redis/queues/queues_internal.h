@@ -15,7 +15,7 @@ enum {
     RK_AWAIT_MS = 30000,            /* Redis knows so long that a topic is waited for, */
     RK_AWAIT_AGAIN_MS = 10000,      /* and is told again after this */
     RK_TOPIC_FENCE_IDLE_MS = 86400000,
-    RK_FIGURES_KEYS = 6,
+    RK_FIGURES_KEYS = 7,
     RK_FIGURES_MOST = 100,     /* topics for /metrics, until it says how many */
     RK_FIGURES_LOOK_MS = 5000, /* between two looks at what is due in them */
     RK_FIGURES_OLD_MS = 15000, /* what is older is not told any more */
@@ -88,6 +88,16 @@ struct rk_figures_kept {
     bool is_asked;
 };
 
+/* The bytes of finished jobs that a topic keeps: see queues_allowance.c. */
+struct rk_allowances {
+    struct {
+        uint64_t reserve;   /* 0: no topic with finished jobs has reported a maxmemory */
+        uint64_t allowance; /* 0: the whole reserve */
+    } masters[RK_REDIS_NODES_MAX + 1]; /* by number */
+    uint64_t masters_seen;             /* for which these numbers hold */
+    uint64_t next_ms;                  /* UINT64_MAX: a read is in progress */
+};
+
 /* A pass over the watch list: see queues_watch.c. */
 struct rk_watching {
     struct rk_slice keys[2];
@@ -108,6 +118,7 @@ struct rk_queue_store {
     struct rk_noting noting;
     struct rk_watching watching;
     struct rk_figures_kept kept;
+    struct rk_allowances allowances;
     uint64_t sweep_ms;
     uint32_t sweep_page;
     bool is_sweeping; /* it reads names */
@@ -261,6 +272,14 @@ bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep);
 void rk_figures_start(struct rk_ask *call);
 void rk_figures_eval(struct rk_ask *call, const struct rk_slice *args, uint32_t arg_count,
                      rk_ask_heard *answered);
+
+/* --- queues_allowance.c */
+
+/* Takes the master's current maxmemory from the response to a check of a topic. */
+void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply);
+void rk_allowances_tick(struct rk_store *store, uint64_t now);
+/* Sets the allowance of the call's topic, if one is known. */
+void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call);
 
 /* --- queues_top.c */
 

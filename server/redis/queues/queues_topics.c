@@ -215,7 +215,8 @@ static enum rk_status keys_make(struct rk_store *store)
                                        "{q:topics}:traffic",
                                        "{q:topics}:none",
                                        "{q:topics}:watched",
-                                       "{q:topics}:watched:names"};
+                                       "{q:topics}:watched:names",
+                                       "{q:topics}:jobs"};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
     size_t at[ENDS + 1] = {0};
     for (int i = 0; i < ENDS; i++) {
@@ -230,8 +231,8 @@ static enum rk_status keys_make(struct rk_store *store)
         keys[i] = rk_slice_of(queues->keys.data + at[i], at[i + 1] - at[i] - 1);
     queues->channel = keys[0];
     memcpy(queues->topics_keys, keys + 1, sizeof(queues->topics_keys));
-    const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6],
-                                                      keys[1], keys[3], keys[7]};
+    const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6], keys[1],
+                                                      keys[3], keys[7], keys[10]};
     memcpy(queues->figures_keys, figures, sizeof(figures));
     memcpy(queues->watching.keys, keys + 8, sizeof(queues->watching.keys));
     return RK_OK;
@@ -309,6 +310,7 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now)
         rk_sweep(store, now);
     }
     rk_figures_tick(store, now);
+    rk_allowances_tick(store, now);
     rk_watch_tick(store, now);
     return next_ms;
 }
