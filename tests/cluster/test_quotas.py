@@ -328,6 +328,20 @@ def test_a_single_follow_up_counts_by_its_net_growth(cluster, rpc):
     assert "send less" in rejection(rpc, "queue.ack", **ack(jobs[2], 3000))
 
 
+@pytest.mark.parametrize("topic, most", [("in", 4), ("out", 6)])
+def test_follow_ups_that_can_never_fit_are_named_as_the_field(rpc, topic, most):
+    prefix = new_quota(rpc, objects_max=2)
+    rpc.call("queue.publish", topic=prefix + "in", messages=[{"data": 1}] * 2)
+    job, other = rpc.call("queue.consume", topic=prefix + "in", max=2)["messages"]
+    message = {"topic": prefix + topic, "data": 1}
+    for count, field in (most + 1, "publish"), (most, None):
+        with pytest.raises(RpcError) as caught:
+            rpc.call("queue.ack", id=job["id"], publish=[message] * count)
+        assert (caught.value.code, caught.value.problem.get("field")) == ("full", field)
+    rpc.call("queue.ack", id=other["id"])
+    rpc.call("queue.ack", id=job["id"], publish=[message] * most)
+
+
 def test_follow_ups_of_a_late_ack_count_although_the_job_has_left(rpc):
     prefix = new_quota(rpc, bytes_max=10_000)
     topic, dead = prefix + "in", unique("failed")

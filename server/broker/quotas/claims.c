@@ -178,12 +178,32 @@ static int shown_size(struct rk_slice prefix)
     return (int)size;
 }
 
-static const char *remedy_of(const struct rk_claim *claim)
+static const char *remedy_of(const struct rk_claim *claim, bool is_oversized)
 {
-    if (claim->amount > rk_claim_ceiling(claim)) return "send less in one request";
+    if (is_oversized || claim->amount > rk_claim_ceiling(claim))
+        return "send less in one request";
     if (claim->resource == RK_RESOURCE_WAITING)
         return "consume or purge the destinations in queue.outbox";
     return "consume or delete data under the prefix";
+}
+
+/* Whether an ack would be rejected even if its quotas held nothing but its own message. */
+static bool can_never_fit(const struct write *write)
+{
+    bool feeds_own_topic = false; /* which is not drained before the ack */
+    for (uint32_t i = 0; i < write->request->message_count; i++)
+        feeds_own_topic |=
+            rk_slice_is_equal(write->request->messages[i].topic, write->topic);
+    for (uint32_t i = 0; i < write->charge_count; i++) {
+        for (int part = 0; part < RK_AMOUNT_PARTS; part++) {
+            struct rk_claim claim = claim_of(write, &write->charges[i], part);
+            claim.used = write->acked.parts[part];
+            claim.standing =
+                feeds_own_topic && !is_waiting(part) ? RK_HOLDS_MUCH : RK_HOLDS_LITTLE;
+            if (rk_admit(&claim) == RK_REJECT) return true;
+        }
+    }
+    return false;
 }
 
 void rk_write_rejection(struct rk_reply *out, const struct write *write,
@@ -194,12 +214,13 @@ void rk_write_rejection(struct rk_reply *out, const struct write *write,
     RK_ASSERT(part != FITS);
     struct rk_claim claim = claim_of(write, charge, part);
     const char *unit = part % 2 == 0 ? "bytes" : "objects";
-    rk_broker_error(out, write->op, RK_EFULL, NULL,
+    bool is_oversized = write->op == RK_OP_QUEUE_ACK && can_never_fit(write);
+    rk_broker_error(out, write->op, RK_EFULL, is_oversized ? "publish" : NULL,
                     "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
                     " %s %s and this write adds %" PRIu64 "; %s, or raise %s_max",
                     shown_size(prefix), (const char *)prefix.data, claim.used, claim.limit,
                     unit, is_waiting(part) ? "wait in outboxes" : "are in use",
-                    charge->cost.parts[part], remedy_of(&claim), unit);
+                    charge->cost.parts[part], remedy_of(&claim, is_oversized), unit);
     out->retry_after_ms = RETRY_AFTER_MS;
 }
 

@@ -202,6 +202,7 @@ bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes)
     const struct rk_request *request = write->request;
     bool has_subscribers = rk_machine_subscription_count(
                                rk_broker_definitions(module->broker), write->topic) != 0;
+    write->acked = stored(freed_bytes, 1);
     write->area = RK_QUOTA_TOPICS;
     for (int32_t rule = rule_of_topic(module, write->topic); rule != RK_QUOTA_NONE;
          rule = module->rules.items[rule].parent) {
@@ -211,7 +212,7 @@ bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes)
             bool stays = !has_subscribers && is_under(charge.quota, message->topic);
             rk_amount_add(&charge.cost, copies_of(message_cost(message), stays, !stays));
         }
-        rk_amount_subtract(&charge.cost, stored(freed_bytes, 1));
+        rk_amount_subtract(&charge.cost, write->acked);
         if (!rk_amount_is_zero(charge.cost) && !add_charge(write, charge)) return false;
     }
     return true;
