@@ -110,7 +110,8 @@ static uint64_t later(uint64_t time_ms, uint64_t span_ms)
 
 static void times_set(struct rk_call *call, uint64_t wait_ms)
 {
-    call->retry = thread_retry;
+    call->ends_if_full = thread_retry == RUKUN_RETRY_UNTIL_FULL;
+    call->retry = call->ends_if_full ? RUKUN_RETRY_UNTIL_SETTLED : thread_retry;
     if (call->retry == RUKUN_RETRY_UNTIL_SETTLED &&
         (thread_deadline_ms != 0 || !rk_op_settles(call->op)))
         call->retry = RUKUN_RETRY_UNTIL_DEADLINE;

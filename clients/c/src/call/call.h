@@ -72,6 +72,7 @@ struct rk_call {
     uint32_t depth;    /* of the map that they are in */
     uint32_t switches; /* of the topology that gave the group */
     rukun_retry retry;
+    bool ends_if_full; /* RUKUN_RETRY_UNTIL_FULL, for which `retry` is UNTIL_SETTLED */
     uint64_t started_ms;
     /* The wait is not in fields: each attempt sends what is left, up to wait_ms. */
     uint64_t wait_ms;

@@ -147,7 +147,10 @@ static bool retry_rejected(const struct rk_link *link, struct rk_call *call,
         note_refusal(call, reply);
         if (!retry_settling(call)) retry_busy(call, body, rk_now_ms());
         return true;
-    case RK_EFULL: return retry_settling(call);
+    case RK_EFULL:
+        if (!call->ends_if_full) return retry_settling(call);
+        note_refusal(call, reply);
+        return false;
     case RK_EAUTH: return retry_with_new_token(call, link->token_version);
     case RK_ECANCELLED:
         if (!can_wait(call) || !renumber(call)) return false;

@@ -169,11 +169,15 @@ void rk_keepalive_call_end(struct rk_call *call)
     if (call->retry != RUKUN_RETRY_UNTIL_SETTLED) return;
     pthread_mutex_lock(&call->client->lock);
     rukun_keepalive *keepalive = find(call->client, rk_slice_of_string(call->subject));
-    /* After a rejected snooze, the worker may still run the job. */
-    if (keepalive != NULL && call->op == RK_OP_QUEUE_RETURN && call->is_problem)
+    bool is_full = call->ends_if_full && call->last_status == RK_EFULL;
+    /* After these rejections, the worker may still run or settle the job. */
+    if (keepalive != NULL && call->is_problem &&
+        (is_full || call->op == RK_OP_QUEUE_RETURN)) {
         keepalive->is_settling = false;
-    else
+        if (is_full) keepalive->stop_ms = UINT64_MAX;
+    } else {
         stop(keepalive);
+    }
     pthread_mutex_unlock(&call->client->lock);
 }
 
