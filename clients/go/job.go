@@ -42,6 +42,8 @@ type Job struct {
 	settled     atomic.Bool
 	abandoned   atomic.Bool           // A stopping worker has given up on settling it.
 	settleErr   atomic.Pointer[error] // Of the last attempt to settle that failed.
+	pending     atomic.Pointer[pendingAck]
+	fullAt      atomic.Pointer[time.Time] // When an ack last became pending.
 }
 
 func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job {
@@ -69,7 +71,9 @@ type AckOptions struct {
 // Ack completes the message. It fails with ErrStaleDelivery if the message was redelivered.
 //
 // In a worker, Ack, Nack, Reject and Snooze keep trying through an outage or backpressure, until
-// ctx ends.
+// ctx ends. An Ack with follow-ups fails with ErrFull if they can never fit, or if the worker has
+// acked nothing for a deadline. The handler can then settle the job in another way. If it returns
+// nil or that error instead, the worker keeps the ack pending.
 func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	request := api.QueueAckRequest{ID: j.ID}
 	o, err := only(options)
@@ -82,12 +86,29 @@ func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	if err != nil {
 		return j.record(err)
 	}
-	if j.runner != nil && len(request.Publish) > 0 {
+	return j.ack(ctx, &request, true)
+}
+
+// ack sends the request. With mayPend, it stops waiting for space when that cannot help.
+func (j *Job) ack(ctx context.Context, request *api.QueueAckRequest, mayPend bool) error {
+	isWatched := j.runner != nil && len(request.Publish) > 0
+	if isWatched {
 		defer j.runner.watchAck(j)()
 	}
-	return j.settle(ctx, request.Method(), func(timeout time.Duration) error {
-		return j.client.send(ctx, &request, nil, callOptions{timeout: timeout})
+	// If a fallback counted as progress, each rejected job would wait for another deadline.
+	isProgress := isWatched || j.runner != nil && j.pending.Load() == nil
+	err := j.settle(ctx, request.Method(), func(timeout time.Duration) error {
+		err := j.client.send(ctx, request, nil, callOptions{timeout: timeout})
+		if isWatched && mayPend && codeOf(err) == ErrFull && j.runner.isWaitFutile(asError(err)) {
+			j.pending.Store(&pendingAck{request, asError(err)})
+			j.fullAt.Store(api.Ptr(time.Now()))
+		}
+		return err
 	})
+	if err == nil && isProgress {
+		j.runner.noteProgress()
+	}
+	return err
 }
 
 // Nack counts a failure. The message is redelivered after the topic's backoff, or dead-lettered

@@ -18,12 +18,17 @@ func (j *Job) settle(ctx context.Context, operation string, send func(timeout ti
 	}
 	c.keepalives.addSettling(j.keepalive, 1)
 	defer c.keepalives.addSettling(j.keepalive, -1)
-	defer j.StopKeepalive()
-	return j.record(j.runner.persist(ctx, j, started, send))
+	j.pending.Store(nil)
+	err = j.runner.persist(ctx, j, started, send)
+	if j.pending.Load() == nil {
+		j.StopKeepalive()
+	}
+	return j.record(err)
 }
 
-// persist repeats an ack or nack until the cluster accepts or rejects it for good. Each call has a
-// new request ID, which is safe because a delivery can be settled only once.
+// persist repeats an ack or nack until the cluster accepts or rejects it for good, or it becomes a
+// pendingAck. Each call has a new request ID, which is safe because a delivery can be settled only
+// once.
 func (r *runner) persist(ctx context.Context, job *Job, started time.Time, send func(time.Duration) error) error {
 	c := job.client
 	isUnknown, isReported := false, false
@@ -41,7 +46,7 @@ func (r *runner) persist(ctx context.Context, job *Job, started time.Time, send 
 		if isUnknown {
 			err = withUnknownOutcome(err)
 		}
-		if !mayRetry || c.sleep(ctx, cluster.Backoff(failures, firstRetryDelay, maxRetryDelay)) != nil {
+		if !mayRetry || job.pending.Load() != nil || c.sleep(ctx, cluster.Backoff(failures, firstRetryDelay, maxRetryDelay)) != nil {
 			return err
 		}
 		if timeout = r.timeToSettle(started); timeout <= 0 {

@@ -33,6 +33,8 @@ type runner struct {
 	running map[*Job]struct{}
 	// heldBack has those of them that wait for an ack. See watchAck.
 	heldBack map[*Job]struct{}
+	// See isWaitFutile.
+	stalledSince, rejectedAt time.Time
 }
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
@@ -213,7 +215,7 @@ func (r *runner) process(ctx, detached context.Context, job *Job, route *route) 
 	var result error
 	isAdmitted := route.limiter == nil || r.admit(ctx, detached, job, route)
 	if isAdmitted {
-		result = route.run(job)
+		result = r.resumeAck(job, route.run(job))
 	}
 	r.mu.Lock()
 	_, isOurs := r.running[job]

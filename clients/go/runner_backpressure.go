@@ -1,6 +1,13 @@
 package rukun
 
-import "time"
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"rukun.invalid/rukun/api"
+)
 
 const (
 	// holdBackAfter is the time after which an ack with follow-ups counts as held back. A call
@@ -8,7 +15,56 @@ const (
 	holdBackAfter = time.Second
 	// partialPollWait replaces pollWait while topics are skipped, so that they are resumed soon.
 	partialPollWait = time.Second
+	// stallMin replaces a shorter deadline, which would end before watchAck can take effect.
+	stallMin = 2 * holdBackAfter
 )
+
+// pendingAck is an ack that has returned ErrFull to its handler.
+type pendingAck struct {
+	request   *api.QueueAckRequest
+	rejection *Error
+}
+
+// isWaitFutile records a rejection of follow-ups. It reports whether they can never fit, or
+// rejections have continued for a deadline without any progress.
+func (r *runner) isWaitFutile(rejection *Error) bool {
+	if rejection.Field == "publish" {
+		return true
+	}
+	span := r.consumer.client.config.deadline
+	if span < stallMin {
+		span = stallMin
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if now.Sub(r.rejectedAt) > span {
+		r.stalledSince = now
+	}
+	r.rejectedAt = now
+	return now.Sub(r.stalledSince) >= span
+}
+
+func (r *runner) noteProgress() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stalledSince = time.Now()
+}
+
+// resumeAck repeats a pending ack, unless its handler has settled the job or failed for another
+// reason. It returns the result that replaces the handler's.
+func (r *runner) resumeAck(job *Job, result error) error {
+	pending := job.pending.Load()
+	if pending == nil || job.settled.Load() || asSnooze(result) != nil {
+		return result
+	}
+	// Wrapping with %v keeps only the text.
+	if result != nil && !errors.Is(result, ErrFull) && !strings.Contains(fmt.Sprint(result), pending.rejection.Detail) {
+		return result
+	}
+	r.options.OnError(job, fmt.Errorf("the ack stays pending until its follow-ups fit: %w", pending.rejection))
+	return job.ack(job.Context(), pending.request, false)
+}
 
 // watchAck frees the job's slot while its ack with follow-ups is held back, because this worker may
 // be the only one that can drain their topic. The caller calls end after the ack.

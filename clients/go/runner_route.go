@@ -58,8 +58,11 @@ func (r *route) run(job *Job) error {
 		case <-timer.C:
 		}
 		// Backpressure on the handler's own ack is not a failure, so the timeout waits for the ack.
+		// It restarts after ErrFull, because the handler needs time to react.
+		fullAt := job.fullAt.Load()
+		isDue := fullAt == nil || time.Since(*fullAt) >= r.timeout
 		expired := fmt.Errorf("%w of %s", ErrHandlerTimeout, r.timeout)
-		if job.client.keepalives.interrupt(job.keepalive, expired) {
+		if isDue && job.client.keepalives.interrupt(job.keepalive, expired) {
 			return expired
 		}
 		timer.Reset(timeoutRecheck)

@@ -3,10 +3,14 @@
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
 local values = require "rukun.values"
+local versions = require "rukun.versions"
 
 local HOOK_INSTRUCTIONS = 10000 -- between two checks of the clock
 local ERROR_SECONDS = 1 -- the delay of a job whose limiter cannot be asked
 local TASK_PAUSE_SECONDS = 0.01
+local FULL_PAUSE_SECONDS = 0.25
+local DEADLINE_DEFAULT_SECONDS = 10
+local STALL_SECONDS_MIN = 2 -- as in the other SDKs
 
 local handlers = {}
 
@@ -46,10 +50,46 @@ local function call_with_timeout(handle, job, timeout)
 end
 
 -- Lua has no timers, so this blocks. In a task it is short, because it delays the other tasks.
-local function pause_after_error()
-    local seconds = core.loops[coroutine.running()] and TASK_PAUSE_SECONDS or ERROR_SECONDS
+local function pause_after_error(seconds)
+    seconds = core.loops[coroutine.running()] and TASK_PAUSE_SECONDS or seconds or ERROR_SECONDS
     local idle = core.completions_new()
     if idle then core.completions_wait(idle, values.milliseconds(seconds, "pause")) end
+end
+
+-- Records a rejection. Returns whether they have continued for a deadline without any progress.
+local function is_stalled(job)
+    local stall, now = job.stall, core.clock_now()
+    local span = math.max(job.client.deadline or DEADLINE_DEFAULT_SECONDS, STALL_SECONDS_MIN)
+    if not stall.rejected_at or now - stall.rejected_at > span then stall.since = now end
+    stall.rejected_at = now
+    return now - stall.since >= span
+end
+
+--- Repeats send(), a handler's ack with follow-ups, for as long as waiting for space can help.
+--- The ack then becomes job.pending_ack. The handler's timeout restarts after each rejection.
+function handlers.wait_for_space(job, send)
+    local times_out_at, is_unknown = job.times_out_at, false
+    job.times_out_at = nil
+    while true do
+        local before = core.retry_use(core.RETRY_UNTIL_FULL)
+        local ok, message, code, details =
+            versions.finally(function() core.retry_use(before) end, send)
+        if code == "full" then times_out_at = job.timeout and core.clock_now() + job.timeout end
+        is_unknown = is_unknown or details and details.outcome == "unknown"
+        if details and is_unknown then details.outcome = "unknown" end
+        if code ~= "full" or details.field == "publish" or is_stalled(job) then
+            job.pending_ack = code == "full" and { send = send, rejection = message } or nil
+            job.times_out_at = not ok and times_out_at or nil
+            return ok, message, code, details
+        end
+        pause_after_error(FULL_PAUSE_SECONDS)
+    end
+end
+
+--- Whether a handler that ends with this error, or with nil, leaves its ack to the worker.
+function handlers.keeps_ack(job, problem)
+    return job.pending_ack ~= nil and not job.is_settled and
+        (problem == nil or failures.reason(problem):find(job.pending_ack.rejection, 1, true) ~= nil)
 end
 
 local ends_the_run = { cancelled = true, closed = true }

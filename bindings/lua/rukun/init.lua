@@ -341,7 +341,7 @@ function rukun.connect(options)
         deadline_ms = values.milliseconds(options.deadline, "deadline"),
     })
     if not handle then return nil, message, code, details end
-    local client = setmetatable({ handle = handle }, Client)
+    local client = setmetatable({ handle = handle, deadline = options.deadline }, Client)
     hooks.add(client, given)
     return client
 end

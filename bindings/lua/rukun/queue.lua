@@ -47,6 +47,12 @@ local function settled(job, ok, message, code, details)
     return ok and true, message, code, details
 end
 
+-- If a fallback counted as progress, each rejected job would wait for another deadline.
+local function acked(job, ok, ...)
+    if ok and job.stall and not job.pending_ack then job.stall.since = core.clock_now() end
+    return settled(job, ok, ...)
+end
+
 local function follow_up(item)
     return { item.topic, values.encode(item.data, item.raw), publish_options(item) }
 end
@@ -55,17 +61,24 @@ end
 --- result: what queue:job tells afterwards, where the topic is configured with keep_ms.
 --- options.publish: a list of messages that are published if and only if the ack is accepted.
 --- Each has topic, data and the options of queue:publish, except a fence.
+--- In queue:run, such an ack waits for space. It fails with full if the messages can never fit, or
+--- if the worker has acked nothing for a deadline. The handler can then settle the job in another
+--- way. If it returns or raises that message instead, the worker keeps the ack pending.
 function Job:ack(result, options)
     local may_ack = self.may_ack
     self.may_ack = false -- invalid follow-ups raise an error, which the handler may catch
     local follow_ups = shared.follow_ups(options, follow_up)
     if follow_ups then
-        return settled(self, core.queue_ack_publish(
-            self.client.handle, self.id, result ~= nil and values.encode(result) or nil, follow_ups))
+        local value = result ~= nil and values.encode(result) or nil
+        local function send()
+            return core.queue_ack_publish(self.client.handle, self.id, value, follow_ups)
+        end
+        if not self.stall or #follow_ups == 0 then return acked(self, send()) end
+        return acked(self, handlers.wait_for_space(self, send))
     end
     self.may_ack = may_ack
-    if result == nil then return settled(self, core.queue_ack(self.client.handle, self.id)) end
-    return settled(self, self.client:call("queue.ack", { id = self.id, value = result }))
+    if result == nil then return acked(self, core.queue_ack(self.client.handle, self.id)) end
+    return acked(self, self.client:call("queue.ack", { id = self.id, value = result }))
 end
 
 --- How far it is, for queue:job. Kept where the topic is configured with keep_ms.
@@ -131,8 +144,19 @@ local function finish(job)
                          (job.settling_error and ": " .. job.settling_error or ""))
 end
 
+local function resume_ack(job, on_error)
+    local pending = job.pending_ack
+    job.pending_ack = nil
+    if on_error then
+        on_error("the ack stays pending until its follow-ups fit: " .. pending.rejection, job)
+    end
+    local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
+    if not acked(job, pending.send()) then finish(job) end
+    core.retry_use(before)
+end
+
 function Job:__close(problem)
-    if self.is_settled then return end
+    if self.is_settled or handlers.keeps_ack(self, problem) then return end
     local ok, message
     if problem == nil then
         ok, message = finish(self)
@@ -317,6 +341,7 @@ function Queue:run(handle, options)
     local call, admission = handlers.new(handle, options)
     local take = { visibility = options.visibility,
                    keepalive = options.visibility ~= nil or can_keep_alive(self) }
+    local stall = {} -- since when follow-ups have been rejected, and when that last happened
     while true do
         local may_start, why, why_code = not admission, nil, nil
         if admission then may_start, why, why_code = admission:prepare() end
@@ -332,14 +357,18 @@ function Queue:run(handle, options)
         if may_start == nil then return nil, why, why_code end
         if job and may_start then
             local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
+            job.stall = stall
             local ok, result, reason = call(job)
-            if ok and not job.is_settled then
-                finish(job)
-            elseif not job.is_settled then
-                job:nack(nil, reason)
+            local keeps_ack = handlers.keeps_ack(job, reason)
+            if not (job.is_settled or keeps_ack) then
+                if ok then finish(job) else job:nack(nil, reason) end
             end
             core.retry_use(before)
-            if not ok and options.on_error then options.on_error(result, job) end
+            if keeps_ack then
+                resume_ack(job, options.on_error)
+            elseif not ok and options.on_error then
+                options.on_error(result, job)
+            end
             if ok and result == false then return true end
         end
     end

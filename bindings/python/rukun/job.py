@@ -8,11 +8,11 @@ import math
 import time
 import types
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
-from . import _rukun, errors, failures, process, values
+from . import _rukun, errors, failures, pauses, process, values
 from .messages import Message, ack_arguments
-from .settling import Settler
+from .settling import Settler, SpaceWait
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -38,6 +38,34 @@ class Snooze(Exception):
     def __init__(self, delay: Duration):
         super().__init__(delay)
         self.delay = values.seconds(delay, "delay")
+
+
+class _PendingAck(NamedTuple):
+    """An ack that has raised Full in a handler. The worker resumes it."""
+
+    request: Request
+    rejection: errors.Full
+
+
+def _has_follow_ups(request: Request) -> bool:
+    return request[0] == "queue_ack_publish" and bool(request[1][-1])
+
+
+def _is_ack(request: Request) -> bool:
+    name, arguments = request
+    return name.startswith("queue_ack") or arguments[0] == "queue.ack"
+
+
+def _wraps(error: BaseException, inner: BaseException) -> bool:
+    """Whether the error is `inner`, quotes it, or has it as a cause, context or group member."""
+    seen = [error]
+    for item in seen:
+        members = getattr(item, "exceptions", None)
+        for link in (item.__cause__, None if item.__suppress_context__ else item.__context__,
+                     *(members if isinstance(members, tuple) else ())):
+            if isinstance(link, BaseException) and link not in seen:
+                seen.append(link)
+    return inner in seen or any(isinstance(text, str) and str(inner) in text for text in error.args)
 
 
 class BaseJob:
@@ -74,6 +102,8 @@ class BaseJob:
         self._may_ack = True  # False once the application has tried anything but a plain ack
         self._is_settling = False
         self._publishing_since = math.inf  # while an ack with follow-ups is in flight
+        self._pending_ack: _PendingAck | None = None
+        self._full_at = -math.inf  # when an ack last raised Full in the handler
         self._settling_error = SETTLING_FAILED
         self._timeout: str | None = None  # the reason, once the worker has given up on the handler
         self._on_timeout: Callable[[], object] | None = None
@@ -119,6 +149,10 @@ class BaseJob:
     def _limit_keepalive(self, timeout: float) -> None:
         """Takes effect even if the handler holds the GIL or blocks the event loop."""
         _rukun.keepalive_stop_after(self._keepalive, values.milliseconds(timeout, "timeout"))
+
+    def _defers_timeout(self, timeout: float) -> bool:
+        """Backpressure is not a failure, and the handler needs time to react to it."""
+        return self._is_settling or time.monotonic() < self._full_at + timeout
 
     def _time_out(self, timeout: float) -> Request | None:
         """Takes the job from its handler. Returns the nack, unless the job is settled."""
@@ -171,17 +205,49 @@ class BaseJob:
         """Surrounds a request of the application that settles the job."""
         self._check_timeout()
         self._is_settling = True
-        if request[0] == "queue_ack_publish":
+        # If a fallback counted as progress, each rejected job would wait for another deadline.
+        is_progress = _has_follow_ups(request) or (_is_ack(request) and self._pending_ack is None)
+        self._pending_ack = None
+        if _has_follow_ups(request):
             self._publishing_since = time.monotonic()
         try:
             yield
             self.is_settled = True
+            if is_progress and self._settler is not None:
+                self._settler.note_progress()
         except Exception as error:
             self._settling_error = f"{SETTLING_FAILED}: {error}"
             raise
         finally:
             self._is_settling = False
             self._publishing_since = math.inf
+
+    def _space_wait(self, request: Request) -> SpaceWait | None:
+        if self._settler is None or not _has_follow_ups(request) or not self._settler.may_wait():
+            return None
+
+        def sleep(seconds: float) -> None:
+            for part in pauses.slices(self._client, seconds):
+                time.sleep(part)
+
+        def keep_pending(rejection: errors.Full) -> None:
+            self._pending_ack, self._full_at = _PendingAck(request, rejection), time.monotonic()
+        return SpaceWait(self._settler, sleep, keep_pending)
+
+    def _keeps_ack(self, error: BaseException | None) -> bool:
+        """Whether a handler or `with` block that ends in this way leaves an ack to the worker."""
+        if self._pending_ack is None or not self._is_open or isinstance(error, Snooze):
+            return False
+        return error is None or (
+            isinstance(error, Exception) and _wraps(error, self._pending_ack.rejection))
+
+    def _resume_ack(self) -> Request | None:
+        """Returns the ack that the handler has left to the worker."""
+        if self._pending_ack is None or not self._is_open:
+            return None
+        log.warning("rukun: %s: the ack of %s stays pending until its follow-ups fit: %s",
+                    self.topic, BaseJob.__repr__(self), self._pending_ack.rejection)
+        return self._pending_ack.request
 
     def _enter(self: J) -> J:
         self._process = process.current()
@@ -190,7 +256,7 @@ class BaseJob:
 
     def _at_exit(self, error: BaseException | None) -> Literal["ack", "nack", "release", None]:
         """How the end of a `with` block settles the job, after any snooze."""
-        if not self._is_open:
+        if not self._is_open or self._keeps_ack(error):
             return None
         if error is None:
             return "ack" if self._may_ack else "nack"
@@ -242,19 +308,23 @@ class Job(BaseJob):
 
         result: what `Queue.job` tells afterwards, where the topic is configured with keep_ms;
             what has a JSON form.
-        publish: follow-up messages, which are published if and only if the ack is accepted."""
-        self._settle(self._ack(result, publish))
+        publish: follow-up messages, which are published if and only if the ack is accepted.
+            In a worker, the ack waits for space. It raises Full if they can never fit, or if the
+            worker has acked nothing for a deadline. The handler can then settle the job in another
+            way. If it returns or lets the error escape, the worker keeps the ack pending."""
+        request = self._ack(result, publish)
+        self._settle(request, self._space_wait(request))
 
-    def _settle(self, request: Request) -> None:
+    def _settle(self, request: Request, wait: SpaceWait | None = None) -> None:
         with self._settling(request):
-            self._send(request)
+            self._send(request, wait)
 
-    def _send(self, request: Request) -> None:
+    def _send(self, request: Request, wait: SpaceWait | None = None) -> None:
         name, arguments = request
         if self._settler is None:
             getattr(_rukun, name)(self._client._handle(), *arguments)
         else:
-            self._settler.call(getattr(_rukun, name), self._client._handle(), *arguments)
+            self._settler.call(getattr(_rukun, name), self._client._handle(), *arguments, wait=wait)
 
     def progress(self, value: Any) -> None:
         """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096

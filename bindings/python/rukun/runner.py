@@ -275,14 +275,23 @@ class Runner:
             if limits.limiter and limits.pace and not self._admit(job, limits.limiter, limits.pace):
                 return
             with job:
-                if limits.timeout is None:
-                    messages = self._call_handler(job)
-                else:
-                    messages = self._call_with_timeout(job, limits.timeout)
-                if messages:
-                    job.ack(publish=messages)
+                self._handle_and_publish(job, limits.timeout)
         except Exception as error:
             log_failure(job, error)
+
+    def _handle_and_publish(self, job: Job, timeout: float | None) -> None:
+        try:
+            if timeout is None:
+                messages = self._call_handler(job)
+            else:
+                messages = self._call_with_timeout(job, timeout)
+            if messages:
+                job.ack(publish=messages)
+        except Exception as error:
+            if not job._keeps_ack(error):
+                raise
+        if (request := job._resume_ack()) is not None:
+            job._settle(request)
 
     def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
         """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
@@ -319,7 +328,7 @@ class Runner:
 
     def _abandon(self, job: Job, timeout: float, thread: threading.Thread) -> None:
         """A thread cannot be cancelled, so another one takes its place."""
-        while job._is_settling:  # backpressure is no failure
+        while job in self._timed and job._defers_timeout(timeout):
             time.sleep(SETTLING_CHECK_SECONDS)
         with self._changed:
             if job not in self._timed:

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from .. import _rukun, errors, hooks, process, retries, values
 from .. import client as _client
-from ..settling import Settler
+from ..settling import Settler, SpaceWait
 
 R = TypeVar("R")
 
@@ -163,22 +163,25 @@ class Calls:
             await ended.over(number, future)
             raise
 
-    async def settle(self, settler: Settler, start: Callable[..., int], *arguments: Any) -> None:
-        """Like `finish`, for a worker's ack or nack. After a cancellation, it continues for one
-        more deadline."""
+    async def settle(self, settler: Settler, start: Callable[..., int], *arguments: Any,
+                     wait: SpaceWait | None = None) -> None:
+        """Like `finish`, for a worker's ack or nack. After a cancellation, a request in flight
+        continues for one more deadline."""
         loop = asyncio.get_running_loop()
         ended = self._loops.get(loop) or self._begin(loop)
-        future = loop.create_future()
         numbers: list[int] = []  # holds that of the call until it ends
+        has_given_up = False
 
         def give_up() -> None:
+            nonlocal has_given_up
+            has_given_up = True
             for number in numbers:
                 _rukun.pending_cancel(number)
 
-        with settler.pending(lambda: loop.call_soon_threadsafe(give_up)):
-            number = ended.start(settler.retry, start, arguments)
+        async def attempt(retry: int) -> None:
+            number = ended.start(retry, start, arguments)
             numbers.append(number)
-            ended.futures[number] = future
+            future = ended.futures[number] = loop.create_future()
             ended.observers[number] = lambda _: numbers.clear()
             try:
                 await future
@@ -187,6 +190,19 @@ class Calls:
                 await ended.over(number, future)
                 timer.cancel()
                 raise
+
+        with settler.pending(lambda: loop.call_soon_threadsafe(give_up)):
+            if wait is None:
+                return await attempt(settler.retry)
+            while not has_given_up:
+                try:
+                    return await attempt(_rukun.RETRY_UNTIL_FULL)
+                except errors.Error as error:
+                    pause = wait.pause_after(error)
+                await asyncio.sleep(pause)
+                if self.client._is_closed:
+                    raise errors.make(_rukun.ECLOSED, "client is closed")
+            raise errors.make(_rukun.ECANCELLED, "the worker stopped before the follow-ups fit")
 
     async def wait(self, start: Callable[..., int], *arguments: Any,
                    undo: Callable[[Any], Any] | None = None,

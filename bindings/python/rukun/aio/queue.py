@@ -16,6 +16,7 @@ from .. import values
 from ..handling.limits import Limits
 from ..job import UNSETTLED, BaseJob, Request, Snooze
 from ..messages import Message, publish_options
+from ..settling import SpaceWait
 from ..values import Duration
 from .calls import Calls, until_over
 from .limiter import Limiter
@@ -51,20 +52,23 @@ class Job(BaseJob):
 
     async def ack(self, result: Any = None, *,
                   publish: Message | Iterable[Message] | None = None) -> None:
-        await self._settle(self._calls.run, self._ack(result, publish))
+        request = self._ack(result, publish)
+        await self._settle(self._calls.run, request, self._space_wait(request))
 
     async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
-                      request: Request) -> None:
+                      request: Request, wait: SpaceWait | None = None) -> None:
         with self._settling(request):
-            await self._send(outside_worker, request)
+            await self._send(outside_worker, request, wait)
 
-    async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request) -> None:
+    async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request,
+                    wait: SpaceWait | None = None) -> None:
         name, arguments = request
         start = getattr(_rukun, name + "_start")
         if self._settler is None:
             await outside_worker(start, await self._calls.handle(), *arguments)
         else:
-            await self._calls.settle(self._settler, start, await self._calls.handle(), *arguments)
+            await self._calls.settle(self._settler, start, await self._calls.handle(), *arguments,
+                                     wait=wait)
 
     async def progress(self, value: Any) -> None:
         await self._calls.call("queue.progress", id=self.id,

@@ -255,14 +255,23 @@ class Runner:
                     not await self._admit(job, Limiter(limiter, self._queue._calls), pace):
                 return
             async with job:
-                if self._limits.timeout is None:
-                    messages = await self._call_handler(job)
-                else:
-                    messages = await self._call_with_timeout(job, self._limits.timeout)
-                if messages:
-                    await job.ack(publish=messages)
+                await self._handle_and_publish(job, self._limits.timeout)
         except Exception as error:
             runner.log_failure(job, error)
+
+    async def _handle_and_publish(self, job: Job, timeout: float | None) -> None:
+        try:
+            if timeout is None:
+                messages = await self._call_handler(job)
+            else:
+                messages = await self._call_with_timeout(job, timeout)
+            if messages:
+                await job.ack(publish=messages)
+        except Exception as error:
+            if not job._keeps_ack(error):
+                raise
+        if (request := job._resume_ack()) is not None:
+            await job._settle(job._calls.run, request)
 
     async def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
         """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
@@ -296,7 +305,7 @@ class Runner:
         try:
             await asyncio.sleep(0)  # other handlers may block the loop before this one starts
             await asyncio.wait([task], timeout=timeout)
-            while job._is_settling and not task.done():  # backpressure is no failure
+            while job._defers_timeout(timeout) and not task.done():
                 await asyncio.wait([task], timeout=runner.SETTLING_CHECK_SECONDS)
         except asyncio.CancelledError:
             task.cancel()

@@ -1,17 +1,19 @@
 // One delivery of a message, and the ways to settle it.
 
 import { checkOptions, milliseconds } from "../core/arguments";
-import { CallOptions, Core } from "../core/core";
+import { CallOptions, Core, ignore } from "../core/core";
 import { isOutage } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
 import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
-import { Delivery, QueueNackRequest } from "../generated/api";
+import { Delivery, QueueAckRequest, QueueNackRequest } from "../generated/api";
 import { encodeValue } from "../values";
 import { Keepalive, Loss } from "./keepalive";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
-import { isRejection, isTransient, SendOptions, Settler, settleRepeatedly } from "./settling";
+import {
+  isRejection, isTransient, SendOptions, Settler, settleRepeatedly, wraps,
+} from "./settling";
 
 export interface AckOptions extends CallOptions {
   /** What `queue.job` returns as the result, if the topic has `keepMs` set. */
@@ -70,6 +72,10 @@ export class Job<T = unknown> {
   readonly mustRunAlone: boolean;
   /** @internal Set only with `mustRunAlone`. */
   readonly isLastAttempt: boolean;
+  /** @internal Called when an ack becomes pending. */
+  onPending: () => void = ignore;
+  /** An ack that has rejected with `full` in a handler. The worker resumes it. */
+  private pendingAck: { fields: QueueAckRequest; rejection: RukunError } | undefined;
   private settled = false;
   private settlementsInFlight = 0;
   /** Called when no settlement is in flight any more. */
@@ -125,17 +131,31 @@ export class Job<T = unknown> {
     if (this.loss !== undefined) throw this.loss;
   }
 
-  /** Completes the message. Rejects with `stale_delivery` if it has been redelivered. */
+  /**
+   * Completes the message. Rejects with `stale_delivery` if it has been redelivered.
+   *
+   * In a worker, an ack with follow-ups waits for space. It rejects with `full` if they can never
+   * fit, or if the worker has acked nothing for a deadline. The handler can then settle the job in
+   * another way. If it returns or lets the error escape, the worker keeps the ack pending.
+   */
   ack(options: AckOptions = {}): Promise<void> {
-    return this.settle(() => {
+    const isFallback = this.pendingAck !== undefined;
+    const settled = this.settle(() => {
       checkOptions(options, ACK_OPTIONS);
       const { result } = options;
       const value = result === undefined ? undefined : encodeValue(result, "result");
-      const publish = followUpFields(options.publish);
-      const ack = this.send("queue.ack", options,
-        (attempt) => this.core.request("queue.ack", { id: this.id, value, publish }, attempt));
-      return publish?.length && this.worker ? this.worker.watchAck(this, ack) : ack;
+      const fields = { id: this.id, value, publish: followUpFields(options.publish) };
+      // If a fallback counted as progress, each rejected job would wait for another deadline.
+      if (!fields.publish?.length) return this.sendAck(fields, options, !isFallback);
+      return this.sendAck(fields, options, true, (rejection) => {
+        if (rejection.code !== "full" || !this.worker?.isWaitFutile(rejection)) return false;
+        this.pendingAck = { fields, rejection };
+        this.onPending();
+        settled.catch(ignore); // The handler need not await its ack.
+        return true;
+      });
     });
+    return settled;
   }
 
   /** Counts a failure. The message is retried, or dead-lettered after its last delivery. */
@@ -207,7 +227,7 @@ export class Job<T = unknown> {
       // A plain ack would lose a message that was to be retried, or the follow-ups of an ack.
       if (this.isOpen && this.settleFailure) throw this.settleFailure.error;
     } catch (error) {
-      if (this.isOpen) await this.fail(error);
+      if (this.isOpen && !this.keepsAck(error)) await this.fail(error);
       throw error;
     }
     try {
@@ -270,6 +290,25 @@ export class Job<T = unknown> {
       });
   }
 
+  /** @internal Whether a handler that throws this error leaves its ack to the worker. */
+  keepsAck(error: unknown): boolean {
+    return this.isOpen && this.pendingAck !== undefined && wraps(error, this.pendingAck.rejection);
+  }
+
+  /** @internal Repeats the ack that the handler has left to the worker, if there is one. */
+  async resumeAck(report: (error: unknown) => Promise<void>): Promise<void> {
+    await this.untilQuiet();
+    if (!this.isOpen || !this.pendingAck) return;
+    const { fields, rejection } = this.pendingAck;
+    void report(new RukunError("full",
+      `the ack stays pending until its follow-ups fit: ${rejection.message}`,
+      { cause: rejection, outcome: rejection.outcome, field: rejection.field }));
+    await this.settle(() => {
+      this.check();
+      return this.sendAck(fields, {}, true);
+    });
+  }
+
   /** @internal Resolves when no settlement is in flight. */
   untilQuiet(): Promise<void> {
     if (this.settlementsInFlight === 0) return Promise.resolve();
@@ -318,6 +357,15 @@ export class Job<T = unknown> {
     await this.giveUp(hasFailed ? { reason: reasonText(error) } : undefined);
   }
 
+  private sendAck(fields: QueueAckRequest, options: SendOptions, isProgress: boolean,
+    isFinal?: (error: RukunError) => boolean): Promise<unknown> {
+    const { core, worker } = this;
+    const ack = this.send("queue.ack", options,
+      (attempt) => core.request("queue.ack", fields, attempt), isFinal);
+    if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
+    return worker && fields.publish?.length ? worker.watchAck(this, ack) : ack;
+  }
+
   private sendNack(fields: QueueNackRequest, options: SendOptions): Promise<unknown> {
     return this.send("queue.nack", options, (attempt) => nack(this.core, fields, attempt));
   }
@@ -330,7 +378,7 @@ export class Job<T = unknown> {
 
   private send(
     operation: "queue.ack" | "queue.nack" | "queue.return", options: SendOptions,
-    request: (attempt: SendOptions) => Promise<unknown>,
+    request: (attempt: SendOptions) => Promise<unknown>, isFinal?: (error: RukunError) => boolean,
   ): Promise<unknown> {
     const { core, worker } = this;
     if (!worker) return request(options);
@@ -338,12 +386,13 @@ export class Job<T = unknown> {
       // Backpressure rejects a request before the cluster looks at the delivery.
       const loss = this.lossWhileSettling;
       return loss ? Promise.reject(this.lossError(loss, LOSSES[loss])) : request(attempt);
-    }));
+    }, isFinal));
   }
 
-  /** The keepalive stops even if the request fails, so that the message is redelivered. */
+  /** Unless an ack is pending, a failure stops the keepalive too, which causes a redelivery. */
   private async settle(send: () => Promise<unknown>): Promise<void> {
     this.settlementsInFlight++;
+    this.pendingAck = undefined;
     try {
       const request = send();
       // A worker repeats its request, and extends the job meanwhile.
@@ -351,7 +400,7 @@ export class Job<T = unknown> {
       try {
         await request;
       } finally {
-        this.stopKeepalive();
+        if (!this.pendingAck) this.stopKeepalive();
       }
       this.settled = true;
     } catch (error) {

@@ -1,6 +1,7 @@
 // A handler with its timeout and rate limit.
 
 import { describe, invalid, milliseconds } from "../core/arguments";
+import { ignore } from "../core/core";
 import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
 import { RukunError } from "../errors";
 import { requireFunction } from "../fields";
@@ -47,13 +48,22 @@ export class Route<T> {
 
     let timer: ReturnType<typeof setTimeout> | undefined;
     // Backpressure on the handler's own ack is not a failure, so the timeout waits for the ack, and
-    // then lets the handler return.
-    const expired = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, timeoutMs).unref();
-    }).then(() => job.untilQuiet()).then(() => nextIteration(EXPIRED));
+    // then lets the handler return. It restarts after `full`, so that the handler can react.
+    const expired = new Promise<typeof EXPIRED>((resolve) => {
+      const restart = (): void => {
+        clearTimeout(timer);
+        const own = setTimeout(() => void job.untilQuiet().then(nextIteration).then(() => {
+          if (timer === own) resolve(EXPIRED);
+        }), timeoutMs).unref();
+        timer = own;
+      };
+      job.onPending = restart;
+      restart();
+    });
     try {
       if (await Promise.race([handler(job), expired]) !== EXPIRED) return;
     } finally {
+      job.onPending = ignore;
       clearTimeout(timer);
     }
     const error =

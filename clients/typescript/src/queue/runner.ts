@@ -5,7 +5,7 @@ import { now } from "../core/clock";
 import { CallOptions, ignore } from "../core/core";
 import { isLateToken, isOutage } from "../core/outage";
 import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
-import { isRukunError } from "../errors";
+import { isRukunError, RukunError } from "../errors";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
 import { Route } from "./route";
@@ -20,6 +20,8 @@ const PARTIAL_POLL_MS = 1000;
  * so the rejection would be known only at the deadline.
  */
 const HOLD_BACK_MS = 1000;
+/** Replaces a shorter deadline, which would end before `watchAck` can take effect. */
+const STALL_MIN_MS = 2 * HOLD_BACK_MS;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5000;
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -45,6 +47,8 @@ export class Runner<T> implements Settler {
   private readonly stopping = new AbortController();
   /** Resolves the promise that `changed` returned last. */
   private wake = ignore;
+  private stalledSince = -Infinity;
+  private rejectedAt = -Infinity;
   private hasPolled = false;
   /** If set, the next poll takes one job from here. See `isolate`. */
   private probe: Source<T> | undefined;
@@ -84,6 +88,19 @@ export class Runner<T> implements Settler {
       clearTimeout(timer);
       if (this.heldBack.delete(job)) this.wake();
     });
+  }
+
+  /** The follow-ups can never fit, or rejections have continued for a deadline without progress. */
+  isWaitFutile(rejection: RukunError): boolean {
+    if (rejection.field === "publish") return true;
+    const [time, spanMs] = [now(), Math.max(this.source.core.deadlineMs, STALL_MIN_MS)];
+    if (time - this.rejectedAt > spanMs) this.stalledSince = time;
+    this.rejectedAt = time;
+    return time - this.stalledSince >= spanMs;
+  }
+
+  noteProgress(): void {
+    this.stalledSince = now();
   }
 
   private get slotsInUse(): number {
@@ -250,10 +267,13 @@ export class Runner<T> implements Settler {
         await job.process(async () => {
           try {
             await route.run(job);
+          } catch (error) {
+            if (!job.keepsAck(error)) throw error;
           } finally {
             // Timers do not fire between handlers that resume and block in the same iteration.
             Keepalives.of(this.source.core).catchUp();
           }
+          await job.resumeAck(report);
         });
       }
     } catch (error) {

@@ -18,6 +18,21 @@ export interface Settler {
   readonly stoppedAt: number;
   /** Passes on the outcome of the job's ack with follow-ups. */
   watchAck(job: { readonly topic: string }, ack: Promise<unknown>): Promise<unknown>;
+  /** Records a rejection of follow-ups, and returns whether waiting for space cannot help. */
+  isWaitFutile(rejection: RukunError): boolean;
+  noteProgress(): void;
+}
+
+/** Whether the error is `inner`, quotes it, or has it as a cause or a member of its aggregate. */
+export function wraps(error: unknown, inner: RukunError): boolean {
+  const seen = new Set([error]);
+  for (const item of seen) {
+    const { cause, errors, message = item } = Object(item) as Record<string, unknown>;
+    if (typeof message === "string" && message.includes(inner.message)) return true;
+    seen.add(cause);
+    if (Array.isArray(errors)) errors.forEach((member) => seen.add(member));
+  }
+  return false;
 }
 
 /** Whether the failure of an ack or nack says nothing about the job, and may pass. */
@@ -34,11 +49,11 @@ export function isRejection(error: unknown): boolean {
 
 /**
  * Sends the request until it is accepted or fails for good. It gives up one deadline after the
- * worker began to stop, or after the caller's own `deadlineMs`.
+ * worker began to stop, after the caller's own `deadlineMs`, or if `isFinal` accepts the error.
  */
 export async function settleRepeatedly(
   core: Core, worker: Settler, options: SendOptions,
-  send: (options: SendOptions) => Promise<unknown>,
+  send: (options: SendOptions) => Promise<unknown>, isFinal?: (error: RukunError) => boolean,
 ): Promise<void> {
   const { signal, background } = options;
   const startedAt = now();
@@ -55,7 +70,7 @@ export async function settleRepeatedly(
       const fail = (last: unknown): never => {
         throw isUnknown ? withUnknownOutcome(last) : last;
       };
-      if (!isTransient(error) || leftMs() <= 2 * pauseMs) fail(error);
+      if (!isTransient(error) || leftMs() <= 2 * pauseMs || isFinal?.(error)) fail(error);
       await core.sleep(pauseMs * (1 + Math.random()) / 2, signal).catch(fail);
       deadlineMs = Math.max(Math.min(leftMs(), core.deadlineMs), 1);
     }

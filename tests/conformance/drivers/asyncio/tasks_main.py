@@ -9,7 +9,7 @@ import sys
 from typing import Any
 
 import rukun.aio
-from sdk_commands import Commands, Fields, encode, options, resumed, write
+from sdk_commands import Commands, Fields, OwnAck, encode, options, resumed, write
 
 
 class TaskCommands(Commands):
@@ -62,7 +62,8 @@ class TaskCommands(Commands):
     async def queue_run(self, command: Fields) -> None:
         async def handle(job: rukun.aio.Job) -> Any:
             try:
-                return await self._callback(command, self.job_fields(job))
+                result = await self._callback(command, self.job_fields(job))
+                return await result.run(job) if isinstance(result, OwnAck) else result
             except asyncio.CancelledError:
                 if job.is_lost:  # a timeout, which the protocol wants ignored
                     await asyncio.Event().wait()

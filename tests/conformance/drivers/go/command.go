@@ -56,6 +56,8 @@ type command struct {
 		Data  value
 	}
 
+	OnFull string `json:"on_full"`
+
 	Cron, Timezone, Prefix string
 	EveryMs                millis `json:"every_ms"`
 	PerMs                  millis `json:"per_ms"`

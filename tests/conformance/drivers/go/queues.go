@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"rukun.invalid/rukun"
 	"rukun.invalid/rukun/api"
@@ -129,10 +130,26 @@ func run(ctx context.Context, c *command) (fields, error) {
 		case message.SnoozeMs != nil:
 			return rukun.Snooze(message.SnoozeMs.duration())
 		case message.Publish != nil:
-			_ = job.Ack(ctx, message.ackOptions())
+			if err := job.Ack(ctx, message.ackOptions()); errors.Is(err, rukun.ErrFull) {
+				return onFull(ctx, job, message.OnFull, err)
+			}
 		}
 		return nil
 	}, options)
+}
+
+func onFull(ctx context.Context, job *rukun.Job, reaction string, err error) error {
+	switch reaction {
+	case "ack":
+		return job.Ack(ctx)
+	case "raise":
+		return err
+	case "wrap":
+		return fmt.Errorf("wrapped: %v", err)
+	case "fail":
+		return errors.New("another error")
+	}
+	return nil
 }
 
 func (c *command) ackOptions() (options rukun.AckOptions) {

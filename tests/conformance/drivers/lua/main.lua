@@ -154,7 +154,14 @@ operations["queue.run"] = function(command)
         local resume = call_harness(command, common.received(job))
         if resume.fail then error(resume.fail, 0) end
         if resume.snooze_ms then job:snooze(seconds(resume.snooze_ms)) end
-        if resume.publish then job:ack(nil, common.follow_ups(resume.publish)) end
+        if resume.publish then
+            local _, why, ack_code = job:ack(nil, common.follow_ups(resume.publish))
+            local reaction = ack_code == "full" and resume.on_full
+            if reaction == "ack" then job:ack() end
+            if reaction == "raise" then error(why, 0) end
+            if reaction == "wrap" then error("wrapped: " .. why) end
+            if reaction == "fail" then error("another error") end
+        end
         return not command.is_stopped
     end, { visibility = seconds(command.visibility_ms), limit = limit })
     if not (command.is_stopped and code == "cancelled") then check(ok, message, code, details) end

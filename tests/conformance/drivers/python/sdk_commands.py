@@ -55,12 +55,36 @@ def status_fields(status: rukun.JobStatus) -> Fields:
     return {name: value for name, value in fields.items() if value is not None}
 
 
+class OwnAck:
+    """The ack of a handler whose `resume` has `on_full`."""
+
+    def __init__(self, message: Fields):
+        self._messages = list(map(follow_up, message["publish"]))
+        self._reaction = message["on_full"]
+
+    async def run(self, job: Any) -> None:
+        try:
+            await done(job.ack(publish=self._messages))
+            return
+        except rukun.Full as error:
+            if self._reaction == "raise":
+                raise
+            if self._reaction == "wrap":
+                raise CallbackError("wrapped") from error
+        if self._reaction == "ack":
+            await done(job.ack())
+        if self._reaction == "fail":
+            raise CallbackError("another error")
+
+
 def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     if "fail" in message:
         raise CallbackError(message["fail"])
     if "snooze_ms" in message:
         raise rukun.Snooze(message["snooze_ms"] / 1000)
+    if "on_full" in message:
+        return OwnAck(message)
     if "publish" in message:
         messages = map(follow_up, message["publish"])
         return messages if message.get("lazy") else list(messages)

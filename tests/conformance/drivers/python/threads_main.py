@@ -10,7 +10,7 @@ import threading
 from typing import Any
 
 import rukun
-from sdk_commands import Commands, Fields, encode, options, resumed, write
+from sdk_commands import Commands, Fields, OwnAck, encode, options, resumed, write
 
 
 class ThreadCommands(Commands):
@@ -72,8 +72,14 @@ class ThreadCommands(Commands):
         return {"jobs": jobs}
 
     async def queue_run(self, command: Fields) -> None:
-        self.queue(command).run(lambda job: self._callback(command, self.job_fields(job)),
-                                stop=self._stops[command["id"]], **self.run_options(command))
+        def handle(job: rukun.Job) -> Any:
+            result = self._callback(command, self.job_fields(job))
+            if not isinstance(result, OwnAck):
+                return result
+            with contextlib.suppress(StopIteration):
+                result.run(job).send(None)
+        self.queue(command).run(handle, stop=self._stops[command["id"]],
+                                **self.run_options(command))
 
     async def cache_fill(self, command: Fields) -> Fields:
         return {"value": encode(self.memoized(command, lambda: self._callback(command, {}))())}

@@ -35,6 +35,7 @@ export interface Control {
   snooze_ms?: number;
   publish?: FollowUps;
   lazy?: boolean;
+  on_full?: string;
 }
 
 export type Handlers = Record<string, (command: Command, task: Task) => Promise<object | void>>;

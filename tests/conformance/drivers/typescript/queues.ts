@@ -1,6 +1,6 @@
 // The commands for queues and jobs.
 
-import type { api, FollowUp, Job } from "rukun";
+import type { api, FollowUp, Job, RukunError } from "rukun";
 import { Command, FollowUps, Handlers, lookUp } from "./command";
 import { decode, encode } from "./values";
 
@@ -55,10 +55,19 @@ export const queueHandlers: Handlers = {
     const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
     const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
     await consumer.run(async (job) => {
-      const { snooze_ms: snoozeMs, publish, lazy } = await task.untilResumed(keep(job), job.id);
+      const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull } =
+        await task.untilResumed(keep(job), job.id);
       if (snoozeMs !== undefined) await job.snooze(snoozeMs);
       if (publish === undefined) return;
-      await job.ack({ publish: lazy ? followUps(publish) : [...followUps(publish)] }).catch(String);
+      try {
+        await job.ack({ publish: lazy ? followUps(publish) : [...followUps(publish)] });
+      } catch (error) {
+        if ((error as RukunError).code !== "full") return;
+        if (onFull === "ack") await job.ack();
+        if (onFull === "raise") throw error;
+        if (onFull === "wrap") throw new Error("wrapped", { cause: error });
+        if (onFull === "fail") throw new Error("another error");
+      }
     }, {
       concurrency: c.concurrency, visibilityMs: c.visibility_ms, timeoutMs: c.timeout_ms,
       limiter: limit && task.client.limiter(limit.name, { rate: limit.rate, perMs: limit.per_ms }),
