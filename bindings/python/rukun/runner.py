@@ -358,7 +358,7 @@ class Runner:
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; use a rukun.aio queue")
-        return follow_ups.find(job, result, created)
+        return follow_ups.find(job, self._handle, result, created)
 
 
 def _take_token(limiter: Limiter) -> Decision | errors.Error:

@@ -326,7 +326,7 @@ class Runner:
         that of a task which the handler awaits, fails only the job."""
         created = follow_ups.watch()
         try:
-            return follow_ups.find(job, await awaited(self._handle(job)), created)
+            return follow_ups.find(job, self._handle, await awaited(self._handle(job)), created)
         except asyncio.CancelledError as error:
             if not self._is_cancelling:
                 await together()  # asyncio.run() may cancel this task before the one of `run`

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import collections
+import concurrent.futures
+import functools
+import gc
 import inspect
 import itertools
 import logging
-from collections.abc import Iterable, Mapping, ValuesView
+from collections.abc import Iterable, Iterator, Mapping, ValuesView
+from types import AsyncGeneratorType, CodeType, FrameType, FunctionType, GeneratorType, ModuleType
 from typing import Any
 
 from .. import notices
@@ -18,6 +22,9 @@ log = logging.getLogger("rukun")
 #: One more than an ack can publish, so that it rejects a longer sequence.
 _ITEMS_MAX = 1001
 _SEARCHED_MAX = 10_000
+#: Per object, so that one long list does not end the search of a generator.
+_REFERENCES_MAX = 100
+_NAMESPACES = (type, ModuleType, FrameType)
 _CONTAINERS = (list, tuple, set, frozenset, collections.deque, dict, ValuesView)
 _STANDARD_MODULES = ("builtins", "collections", "collections.abc", "_collections", "itertools")
 
@@ -29,12 +36,16 @@ def watch() -> list[bool]:
     return created
 
 
-def find(job: BaseJob, result: Any, created: list[bool]) -> list[Any]:
+def find(job: BaseJob, handle: object, result: Any, created: list[bool]) -> list[Any]:
     """The messages for the job's ack. Raises TypeError instead of dropping any."""
     if result is None:
         return []
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
-        raise TypeError("the handler returned a generator; return a list instead")
+        # Advancing a generator can block. Leaving that of `Executor.map` early cancels its tasks.
+        is_own_body = inspect.isgeneratorfunction(handle) or inspect.isasyncgenfunction(handle)
+        if is_own_body or (not job.is_settled and (created or _refers_to_message(result))):
+            raise TypeError("the handler returned a generator; return a list instead")
+        return _ignore(job, result)
     items = _items(job, result, bool(created))
     if not any(isinstance(item, Message) for item in items):
         if _has_nested_message(items):
@@ -57,11 +68,57 @@ def _items(job: BaseJob, result: Any, has_created: bool) -> list[Any]:
         return list(result)
     # Iterating over an object such as a cursor or an HTTP response can block or fail.
     if not has_created and type(result).__module__ not in _STANDARD_MODULES:
-        notices.warn_once("rukun: %s: ignoring the %s that the handler returned; to publish "
-                          "follow-ups, return a list", job.topic, type(result).__name__,
-                          subject=job.topic)
-        return []
+        return _ignore(job, result)
     return list(itertools.islice(result, _ITEMS_MAX))
+
+
+def _ignore(job: BaseJob, result: Any) -> list[Any]:
+    notices.warn_once("rukun: %s: ignoring the %s that the handler returned; to publish "
+                      "follow-ups, return a list", job.topic, type(result).__name__,
+                      subject=job.topic)
+    return []
+
+
+def _refers_to_message(generator: object) -> bool:
+    """Searches a generator's variables and the functions that it names, without running any."""
+    items, seen = [generator], {id(generator)}
+    names: set[str] = set()
+    for item in items:
+        if issubclass(item if type(item) is type else type(item), Message):
+            return True
+        for part in list(itertools.islice(_references(item, names), _REFERENCES_MAX)):
+            if id(part) not in seen and len(items) < _ITEMS_MAX:
+                seen.add(id(part))
+                items.append(part)
+    return False
+
+
+def _references(item: Any, names: set[str]) -> Iterable[Any]:
+    """names: collects the globals and attributes that the visited code uses."""
+    def named_by(code: CodeType, scope: dict[str, Any]) -> Iterator[Any]:
+        names.update(code.co_names)
+        for name in code.co_names:
+            yield (value := scope.get(name))
+            if type(value) is ModuleType:
+                yield from map(vars(value).get, code.co_names)
+        for nested in filter(inspect.iscode, code.co_consts):
+            yield from named_by(nested, scope)
+
+    kind = type(item)  # isinstance would evaluate a lazy proxy
+    if kind in (GeneratorType, AsyncGeneratorType):
+        frame = item.gi_frame if kind is GeneratorType else item.ag_frame
+        return [*frame.f_locals.values(), *named_by(frame.f_code, frame.f_globals)] if frame else ()
+    if kind is FunctionType:
+        is_sdk = str(item.__module__).startswith("rukun.")
+        return () if is_sdk else [item.__closure__, *named_by(item.__code__, item.__globals__)]
+    if kind is concurrent.futures.Future:
+        has_result = item.done() and not item.cancelled() and item.exception() is None
+        return [item.result()] if has_result else ()
+    if kind is functools.partial or (
+            kind.__module__ in _STANDARD_MODULES and kind not in _NAMESPACES):
+        return gc.get_referents(item)
+    return [value for name in sorted(names)
+            if (value := inspect.getattr_static(item, name, None)) is not None]
 
 
 def _has_nested_message(items: list[Any]) -> bool:

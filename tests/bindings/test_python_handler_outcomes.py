@@ -1,0 +1,119 @@
+"""Generators that a handler returns, and the ways in which Full can leave a handler."""
+
+import asyncio
+import concurrent.futures
+import itertools
+import threading
+import uuid
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import Any
+
+import pytest
+import rukun
+import rukun.aio
+from harness.rukun_cluster import Cluster, wait_until
+from rukun.worker import Worker
+from test_python_worker import running
+
+Handler = Callable[[Any], Any]
+
+
+@pytest.fixture(scope="module")
+def client() -> Iterator[rukun.Client]:
+    with Cluster(1) as cluster, rukun.Client(cluster.wait_ready()["n1"].rpc, deadline=60) as made:
+        yield made
+
+
+def outcomes(client: rukun.Client, handle: Handler, count: int, kind: str = "threads") -> list[str]:
+    """Runs the jobs 0 to count - 1, and returns their states."""
+    queue = client.queue(uuid.uuid4().hex)
+    queue.configure(keep_ms=600_000, deliveries_max=1)
+    ids = queue.publish_many(range(count))
+
+    async def run() -> list[str]:
+        stop: Any = asyncio.Event() if kind == "asyncio" else threading.Event()
+        worker = asyncio.ensure_future(
+            rukun.aio.Client(client).queue(queue.topic).run(handle, stop=stop)
+            if kind == "asyncio" else asyncio.to_thread(queue.run, handle, stop=stop))
+        try:
+            return [(await asyncio.to_thread(queue.wait, each, 60)).state for each in ids]
+        finally:
+            stop.set()
+            await worker
+    return asyncio.run(run())
+
+
+def pooled(function: Handler) -> Iterator[Any]:
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return pool.map(function, range(2))
+
+
+async def produced(function: Handler) -> AsyncIterator[Any]:
+    yield function(0)
+
+
+def message(data: int) -> rukun.Message:
+    return rukun.Message("next", data)
+
+
+class Row:
+    def follow_up(self) -> rukun.Message:
+        return message(0)
+
+
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+def test_a_generator_fails_the_job_only_if_it_has_messages(client: rukun.Client, kind: str) -> None:
+    ignored = [pooled(str), pooled(lambda n: 1 / n), produced(str), (n for n in itertools.count()),
+               (1 / n for n in [0]), (threading.Event().wait() for _ in [0]), map(str, [0]),
+               (client.queue("next").publish(n) for n in [0]), itertools.count(), {"sent": 1}]
+    failing = [pooled(message), produced(message), (message(n) for n in list(range(5000))),
+               (each for each in [message(0)]), (row.follow_up() for row in [Row()])]
+    results = ignored + failing
+    assert outcomes(client, lambda job: results[job.data], len(results), kind) == \
+        ["done"] * len(ignored) + ["dead"] * len(failing)
+
+
+def test_the_tasks_of_a_shared_pool_outlive_the_ack(client: rukun.Client) -> None:
+    go, sent = threading.Event(), []
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pool.submit(go.wait, 90)
+        states = outcomes(client, lambda job: pool.map(sent.append, range(2000)), 1)
+        go.set()
+    assert (states, len(sent)) == (["done"], 2000)
+
+
+def test_a_handler_whose_body_never_runs_fails(client: rukun.Client) -> None:
+    def handle(job: rukun.Job) -> Iterator[None]:
+        yield
+
+    assert outcomes(client, handle, 1) == ["dead"]
+
+
+def parts(job: Any) -> list[rukun.Message]:
+    return [rukun.Message(f"{job.topic}-parts", n) for n in range(4)]
+
+
+def in_a_block(job: rukun.Job) -> None:
+    with job:
+        job.ack(publish=iter(parts(job)))
+
+
+async def in_a_task_group(job: rukun.aio.Job) -> None:
+    async with job, asyncio.TaskGroup() as group:
+        group.create_task(job.ack(publish=parts(job)))
+
+
+@pytest.mark.parametrize("handle", [parts, in_a_block, in_a_task_group])
+def test_a_pending_ack_is_logged_and_resumed(client: rukun.Client, handle: Handler,
+                                             caplog: pytest.LogCaptureFixture) -> None:
+    app, queue = Worker(client), client.queue(uuid.uuid4().hex)
+    app.handler(queue.topic, retries=0)(handle)
+    client.call("quota.set", prefix=queue.topic, objects_max=1)
+    queue.publish(0)
+    with running(app):
+        try:
+            wait_until(lambda: "stays pending" in caplog.text)
+        finally:
+            client.call("quota.delete", prefix=queue.topic)
+        wait_until(lambda: queue.stats()["acked"] == 1)
+    assert client.queue(f"{queue.topic}-parts").take(wait=60)
