@@ -2,8 +2,10 @@
 
 import asyncio
 import concurrent.futures
+import functools
 import itertools
 import threading
+import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
@@ -19,8 +21,14 @@ Handler = Callable[[Any], Any]
 
 
 @pytest.fixture(scope="module")
-def client() -> Iterator[rukun.Client]:
-    with Cluster(1) as cluster, rukun.Client(cluster.wait_ready()["n1"].rpc, deadline=60) as made:
+def endpoint() -> Iterator[str]:
+    with Cluster(1) as cluster:
+        yield cluster.wait_ready()["n1"].rpc
+
+
+@pytest.fixture(scope="module")
+def client(endpoint: str) -> Iterator[rukun.Client]:
+    with rukun.Client(endpoint, deadline=60) as made:
         yield made
 
 
@@ -73,19 +81,33 @@ def test_a_generator_fails_the_job_only_if_it_has_messages(client: rukun.Client,
         ["done"] * len(ignored) + ["dead"] * len(failing)
 
 
-def test_the_tasks_of_a_shared_pool_outlive_the_ack(client: rukun.Client) -> None:
-    go, sent = threading.Event(), []
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+def test_the_worker_waits_for_the_tasks_of_a_shared_pool(client: rukun.Client, kind: str) -> None:
+    sent: list[int] = []
+
+    def handle(job: Any) -> Iterator[Any]:
+        pool.submit(time.sleep, 0.2)  # The tasks are unfinished when the handler returns.
+        if job.data == 2:
+            tasks = [pool.submit(message, 0)]
+            return (task.result() for task in concurrent.futures.as_completed(tasks))
+        return pool.map((sent.append, message)[job.data], range(2000))
+
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        pool.submit(go.wait, 90)
-        states = outcomes(client, lambda job: pool.map(sent.append, range(2000)), 1)
-        go.set()
-    assert (states, len(sent)) == (["done"], 2000)
+        assert (outcomes(client, handle, 3, kind), len(sent)) == (["done", "dead", "dead"], 2000)
 
 
-def test_a_handler_whose_body_never_runs_fails(client: rukun.Client) -> None:
-    def handle(job: rukun.Job) -> Iterator[None]:
+def never_runs(job: rukun.Job) -> Iterator[None]:
+    yield
+
+
+class NeverRuns:
+    def __call__(self, job: rukun.Job) -> Iterator[None]:
         yield
 
+
+@pytest.mark.parametrize("handle", [never_runs, NeverRuns(), functools.partial(never_runs),
+                                    functools.wraps(never_runs)(lambda job: never_runs(job))])
+def test_a_handler_whose_body_never_runs_fails(client: rukun.Client, handle: Handler) -> None:
     assert outcomes(client, handle, 1) == ["dead"]
 
 
@@ -117,3 +139,38 @@ def test_a_pending_ack_is_logged_and_resumed(client: rukun.Client, handle: Handl
             client.call("quota.delete", prefix=queue.topic)
         wait_until(lambda: queue.stats()["acked"] == 1)
     assert client.queue(f"{queue.topic}-parts").take(wait=60)
+
+
+def with_a_broken_fallback(job: rukun.Job) -> None:
+    try:
+        job.ack(publish=parts(job))
+    except rukun.Full:
+        raise KeyError("fallback")
+
+
+def test_an_error_in_a_fallback_fails_the_job(client: rukun.Client) -> None:
+    app, queue = Worker(client), client.queue(uuid.uuid4().hex)
+    app.handler(queue.topic, retries=0)(with_a_broken_fallback)
+    client.call("quota.set", prefix=queue.topic, objects_max=1)
+    queue.publish(0)
+    with running(app):
+        try:
+            wait_until(lambda: queue.info()["dead"] == 1)
+        finally:
+            client.call("quota.delete", prefix=queue.topic)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("handle", [parts, in_a_task_group])
+def test_stopping_with_a_pending_ack_is_no_failure(
+        client: rukun.Client, endpoint: str, handle: Handler,
+        caplog: pytest.LogCaptureFixture) -> None:
+    queue = client.queue(uuid.uuid4().hex)
+    client.call("quota.set", prefix=queue.topic, objects_max=1)
+    queue.publish(0)
+    with rukun.Client(endpoint, deadline=3) as impatient:
+        app = Worker(impatient)
+        app.handler(queue.topic, retries=0)(handle)
+        with running(app):
+            wait_until(lambda: "stays pending" in caplog.text)
+    assert (queue.info()["ready"], queue.stats()["failed"]) == (1, 0)

@@ -57,12 +57,13 @@ def _is_ack(request: Request) -> bool:
 
 
 def _wraps(error: BaseException, inner: BaseException) -> bool:
-    """Whether the error is `inner`, quotes it, or has it as a cause, context or group member."""
+    """Whether the error is `inner`, quotes it, or has it as a cause or group member.
+
+    The implicit context does not count, because every error in a fallback has it."""
     seen = [error]
     for item in seen:
         members = getattr(item, "exceptions", None)
-        for link in (item.__cause__, None if item.__suppress_context__ else item.__context__,
-                     *(members if isinstance(members, tuple) else ())):
+        for link in (item.__cause__, *(members if isinstance(members, tuple) else ())):
             if isinstance(link, BaseException) and link not in seen:
                 seen.append(link)
     return inner in seen or any(isinstance(text, str) and str(inner) in text for text in error.args)
@@ -105,6 +106,7 @@ class BaseJob:
         self._pending_ack: _PendingAck | None = None
         self._full_at = -math.inf  # when an ack last raised Full in the handler
         self._settling_error = SETTLING_FAILED
+        self._is_cut_short = False  # the worker has stopped before the follow-ups fit
         self._timeout: str | None = None  # the reason, once the worker has given up on the handler
         self._on_timeout: Callable[[], object] | None = None
         self._process = process.current()  # that settles it implicitly
@@ -217,6 +219,8 @@ class BaseJob:
                 self._settler.note_progress()
         except Exception as error:
             self._settling_error = f"{SETTLING_FAILED}: {error}"
+            self._is_cut_short = _has_follow_ups(request) and self._settler is not None and \
+                self._settler.is_stopping and isinstance(error, (errors.Full, errors.Cancelled))
             raise
         finally:
             self._is_settling = False
@@ -245,8 +249,9 @@ class BaseJob:
         """Returns the ack that the handler has left to the worker."""
         if self._pending_ack is None or not self._is_open:
             return None
-        log.warning("rukun: %s: the ack of %s stays pending until its follow-ups fit: %s",
-                    self.topic, BaseJob.__repr__(self), self._pending_ack.rejection)
+        log.warning("rukun: %s: the ack of %s stays pending until its follow-ups fit, and its "
+                    "handler will not run again: %s", self.topic, BaseJob.__repr__(self),
+                    self._pending_ack.rejection, exc_info=self._pending_ack.rejection)
         return self._pending_ack.request
 
     def _enter(self: J) -> J:
@@ -258,6 +263,8 @@ class BaseJob:
         """How the end of a `with` block settles the job, after any snooze."""
         if not self._is_open or self._keeps_ack(error):
             return None
+        if self._is_cut_short:
+            return "release"
         if error is None:
             return "ack" if self._may_ack else "nack"
         return "nack" if isinstance(error, Exception) else "release"

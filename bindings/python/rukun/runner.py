@@ -358,6 +358,9 @@ class Runner:
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; use a rukun.aio queue")
+        for task in follow_ups.unfinished_tasks(result):
+            while not task.done():
+                time.sleep(SETTLING_CHECK_SECONDS)
         return follow_ups.find(job, self._handle, result, created)
 
 

@@ -31,6 +31,10 @@ class Settler:
         self._stalled_since = -math.inf
         self._rejected_at = -math.inf
 
+    @property
+    def is_stopping(self) -> bool:
+        return bool(self.retry != _rukun.RETRY_UNTIL_SETTLED)
+
     def note_progress(self) -> None:
         self._stalled_since = time.monotonic()
 
@@ -45,7 +49,7 @@ class Settler:
     def may_wait(self) -> bool:
         """False if the worker is stopping, or within `rukun.deadline`."""
         _rukun.deadline_use(own_deadline := _rukun.deadline_use(0))
-        return bool(self.retry == _rukun.RETRY_UNTIL_SETTLED and not own_deadline)
+        return not (self.is_stopping or own_deadline)
 
     def call(self, function: Callable[..., Any], *arguments: Any,
              wait: SpaceWait | None = None) -> None:

@@ -326,7 +326,11 @@ class Runner:
         that of a task which the handler awaits, fails only the job."""
         created = follow_ups.watch()
         try:
-            return follow_ups.find(job, self._handle, await awaited(self._handle(job)), created)
+            result = await awaited(self._handle(job))
+            for task in follow_ups.unfinished_tasks(result):
+                while not task.done():
+                    await asyncio.sleep(runner.SETTLING_CHECK_SECONDS)
+            return follow_ups.find(job, self._handle, result, created)
         except asyncio.CancelledError as error:
             if not self._is_cancelling:
                 await together()  # asyncio.run() may cancel this task before the one of `run`

@@ -36,14 +36,28 @@ def watch() -> list[bool]:
     return created
 
 
+def unfinished_tasks(result: Any, depth: int = 3) -> list[concurrent.futures.Future[Any]]:
+    """The futures behind `Executor.map` or `as_completed`, whose results may be messages."""
+    frame = result.gi_frame if type(result) is GeneratorType and depth else None
+    if frame is None:
+        return []
+    variables = list(frame.f_locals.values())
+    if frame.f_globals.get("__name__") != concurrent.futures.Future.__module__:
+        return [task for value in variables for task in unfinished_tasks(value, depth - 1)]
+    return [task for value in variables if isinstance(value, _CONTAINERS) for task in value
+            if isinstance(task, concurrent.futures.Future) and not task.done()]
+
+
 def find(job: BaseJob, handle: object, result: Any, created: list[bool]) -> list[Any]:
-    """The messages for the job's ack. Raises TypeError instead of dropping any."""
+    """The messages for the job's ack. Raises TypeError for those that it cannot publish.
+
+    The caller has waited for `unfinished_tasks(result)`."""
     if result is None:
         return []
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         # Advancing a generator can block. Leaving that of `Executor.map` early cancels its tasks.
-        is_own_body = inspect.isgeneratorfunction(handle) or inspect.isasyncgenfunction(handle)
-        if is_own_body or (not job.is_settled and (created or _refers_to_message(result))):
+        if _is_body_of(handle, result) or (
+                not job.is_settled and (created or _refers_to_message(result))):
             raise TypeError("the handler returned a generator; return a list instead")
         return _ignore(job, result)
     items = _items(job, result, bool(created))
@@ -70,6 +84,15 @@ def _items(job: BaseJob, result: Any, has_created: bool) -> list[Any]:
     if not has_created and type(result).__module__ not in _STANDARD_MODULES:
         return _ignore(job, result)
     return list(itertools.islice(result, _ITEMS_MAX))
+
+
+def _is_body_of(handle: Any, generator: Any) -> bool:
+    """Whether the handler is a generator function, so that none of its code has run."""
+    code = generator.gi_code if inspect.isgenerator(generator) else generator.ag_code
+    while isinstance(handle, functools.partial):
+        handle = handle.func
+    functions = (handle, inspect.unwrap(handle), inspect.unwrap(type(handle).__call__))
+    return any(getattr(function, "__code__", None) is code for function in functions)
 
 
 def _ignore(job: BaseJob, result: Any) -> list[Any]:
