@@ -36,7 +36,12 @@ CACHE_BALLAST = [("frameworks/transport_recovery.py", old, new) for old, new in 
     ('{"topic": queue.topic, "visibility_ms": 600000}', '{"topic": "backlog"}'),
     ('fill_memory(place.client.queue("backlog"),', """ballast = place.client.cache("ballast")
         ballast.configure(policy="none", bytes_max=128 << 20)
-        fill_memory(ballast,"""))]
+        fill_memory(ballast,"""),
+    # As in the test of e5ec8546: a node can free some memory seconds after it became full.
+    ("                send()\n", """                for _ in range(3):
+                    send()
+                    fill_memory(ballast, cluster["n1"])\n"""),
+    ('shop.notes(1) == ["waiting"]', 'shop.notes(1)[0] == "waiting"'))]
 
 # tests/pins has one version of each package, and openapi-python-client rejects the newer one.
 PINNED_HTTPX = ("frameworks/test_web.py", "httpx==0.29.0", "httpx==0.28.1")
