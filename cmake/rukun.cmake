@@ -105,11 +105,11 @@ function(rk_test name)
     endif()
 endfunction()
 
-# rk_long_seeds(NAME PROGRAM FIRST COUNT [argument ...]): a test of --all that runs COUNT seeds,
-# multiplied by RUKUN_TEST_SCALE. Its step limits the time.
-function(rk_long_seeds name program first count)
+# rk_long_seeds(NAME PROGRAM FIRST SECONDS [argument ...]): a test of --all that runs seeds from FIRST
+# on, until it has used SECONDS of CPU time, multiplied by RUKUN_TEST_SCALE.
+function(rk_long_seeds name program first seconds)
     add_test(NAME ${name} COMMAND sh -c
-        "exec \"$@\" --seeds ${first}-$((${first} + ${count} * \${RUKUN_TEST_SCALE:-1} - 1))"
+        "exec \"$@\" --seeds ${first}-1000000000 --seconds $((${seconds} * \${RUKUN_TEST_SCALE:-1}))"
         sh $<TARGET_FILE:${program}> ${ARGN})
     set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 0)
 endfunction()

@@ -11,7 +11,7 @@ if(RK_SANITIZE OR RK_FUZZ)
     set(seeds 301-320)
 endif()
 add_test(NAME generative COMMAND generative --seeds ${seeds})
-rk_long_seeds(generative_long generative 1001 1500)
+rk_long_seeds(generative_long generative 1001 30)
 set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 900 COST 900)
 
 # Late acks, unique keys and the order of groups, with and without a dead_topic.
@@ -21,7 +21,7 @@ rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)
 target_link_libraries(backlog_twins PRIVATE rk_flags rk_memory_store)
 add_test(NAME backlog_twins COMMAND backlog_twins --seeds 1-60)
-rk_long_seeds(backlog_twins_long backlog_twins 1001 2000)
+rk_long_seeds(backlog_twins_long backlog_twins 1001 20)
 set_tests_properties(backlog_twins PROPERTIES LABELS generative TIMEOUT 900)
 
 if(RK_MUTANTS)

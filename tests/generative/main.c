@@ -1,5 +1,7 @@
-/* generative [--seeds FIRST[-LAST]] [--machine-version N] [--verbose] */
+/* generative [--seeds FIRST[-LAST]] [--seconds N] [--machine-version N] [--verbose] */
 #include "generative.h"
+
+#include "support/budget.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -43,7 +45,7 @@ int main(int count, char **arguments)
 {
     struct settings settings = {.version = RK_MACHINE_VERSION};
     struct totals totals = {0};
-    uint64_t first = 1, last = COVERAGE_SEEDS;
+    uint64_t first = 1, last = COVERAGE_SEEDS, seconds = 0;
     for (int i = 1; i < count; i++) {
         char *end = NULL;
         if (strcmp(arguments[i], "--verbose") == 0) {
@@ -53,9 +55,11 @@ int main(int count, char **arguments)
             if (*end == '-') last = strtoull(end + 1, NULL, 10);
         } else if (strcmp(arguments[i], "--machine-version") == 0 && i + 1 < count) {
             settings.version = (uint32_t)strtoul(arguments[++i], NULL, 10);
+        } else if (strcmp(arguments[i], "--seconds") == 0 && i + 1 < count) {
+            seconds = strtoull(arguments[++i], NULL, 10);
         } else {
-            fail("usage: generative [--seeds FIRST[-LAST]] [--machine-version N] "
-                 "[--verbose]");
+            fail("usage: generative [--seeds FIRST[-LAST]] [--seconds N] "
+                 "[--machine-version N] [--verbose]");
         }
     }
     if (settings.version < FIRST_VERSION || settings.version > RK_MACHINE_VERSION)
@@ -72,8 +76,10 @@ int main(int count, char **arguments)
                        " --machine-version %u --verbose\n",
                        seed, settings.version);
         history_run(seed, &settings, &totals);
+        if (rk_budget_is_spent(seconds)) last = seed;
     }
     if (last - first + 1 >= COVERAGE_SEEDS) check_coverage(&totals);
+    printf("seeds %" PRIu64 "-%" PRIu64 ": ", first, last);
     printf("%" PRIu64 " requests, %" PRIu64 " log entries, %" PRIu64
            " restores; one entry allocated at most %" PRIu64 " KiB\n",
            totals.requests, totals.entries, totals.restores, totals.allocation_max >> 10);

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "support/budget.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -15,7 +16,7 @@
 enum { SEED_SECONDS = 300 };
 
 struct options {
-    uint64_t from, to;
+    uint64_t from, to, seconds;
     struct sim_config fixed;
     enum sim_situation expected; /* SIM_SITUATIONS: none */
     bool is_verbose, must_repeat, goes_on, is_quiet;
@@ -165,7 +166,7 @@ __attribute__((noreturn)) static void usage(void)
 {
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
-                    "[--keep-going] [--expect SITUATION] "
+                    "[--seconds N] [--keep-going] [--expect SITUATION] "
                     "[--without RULE] [--members] [--overload [--memory MIB]]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
@@ -257,6 +258,8 @@ static void options_parse(struct options *options, int count, char **arguments)
             options->to = number_of(end + 1, &end);
         } else if (strcmp(name, "--time") == 0)
             options->fixed.run_ms = number;
+        else if (strcmp(name, "--seconds") == 0)
+            options->seconds = number;
         else if (strcmp(name, "--days") == 0)
             options->fixed.days = number;
         else if (strcmp(name, "--memory") == 0)
@@ -297,22 +300,16 @@ static bool situation_find(const struct options *options)
     const char *name = sim_situation_names[options->expected];
     struct sim_counts counts = {0};
     for (uint64_t seed = options->from; seed <= options->to; seed++) {
-        const struct sim_counts before = counts;
         (void)seed_run(seed, options, &counts);
-        /* One search serves all situations. */
-        for (int other = 0; other < SIM_SITUATIONS; other++)
-            if (other != (int)options->expected &&
-                before.situations[other] < counts.situations[other])
-                printf("sim: seed %" PRIu64 " also reaches %s\n", seed,
-                       sim_situation_names[other]);
         if (counts.situations[options->expected] == 0) continue;
         printf("sim: seed %" PRIu64 " reaches %s\n", seed, name);
         return true;
     }
     fprintf(stderr,
             "sim: FAILED: %s did not occur\n"
-            "sim: find another seed with: sim --seeds 1-100000 --expect %s\n",
-            name, name);
+            "sim: script the situation instead of picking another seed; see \"Pinned "
+            "seeds\" in docs/internals/testing.md\n",
+            name);
     return false;
 }
 
@@ -331,13 +328,14 @@ int main(int count, char **arguments)
     for (uint64_t seed = options.from; seed <= options.to; seed++) {
         if (options.goes_on) {
             if (!apart(seed, &options, &counts)) failed++;
-            continue;
+        } else {
+            uint64_t trace = seed_run(seed, &options, &counts);
+            if (options.must_repeat && seed_run(seed, &options, &counts) != trace) {
+                fprintf(stderr, "sim: FAILED: seed %" PRIu64 " does not replay\n", seed);
+                return 1;
+            }
         }
-        uint64_t trace = seed_run(seed, &options, &counts);
-        if (options.must_repeat && seed_run(seed, &options, &counts) != trace) {
-            fprintf(stderr, "sim: FAILED: seed %" PRIu64 " does not replay\n", seed);
-            return 1;
-        }
+        if (rk_budget_is_spent(options.seconds)) options.to = seed;
     }
     if (options.goes_on)
         printf("sim: %" PRIu64 " of %" PRIu64 " seeds failed\n", failed,

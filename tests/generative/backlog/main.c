@@ -1,7 +1,8 @@
-/* backlog_twins [--seeds FIRST[-LAST]] [--verbose] */
+/* backlog_twins [--seeds FIRST[-LAST]] [--seconds N] [--verbose] */
 #include "twins.h"
 
 #include "base/alloc.h"
+#include "support/budget.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -68,7 +69,7 @@ static void check_coverage(const struct coverage *coverage)
 int main(int count, char **arguments)
 {
     struct coverage coverage = {0};
-    uint64_t first = 1, last = COVERAGE_SEEDS;
+    uint64_t first = 1, last = COVERAGE_SEEDS, seconds = 0;
     bool is_verbose = false;
     for (int i = 1; i < count; i++) {
         char *end = NULL;
@@ -77,15 +78,20 @@ int main(int count, char **arguments)
         } else if (strcmp(arguments[i], "--seeds") == 0 && i + 1 < count) {
             first = last = strtoull(arguments[++i], &end, 10);
             if (*end == '-') last = strtoull(end + 1, NULL, 10);
+        } else if (strcmp(arguments[i], "--seconds") == 0 && i + 1 < count) {
+            seconds = strtoull(arguments[++i], NULL, 10);
         } else {
-            fail("usage: backlog_twins [--seeds FIRST[-LAST]] [--verbose]");
+            fail("usage: backlog_twins [--seeds FIRST[-LAST]] [--seconds N] [--verbose]");
         }
     }
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_abort);
-    for (uint64_t seed = first; seed <= last; seed++)
+    for (uint64_t seed = first; seed <= last; seed++) {
         run_seed(seed, is_verbose, &coverage);
+        if (rk_budget_is_spent(seconds)) last = seed;
+    }
     if (last - first + 1 >= COVERAGE_SEEDS) check_coverage(&coverage);
+    printf("seeds %" PRIu64 "-%" PRIu64 ": ", first, last);
     printf("%" PRIu64 " requests, %" PRIu64 " spills, %" PRIu64 " compactions, %" PRIu64
            " suspensions, %" PRIu64 " repeated queries, %" PRIu64
            " restores, at most %" PRIu64 " cold messages\n",
