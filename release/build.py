@@ -170,6 +170,10 @@ def main(kinds: list[str]) -> None:
             raise Failure(f"unknown kind {kind}; the kinds are: {' '.join(KINDS)}")
     if not (ROOT / ".git").exists():
         raise Failure(f"{ROOT} is not a git checkout; clone the repository to build a release")
+    tags = output("git", "tag", "--points-at", "HEAD", "v[0-9]*").split()
+    if tags and not any(tag.partition("-")[0] == f"v{VERSION}" for tag in tags):
+        raise Failure(f"the commit is tagged {tags[0]}, but CMakeLists.txt has version {VERSION}; "
+                      "correct one of them")
     WORK.parent.mkdir(exist_ok=True)
     with open(WORK.with_suffix(".lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

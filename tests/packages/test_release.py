@@ -2,6 +2,7 @@
 
 import os
 import re
+import runpy
 import shutil
 import subprocess
 
@@ -52,6 +53,13 @@ def test_stale_and_untracked_files_are_left_out(clone):
 def test_an_unknown_kind_changes_nothing(clone):
     done = release(clone, "chart", "rpm")
     assert done.returncode == 1 and "unknown kind rpm; the kinds are: chart" in done.stderr
+    assert os.listdir(clone / "dist") == ["stale.deb"]
+
+
+def test_a_tag_of_another_version_changes_nothing(clone):
+    run("git", "-C", clone, "tag", "v0.0.1")
+    done = release(clone, "chart")
+    assert done.returncode == 1 and "the commit is tagged v0.0.1" in done.stderr
     assert os.listdir(clone / "dist") == ["stale.deb"]
 
 
@@ -116,7 +124,8 @@ def test_the_chart_unpacks_to_its_sources(tmp_path):
     assert run("diff", "-r", "-x", "__pycache__", tmp_path / "rukun", CHART) == ""
 
 
-@pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
 def test_helm_renders_the_chart(tmp_path):
-    rendered = run("helm", "template", "demo", artifact("rukun-chart-*.tgz"), cwd=tmp_path)
+    helm = shutil.which("helm") or \
+        runpy.run_path(ROOT / "tests/kubernetes/tools.py")["find"]() / "helm"
+    rendered = run(helm, "template", "demo", artifact("rukun-chart-*.tgz"), cwd=tmp_path)
     assert "kind: StatefulSet" in rendered

@@ -78,8 +78,9 @@ def test_python_and_the_wheels_are_enough(bare, wheels):
         assert line in said
 
 
-def test_the_address_of_a_repository(repository, nodes, tmp_path):
+def test_the_address_of_a_repository(repository, nodes, tmp_path, monkeypatch):
     """As people install what has no package, with the build tools that pip fetches."""
+    monkeypatch.setenv("CMAKE_ARGS", "-DCMAKE_BUILD_TYPE=Debug")  # compiles much faster
     run("/usr/bin/python3", "-m", "venv", tmp_path / "v")
     log = run(tmp_path / "v/bin/pip", "install", "-vv",
               f"rukun[celery,django] @ git+file://localhost{repository}")
