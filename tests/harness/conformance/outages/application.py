@@ -97,8 +97,11 @@ class Lasting:
         except SdkError as error:
             is_locked_out = self._app.plan.has_late_token and \
                 error.code in ("unauthorized", "unknown_outcome")
-            # An SDK without sessions has no background work, so its caller retries.
-            assert is_locked_out or (error.retryable and not self._app.sdk.has("sessions")), \
+            # An SDK without sessions has no background work, so its caller retries. It renews a
+            # grant after a wait, and the lease can expire during the outage before that succeeds.
+            may_retry = error.retryable or \
+                error.code in ("not_owner", "lost") and self._app.plan.outlasts("session")
+            assert is_locked_out or (may_retry and not self._app.sdk.has("sessions")), \
                 f"the outage ended {error}"
             self.command = self._start()
             return False
