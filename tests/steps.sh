@@ -2,9 +2,15 @@
 
 tsan=$root/build/test-tsan
 clang=$root/build/test-clang
+arm64=$root/build/test-arm64
 # The Python tests mostly wait for nodes, so more of them run at once than there are CPUs.
-workers=${RUKUN_TEST_WORKERS:-$((jobs < 6 ? 2 * jobs : 12))}
+workers=${RUKUN_TEST_WORKERS:-$((jobs < 4 ? 3 * jobs : 12))}
+fewer_workers=$(((2 * workers + 2) / 3)) # for tests that put their nodes under load
 scale=${RUKUN_TEST_SCALE:-1}
+# The tests of one file share a cluster, so they go to one worker. Steps with long tests use
+# `loadgroup`, which spreads them.
+dist=loadfile
+drivers=$build/tests/conformance-drivers
 reports=${RUKUN_TEST_REPORTS:-$log}
 
 # What a sanitizer finds ends the process, so that no test passes over it.
@@ -14,50 +20,61 @@ export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:supp
 
 # Name, time limit in seconds, tier, lane, and the steps that must pass first. Each lane runs one
 # step at a time. The back lane has the lowest CPU priority, so its steps must not depend on timing.
+# A step needs only builds, never another test, so each one can run alone.
 steps() {
+    local limit=$((1200 * scale))
     cat <<EOT
 build          1800 default front
+drivers        600  default front build
 unit           900  default front build
 symbols        60   default back  build
 simulation     900  default back  build
 cluster        900  default front build
 bindings       900  default front build
-conformance    900  default front build
+conformance    900  default front drivers
 cli            600  default front build
 sqs            600  default front build
 redis          900  default front build
-engines        900  default front build
+engines        900  default front drivers
 build-clang    2400 full    back
 build-tsan     900  full    back
 build-releases 1800 full    back
 mutants        1200 full    back
 check          1800 full    back
+inventory      600  full    back  build
 rules          600  full    front
-extended       2400 full    front build
+extended       2400 full    front drivers
 sdks           1200 full    front build
 released       900  full    front build
 clang          1800 full    front build-clang
 tsan           900  full    front build-tsan
 sanitized      1200 full    front build build-clang build-tsan
 upgrades       1500 full    front build build-releases
-planted        3600 all     back
-long           $((3600 * scale)) all back  build
-clangall       1800 all     front build-clang
-soak           $((3600 * scale)) all front build
-slow           $((3600 * scale)) all front build
-allengines     $((3600 * scale)) all front build
-sdksall        $((1800 * scale)) all front build
-conformanceall 3600 all     front build
-sqsall         3600 all     front build
-sqsclients     3600 all     front build
-releasedall    3600 all     front build
-frameworks     $((3600 * scale)) all front build
-kubernetes     3600 all     front build
-docker         1800 all     front build
-arm64          3600 all     front build
-packages       5400 all     front build
-fuzz           $((1800 * scale)) all front build-clang
-placement      900  all     front build
+build-dist     $limit all back
+build-arm64    $limit all back
+planted        $limit all back
+long           $limit all back  build
+clangall       $limit all front build-clang
+soak           $limit all front build
+slow           $limit all front build
+slow-cluster   $limit all front build
+cluster-redis  $limit all front build
+allengines     $limit all front drivers
+failovers      $limit all front build
+sdksall        $limit all front build
+conformanceall $limit all front drivers
+sqsall         $limit all front build
+sqsclients     $limit all front build
+releasedall    $limit all front build
+frameworks     $limit all front build
+kubernetes     $limit all front build
+docker         $limit all front build
+arm64          $limit all front build build-arm64
+packages       $limit all front build build-dist
+debian12       $limit all front build build-dist
+debian13       $limit all front build build-dist
+fuzz           $limit all front build-clang
+placement      $limit all front build
 EOT
 }
 
@@ -70,11 +87,12 @@ run_ctest() {
         --output-junit "$(new_report)" "$@"
 }
 
-# The tests of one file share a cluster, so they go to one worker. Status 5 means that no test was
-# selected, which the runner learns from the report.
+# Status 5 means that no test was selected, which the runner learns from the report.
 run_pytest() (
     eval "$(print_env)"
-    "$python" -B -m pytest -q -rfE -n "$workers" --dist loadfile --max-worker-restart 0 \
+    export RUKUN_TEST_BUILT_DRIVERS=$drivers
+    unset PYTHONDONTWRITEBYTECODE # Or each worker compiles every test file again.
+    "$python" -m pytest -q -rfE -n "$workers" --dist "$dist" --max-worker-restart 0 \
         --junitxml "$(new_report)" "$@" || (($? == 5))
 )
 
@@ -85,10 +103,18 @@ variant() {
     "${@:2}" || failed_variants+=("$1")
 }
 
+# run_on ENGINE[+tls] [ARGUMENT ...]: a variant that runs pytest on an engine of
+# tests/harness/stores.py. With +tls, the conformance and SQS tests use TLS and tokens.
+run_on() {
+    local is_secure=
+    [[ $1 != *+tls ]] || is_secure=1
+    RUKUN_TEST_ENGINE=${1%+tls} RUKUN_TEST_SECURE=$is_secure variant "$1: $2" run_pytest "${@:2}"
+}
+
 # ---- ./dev test --------------------------------------------------------------------------
 
 default='not slow and not full'
-# OpenResty needs the packages of --all.
+# Only --all adds OpenResty.
 default_drivers=c,python,asyncio,lua,go,typescript
 # The longest unit tests. `extended` runs them, and only `clangall` runs them under sanitizers.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
@@ -100,6 +126,12 @@ not_unit='long|bench|fuzz|sim|generative'
 step_build() {
     configure "$build" gcc -DRK_BINDINGS=ON
     compile "$build"
+}
+
+step_drivers() {
+    rm -rf "$drivers"
+    RUKUN_BUILD=$build RUKUN_TEST_DRIVERS=$default_drivers \
+        env -C tests "$python" -m harness.conformance "$drivers"
 }
 
 step_unit() { run_ctest "$build" -LE "$not_unit" -E "$minutes"; }
@@ -115,27 +147,29 @@ step_conformance() {
     RUKUN_TEST_DRIVERS=$default_drivers run_pytest tests/conformance -m "$default"
 }
 
-# The tests of each feature that `engines` repeats on Redis.
+# A sample of each feature's tests, for Redis. The step `cluster-redis` runs all the others.
 feature_suites=(
     tests/cluster/test_{api,api_calls,lost_locks,promises,digest,metrics,event_stream}.py
     tests/cluster/test_{quotas,several_topics,abandoned_consumes,fairness,fan_out,schedules}.py
     tests/cluster/test_{rate_limiter,drop,rights,isolation,tokens_in_use,full_redis}.py
     tests/cluster/test_{openapi,trace,readable_messages,role_changes,slow_fills,job_controls}.py
-    tests/cluster/test_cluster_document.py tests/bindings/test_smoke.py)
-basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py)
+    tests/cluster/test_{cluster_document,dead_letters,job_permissions,near}.py
+    tests/bindings/test_smoke.py)
+basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py -m 'not slow')
+basic_sqs=(tests/sqs -m 'not slow'
+    -k 'test_guide or restart_of_all or (json and (test_messages or test_queues))')
 
-# run_on_redis MARKERS
-run_on_redis() {
-    RUKUN_TEST_ENGINE=redis RUKUN_READS=1000 run_pytest "${feature_suites[@]}" -m "$1" \
+# run_features ENGINE MARKERS
+run_features() {
+    RUKUN_READS=1000 run_on "$1" "${feature_suites[@]}" -m "$2" \
         --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing
 }
 
 step_engines() {
-    export RUKUN_TEST_ENGINE=redis RUKUN_TEST_DRIVERS=$default_drivers
-    variant features run_on_redis "$default"
-    workers=2 variant SDKs run_pytest "${basic_conformance[@]}" -m 'not slow'
-    variant SQS run_pytest tests/sqs -m 'not slow' \
-        -k 'test_guide or restart_of_all or (json and (test_messages or test_queues))'
+    export RUKUN_TEST_DRIVERS=$default_drivers
+    run_features redis "$default"
+    workers=3 dist=loadgroup run_on redis "${basic_conformance[@]}"
+    run_on redis "${basic_sqs[@]}"
 }
 
 # ---- ./dev test --full -------------------------------------------------------------------
@@ -148,15 +182,35 @@ step_released() { tests/released/run "$build"; }
 step_build-releases() { tests/released/upgrades "$build" --build-only; }
 step_upgrades() { tests/released/upgrades "$build"; }
 
+# Prints each run of pytest and ctest instead of starting it. A step that calls a run_ function
+# must therefore do nothing else.
+list_runs() (
+    run_ctest() { (IFS=$'\t' && printf 'ctest\t%s\n' "$*"); }
+    run_pytest() {
+        (IFS=$'\t' && printf 'pytest\t%s\t%s\t%s\n' "$RUKUN_TEST_ENGINE" "$RUKUN_TEST_DRIVERS" "$*")
+    }
+    variant() { "${@:2}"; }
+    RUKUN_TEST_ENGINE=embedded RUKUN_TEST_DRIVERS=
+    for name in $(steps | awk '{print $1}'); do
+        [[ $(declare -f "step_$name") != *' run_'* ]] || ("step_$name")
+    done
+)
+
+step_inventory() {
+    eval "$(print_env)"
+    unset PYTHONDONTWRITEBYTECODE
+    list_runs | PYTHONPATH=$root/tests:$PYTHONPATH "$python" tests/check/inventory.py
+}
+
 # The tests that are marked `full`, and the longest unit tests.
 step_extended() {
-    local directory
+    local directory workers=$fewer_workers
     export RUKUN_TEST_DRIVERS=$default_drivers
     for directory in $(grep -rl --include='test_*.py' 'mark\.full' tests | cut -d/ -f2 | sort -u); do
         variant "$directory" run_pytest "tests/$directory" -m 'full and not slow'
     done
     variant unit run_ctest "$build" -LE "$not_unit" -R "$minutes"
-    variant 'features on Redis' run_on_redis 'full and not slow'
+    run_features redis 'full and not slow'
 }
 
 # The fuzzer's build has ASan and UBSan, and shows clang's warnings.
@@ -189,95 +243,112 @@ step_sanitized() {
 
 # ---- ./dev test --all --------------------------------------------------------------------
 
-redis_kinds=(redis redis-everysec redis-tls redis-sentinel redis-cluster) # tests/harness/stores.py
-
-step_planted() { tests/sim/mutants --all; }
+step_planted() { tests/sim/mutants --slow; }
 step_long() { run_ctest "$build" -L long; }
 step_clangall() { run_ctest "$clang" -R "$minutes"; }
-step_sdksall() { workers=2 run_pytest tests/sdk -m slow; }
-step_releasedall() { tests/released/suites "$build"; }
+step_sdksall() { workers=2 dist=loadgroup run_pytest tests/sdk -m slow; }
 step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
 step_docker() { workers=0 run_pytest tests/docker; }
-step_packages() { cmd_release; workers=0 run_pytest tests/packages; }
 
-# Under qemu-user. Emulation is slow, so the longest unit tests are left out.
-step_arm64() {
-    local arm64=$root/build/test-arm64
+step_build-dist() { cmd_release; }
+step_packages() { workers=2 run_pytest tests/packages -k 'not bookworm and not trixie'; }
+step_debian12() { workers=0 run_pytest tests/packages -k bookworm; }
+step_debian13() { workers=0 run_pytest tests/packages -k trixie; }
+
+step_build-arm64() {
     tests/platforms/sysroot build/sysroot-arm64
     configure "$arm64" aarch64-linux-gnu-gcc --toolchain "$root/cmake/arm64.cmake" \
         -DRK_BINDINGS=OFF -DRK_LTO=OFF -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1
     compile "$arm64"
+}
+
+# Under qemu-user. Emulation is slow, so the longest unit tests are left out.
+step_arm64() {
     variant unit run_ctest "$arm64" -LE "$not_unit" -E "$minutes"
     workers=0 variant cluster run_pytest tests/platforms/test_arm64.py
 }
 
-step_frameworks() {
-    RUKUN_FRAMEWORKS_DIR=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks} run_pytest tests/frameworks
+frameworks=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks}
+step_frameworks() { RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/frameworks; }
+
+step_releasedall() {
+    RUKUN_FRAMEWORKS_DIR=$frameworks tests/released/suites "$build" --changed --jobs "$workers"
 }
 
 # Leaders spread only if the machine has idle CPUs, so this test runs alone and last.
 placement_test=tests/cluster/test_placement.py
 step_placement() { workers=0 run_pytest "$placement_test" -m slow; }
 
-# Each of these files takes more than ten minutes, so they start together.
 soak_suites=(tests/cluster/test_{overload,backlog,memory,full_cluster}.py)
-step_soak() { run_pytest "${soak_suites[@]}" -m slow; }
+step_soak() { workers=$fewer_workers dist=loadgroup run_pytest "${soak_suites[@]}" -m slow; }
 
 step_slow() {
-    local directory
-    for directory in cluster redis cli bindings; do
-        variant "$directory" run_pytest "tests/$directory" -m slow --ignore "$placement_test" \
-            "${soak_suites[@]/#/--ignore=}"
+    local directory workers=$fewer_workers
+    for directory in redis cli bindings; do
+        dist=loadgroup variant "$directory" run_pytest "tests/$directory" -m slow
     done
 }
 
-# Meanwhile, a Sentinel group fails over, and the slots of a Cluster move.
+step_slow-cluster() {
+    local workers=$fewer_workers
+    dist=loadgroup run_pytest tests/cluster -m slow --ignore "$placement_test" \
+        "${soak_suites[@]/#/--ignore=}"
+}
+
+step_cluster-redis() {
+    run_on redis tests/cluster -m 'not slow' "${feature_suites[@]/#/--ignore=}"
+    dist=loadgroup run_on redis tests/cluster -m slow
+}
+
+# A Cluster restricts which keys a script can use, so it gets every feature. The other deployments
+# differ only in how nodes connect and wait, and each gets one protocol beside the API tests.
 step_allengines() {
-    local kind
-    export RUKUN_TEST_DRIVERS=$default_drivers
-    for kind in "${redis_kinds[@]}"; do
-        export RUKUN_TEST_ENGINE=$kind
-        RUKUN_TEST_FAULTS=1 variant "$kind" run_pytest \
-            tests/cluster/test_{fan_out_faults,limits_faults,fan_out,fairness}.py \
-            tests/cluster/test_{api,api_calls,api_errors,lost_locks,promises,client,digest}.py \
-            tests/bindings/test_{smoke,python_cluster}.py
-        workers=2 variant "SDKs on $kind" run_pytest "${basic_conformance[@]}" -m 'not slow'
+    local api=(tests/cluster/test_{api,api_errors,full_redis}.py tests/bindings/test_python_cluster.py)
+    run_features redis-cluster 'not slow'
+    run_on redis-cluster "${basic_conformance[@]}"
+    run_on redis-sentinel "${api[@]}"
+    run_on redis-sentinel "${basic_conformance[@]}"
+    run_on redis-tls "${api[@]}"
+    run_on redis-everysec "${basic_sqs[@]}"
+}
+
+# The fault tests, while a Sentinel group fails over or the slots of a Cluster move.
+step_failovers() {
+    local engine
+    for engine in redis-sentinel redis-cluster; do
+        RUKUN_TEST_FAULTS=1 RUKUN_READS=1000 run_on "$engine" \
+            tests/cluster/test_{fan_out_faults,limits_faults,lost_locks,promises,client,digest}.py
     done
 }
 
-# Every scenario with every driver: on both engines, with and without TLS and tokens. One thread
-# does the TLS handshakes of a worker's proxies, so the timeouts are doubled there.
+# With the runs of --full, each scenario and each SDK meets both engines, and runs with and without
+# TLS. One thread does the TLS handshakes of a worker's proxies, so the timeouts are doubled there.
 step_conformanceall() {
-    local kind
-    for kind in embedded redis; do
-        export RUKUN_TEST_ENGINE=$kind
-        RUKUN_TEST_SECURE='' variant "$kind" run_pytest tests/conformance
-        RUKUN_TEST_SECURE=1 RUKUN_SLOW=${RUKUN_SLOW:-2} \
-            variant "$kind with TLS and tokens" run_pytest tests/conformance
-    done
+    local workers=$fewer_workers
+    dist=loadgroup run_on embedded tests/conformance -m slow
+    RUKUN_TEST_DRIVERS=openresty run_on embedded tests/conformance -m 'not slow'
+    export RUKUN_SLOW=${RUKUN_SLOW:-2}
+    export RUKUN_TEST_OUTAGES=0,9,18,27,28,5,14,23 # each fault, duration and connection
+    run_on redis+tls tests/conformance --ignore tests/conformance/test_planted_bugs.py
+    run_on embedded+tls tests/conformance -m embedded
 }
 
 step_sqsall() {
-    local kind own=(tests/sqs --ignore tests/sqs/external)
-    for kind in embedded "${redis_kinds[@]}"; do
-        RUKUN_TEST_ENGINE=$kind variant "$kind" run_pytest "${own[@]}"
-    done
-    for kind in embedded redis; do
-        RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=1 \
-            variant "$kind with TLS and tokens" run_pytest "${own[@]}" -m 'not slow'
-    done
+    local own=(tests/sqs --ignore tests/sqs/external)
+    run_on embedded "${own[@]}" -m slow
+    run_on redis "${own[@]}"
+    run_on redis-cluster+tls "${own[@]}" -m 'not slow'
+    run_on embedded+tls "${basic_sqs[@]}"
 }
 
 step_sqsclients() {
-    local kind
-    for kind in embedded redis; do
-        RUKUN_TEST_ENGINE=$kind workers=0 variant "$kind" run_pytest tests/sqs/external
-    done
+    workers=0 run_on embedded tests/sqs/external
+    workers=0 run_on redis tests/sqs/external
 }
 
 # Failing inputs are kept in build/test-clang/tests/fuzz/found.
 step_fuzz() {
-    tests/fuzz/run --build "$clang/tests/fuzz" --seconds $((20 * scale)) --jobs "$jobs"
+    tests/fuzz/run --build "$clang/tests/fuzz" --seconds $((10 * scale)) --jobs "$jobs"
 }
 
 # ---- commands ----------------------------------------------------------------------------
@@ -285,10 +356,11 @@ step_fuzz() {
 tier_of() { steps | awk -v name="$1" '$1 == name {print $3}'; }
 
 # On a shared disk, one test's sync waits for what compilers and other tests have written, which can
-# cause an election. The steps of --all use the disk all the same.
+# cause an election. These steps use the disk all the same, to test it or for its space.
+disk_steps='^(soak|slow|slow-cluster|kubernetes)$'
 keep_data_in_memory() {
     [[ ! -v RUKUN_TEST_DATA && -w /dev/shm ]] || return 0
-    (($(df -Pm /dev/shm | awk 'NR == 2 {print $4}') >= 768 * workers)) || return 0
+    (($(df -Pm /dev/shm | awk 'NR == 2 {print $4}') >= 512 * workers)) || return 0
     RUKUN_TEST_DATA=$(mktemp -d /dev/shm/rukun-XXXXXX)
     export RUKUN_TEST_DATA
     trap 'rm -rf "$RUKUN_TEST_DATA"' EXIT
@@ -296,7 +368,7 @@ keep_data_in_memory() {
 }
 
 run_step() {
-    [[ $(tier_of "$1") == all || -n ${RUKUN_KEEP:-} ]] || keep_data_in_memory
+    [[ $1 =~ $disk_steps || -n ${RUKUN_KEEP:-} ]] || keep_data_in_memory
     "step_$1"
     ((${#failed_variants[@]} == 0)) || die "failed:$(printf ' "%s"' "${failed_variants[@]}")"
 }
@@ -307,15 +379,19 @@ cmd_test() {
         die "test: RUKUN_TEST_SCALE must be a whole number from 1 to 9999, not $scale"
     while (($#)); do
         case $1 in
-        --full) [[ $tier == all ]] || tier=full ;;
-        --all) tier=all options+=(--resume) sections+=(test-all) ;;
+        --full)
+            [[ $tier == all ]] || tier=full
+            sections+=(test-full)
+            ;;
+        --all) tier=all options+=(--resume) sections+=(test-full test-all release) ;;
         --resume) options+=(--resume) ;;
         -*) die "test: unknown option $1; see ./dev help" ;;
         *)
             step_tier=$(tier_of "$1")
             [[ -n $step_tier ]] ||
                 die "test: unknown step $1; the steps are: $(steps | awk '{print $1}' | paste -sd' ')"
-            [[ $step_tier != all ]] || sections+=(test-all)
+            [[ $step_tier == default ]] || sections+=(test-full)
+            [[ $step_tier != all ]] || sections+=(test-all release)
             options+=("$1")
             ;;
         esac

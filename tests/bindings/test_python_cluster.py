@@ -261,7 +261,6 @@ def test_run(client, name):
 
 
 @pytest.mark.parametrize("how", ["run", "consume", "nested"])
-@pytest.mark.no_failover("a job that cannot be requeued times out, which counts as a failure")
 def test_cancelled_workers_cost_nothing(endpoints, name, how):
     """Of all tasks that are cancelled together none takes what another one gives back."""
     async def main():

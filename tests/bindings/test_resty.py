@@ -17,6 +17,8 @@ from harness.authority import Authority
 from harness.paths import BUILD, ROOT
 from harness.rukun_cluster import SPREAD, Cluster, free_ports, wait_until
 
+pytestmark = pytest.mark.full
+
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = pathlib.Path("/usr/lib/nginx/modules")
 

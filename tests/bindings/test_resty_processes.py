@@ -14,6 +14,8 @@ import pytest
 from harness.rukun_cluster import Cluster, wait_until
 from test_resty import MODULES, Nginx, authority  # noqa: F401
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def cluster():

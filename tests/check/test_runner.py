@@ -165,5 +165,6 @@ def test_the_summary_has_skips_failures_and_times(checkout):
     assert checkout.section("errors")[-2:] == ["rare: E   assert 0.7 < 0.5",
                                                "rare: test_sample.py:3: AssertionError"]
     assert checkout.section("failed tests") == ["more: test_wal", "rare: test_sample::test_b"]
+    assert checkout.section("to repeat only what failed") == ["./dev test more rare"]
     assert "\n1 passed, 2 failed, 1 skipped\ntests: FAILED" in checkout.output
     assert "\trare\ttest_sample::test_a\n" in (checkout.root / "build/log/times.tsv").read_text()

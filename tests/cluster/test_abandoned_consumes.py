@@ -7,11 +7,13 @@ from typing import Any
 import msgpack
 import pytest
 
+from harness.engine_markers import OWN_REDIS
 from harness.rukun_cluster import Cluster, Node, Rpc, RpcError, wait_until
 from test_api_calls import unique
 
 LONG_MS = 600_000
 Fields = dict[str, Any]
+pauses_the_store = pytest.mark.engines("embedded", *OWN_REDIS, reason="pauses its Redis server")
 
 
 @pytest.fixture(scope="module")
@@ -49,8 +51,6 @@ def ping(rpc: Rpc) -> None:
 @contextlib.contextmanager
 def stalled_writes(node: Node) -> Iterator[None]:
     store = node.cluster.redis
-    if store is not None and store.own is None:
-        pytest.skip("other tests share this Redis deployment")
     paused = [store.own] if store else [other for other in node.cluster if other is not node]
     for process in paused:
         process.pause()
@@ -81,6 +81,7 @@ def check_held(rpc: Rpc, messages: list[Fields]) -> None:
         assert rpc.call("queue.ack", id=message["id"])["ack"]
 
 
+@pauses_the_store
 def test_an_abandoned_replay_requeues_nothing(node: Node, rpc: Rpc) -> None:
     consume = new_consume(rpc)
     messages = rpc.call("queue.consume", **consume)["messages"]
@@ -88,6 +89,7 @@ def test_an_abandoned_replay_requeues_nothing(node: Node, rpc: Rpc) -> None:
     check_held(rpc, messages)
 
 
+@pauses_the_store
 def test_a_retry_holds_what_the_abandoned_attempt_took(node: Node, rpc: Rpc) -> None:
     consume = new_consume(rpc)
     abandon(node, consume)
@@ -95,6 +97,7 @@ def test_a_retry_holds_what_the_abandoned_attempt_took(node: Node, rpc: Rpc) -> 
 
 
 @pytest.mark.parametrize("cancels", [True, False], ids=["cancelled", "no request ID"])
+@pauses_the_store
 def test_a_consume_that_is_not_retried_is_requeued(node: Node, rpc: Rpc, cancels: bool) -> None:
     consume = new_consume(rpc, has_id=cancels)
     abandon(node, consume, cancels)

@@ -202,7 +202,6 @@ def test_rpc_out_of_order(cluster):
         rpc.call("lock.release", resource=name, owner="b")
 
 
-@pytest.mark.no_failover("pipelined requests are not resent")
 def test_rpc_pipeline(cluster):
     with cluster["n2"].connect() as rpc:
         stem = unique("pipe")
@@ -212,7 +211,6 @@ def test_rpc_pipeline(cluster):
         assert [rpc.wait(number)["value"] for number in numbers] == list(range(500))
 
 
-@pytest.mark.no_failover("the failure of a notification is not reported")
 def test_rpc_notification(cluster):
     key = unique("key")
     with cluster["n3"].connect() as rpc:

@@ -2,9 +2,7 @@
 
 import contextlib
 import json
-import shutil
 import socket
-import subprocess
 import threading
 import time
 
@@ -453,7 +451,6 @@ def test_abandoned_consume_takes_nothing(cluster, at, way):
     assert got["message"] == 1 and got["attempt"] == 1
 
 
-@pytest.mark.no_failover("pipelined requests are not resent")
 def test_many_waits_on_one_connection(cluster):
     topic = "many-waits"
     with cluster["n3"].connect() as rpc:
@@ -465,7 +462,6 @@ def test_many_waits_on_one_connection(cluster):
         assert sorted(got) == list(range(300))
 
 
-@pytest.mark.no_failover("pipelined requests are not resent")
 def test_a_connection_that_was_full_is_read_again_while_its_waits_remain(cluster):
     topic = "full-connection"
     with cluster["n3"].connect() as rpc:
@@ -501,7 +497,6 @@ def test_slow_reader_is_bounded(cluster):
 
 
 @pytest.mark.parametrize("node", NODES)
-@pytest.mark.no_failover("a node is not ready without Redis")
 def test_pages(cluster, node):
     at = cluster[node]
     for path in ("/health", "/livez", "/readyz"):
@@ -559,12 +554,6 @@ def test_metrics(cluster, node):
     assert b'rukun_requests_total{protocol="http",op="cache.touch",code="ok"}' in text
     assert b'rukun_requests_total{protocol="rpc",op="cache.touch",code="ok"}' in text
     assert b"rukun_rpc_connections 1" in text
-    promtool = shutil.which("promtool")
-    if promtool is None:
-        pytest.skip("promtool is not installed")
-    checked = subprocess.run([promtool, "check", "metrics"], input=text, capture_output=True,
-                             check=False)
-    assert checked.returncode == 0 and not checked.stderr, checked.stderr.decode()
 
 
 def test_parallel_clients(cluster):

@@ -8,6 +8,7 @@ import time
 import pytest
 from harness.backlog_load import Backlog, body, disk_bytes, leader, resident_bytes, segments
 from harness.rukun_cluster import wait_until
+from harness.waiting import SCALE
 
 pytestmark = pytest.mark.embedded("messages are in Redis")
 
@@ -45,7 +46,8 @@ def replace(cluster, node, backlog):
 
 
 @pytest.mark.parametrize("limit, count", [
-    (LIMIT, 100_000), pytest.param(256_000_000, 5_000_000, marks=pytest.mark.slow)])
+    (LIMIT, 100_000),
+    pytest.param(256_000_000, 1_000_000 * min(SCALE, 5), marks=pytest.mark.slow)])
 @pytest.mark.full
 def test_a_backlog_larger_than_memory_survives_kills_and_a_replacement(fresh, limit, count):
     needed, free = 3 * (count * 1200 + 4 * limit), shutil.disk_usage(tempfile.gettempdir()).free

@@ -11,6 +11,8 @@ import pytest
 
 from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
+pytestmark = pytest.mark.embedded("Redis is backed up by its own tools")
+
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 
 

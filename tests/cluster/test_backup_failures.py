@@ -15,6 +15,8 @@ from harness.authority import Authority
 from harness.rukun_cluster import ROOT, SLOW, wait_until
 from test_backup import ok, rukun
 
+pytestmark = pytest.mark.embedded("Redis is backed up by its own tools")
+
 FLAGS = ["--groups", "1"]
 
 
@@ -114,6 +116,7 @@ def test_a_response_without_a_length_is_not_saved(tmp_path):
 
 @pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is not installed")
 @pytest.mark.parametrize("what", ["Snapshot", "Backup"])
+@pytest.mark.full
 def test_one_failure_fires_an_alert(tmp_path, what):
     firing = [{"labels": f'{{alertname="Rukun{what}Failed"}}', "value": 1}]
     query = 'count by (alertname) (ALERTS{alertstate="firing"})'

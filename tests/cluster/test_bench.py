@@ -10,6 +10,8 @@ import pytest
 from harness.paths import script_environment
 from harness.rukun_cluster import BUILD, ROOT
 
+pytestmark = pytest.mark.embedded("the benchmarks choose their engines")
+
 
 def bench(name: str, *options: str) -> str:
     done = subprocess.run([ROOT / "tests" / "bench" / name, *options], capture_output=True,

@@ -75,6 +75,7 @@ def test_the_first_node_of_a_grown_cluster_loses_its_data():
 
 
 @pytest.mark.full
+@pytest.mark.embedded("Redis still belongs to the first cluster")
 def test_the_running_cluster_reaches_only_one_of_the_empty_nodes():
     with Cluster(size=2) as cluster:
         first, second = cluster.wait_ready().nodes

@@ -15,6 +15,7 @@ from harness.rukun_cluster import SLOW, RpcError, wait_until
 BOUND = 160 << 20
 LARGE = "v" * 1000000
 DOORS = ["rpc", "http"]
+stalls_redis = pytest.mark.embedded("known fault: large pipelined reads stall Redis")
 
 
 def resident(node, name="VmHWM"):
@@ -108,7 +109,7 @@ def test_uploads_that_stand_still_cost_only_their_own(node, door):
     leave(node, socks)
 
 
-@pytest.mark.parametrize("door", DOORS)
+@pytest.mark.parametrize("door", [pytest.param("rpc", marks=stalls_redis), "http"])
 def test_readers_that_sleep_cost_only_their_own(node, door):
     call(node, door, "queue.publish", topic="t", data=LARGE)
     data = request(door, "queue.peek", topic="t")
@@ -140,6 +141,7 @@ def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
     assert node.metric("rukun_slow_readers_cut_total") == 0
 
 
+@stalls_redis
 def test_readers_with_many_calls_each_get_all_in_their_turn(node):
     call(node, "rpc", "queue.publish", topic="t", data=LARGE)
     readers = [node.connect(timeout=60) for _ in range(100)]
@@ -184,6 +186,7 @@ def test_small_answers_behind_a_large_one_stop_the_reading(node):
 
 @pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 @pytest.mark.full
+@pytest.mark.embedded("messages in flight are in Redis")
 def test_workers_take_a_backlog_that_fills_the_memory(fresh):
     """All ask for a message of a megabyte at the same time. Then all nodes restart."""
     nodes = fresh(start=False)

@@ -11,6 +11,8 @@ import pytest
 from harness import faults
 from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
+pytestmark = pytest.mark.embedded("requests write to Redis instead of the log")
+
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
 HEAD = 48  # bytes of a batch before its records

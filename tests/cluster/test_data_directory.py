@@ -14,6 +14,8 @@ import pytest
 from harness.rukun_cluster import ROOT, RUKUND, wait_until
 from test_backup import RUKUN, ok, rukun, saved, state  # noqa: F401
 
+pytestmark = pytest.mark.embedded("Redis is backed up by its own tools")
+
 SERVICE = 7400
 AS_SERVICE = ["setpriv", f"--reuid={SERVICE}", f"--regid={SERVICE}", "--clear-groups"]
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

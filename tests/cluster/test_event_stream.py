@@ -5,10 +5,10 @@ import http.client
 import json
 
 import pytest
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import Rpc, RpcError, wait_until
-from harness.stores import ENGINE
 
-pytestmark = pytest.mark.skipif(ENGINE == "redis-cluster", reason="nodes do not tell there")
+pytestmark = needs_events
 
 
 class Stream:
@@ -144,7 +144,7 @@ def test_a_reader_goes_on_at_another_node(cluster):
         assert lost.next() == ("gap", {})
 
 
-@pytest.mark.skipif(ENGINE != "embedded", reason="locks in a store: nodes do not tell")
+@pytest.mark.embedded("locks in a store: nodes do not tell")
 def test_locks_and_sessions_are_told(cluster):
     with Rpc(cluster["n2"].rpc) as rpc:
         session = rpc.call("session.open", ttl_ms=30000)["session"]

@@ -6,11 +6,10 @@ import threading
 
 import pytest
 from harness.rukun_cluster import Rpc, RpcError, wait_until
-from harness.stores import ENGINE
 
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 
-tells = pytest.mark.skipif(ENGINE != "embedded", reason="locks in a store: nodes do not tell")
+tells = pytest.mark.embedded("locks in a store: nodes do not tell")
 
 
 def endpoints(nodes):

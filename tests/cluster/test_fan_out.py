@@ -4,6 +4,7 @@ import itertools
 import socket
 
 import pytest
+from harness.engine_markers import OWN_REDIS
 from harness.rukun_cluster import JSON, MSGPACK, wait_until
 from test_backup import ok, prepare
 
@@ -139,7 +140,6 @@ def test_resubscribing_and_unsubscribing(cluster, t):
     assert data(take(node, t("b"), 1)) == ["new"]
 
 
-@pytest.mark.no_failover("pipelined requests are not resent")
 def test_listing_in_pages_and_the_limit_per_topic(cluster, t):
     expected = [(t("a"), t(f"{i:03}")) for i in range(256)] + [(t("ab"), t("x"))]
     with cluster["n1"].connect() as rpc:
@@ -339,10 +339,9 @@ def test_clients_cannot_send_the_relays_operations(cluster):
         assert cluster["n1"].post(f"/internal/{name}", {"topic": "a"}).status == 404
 
 
+@pytest.mark.engines(*OWN_REDIS, reason="empties its Redis server")
 def test_routes_return_after_redis_lost_them(fresh):
     cluster = fresh(size=1)
-    if cluster.redis is None or cluster.redis.own is None:
-        pytest.skip("needs a Redis of its own")
     (node,) = cluster.wait_ready()
     ok(node, "/queue/subscribe", topic="source", to="copy")
     cluster.redis.own("FLUSHALL")

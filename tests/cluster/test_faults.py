@@ -69,12 +69,14 @@ def test_cut(net):
     (faults.stop_one, faults.hand_over, faults.kill_twice),
     (faults.kill_leader, faults.pause_leader, faults.kill_all, faults.pause_majority)],
     ids=["kill", "all", "pause", "restart", "mixed"])
+@pytest.mark.embedded("tests/redis/test_faults.py has the long runs on Redis")
 def test_long(fresh, way):
     with faults.Run(fresh().wait_ready(), SEED) as run:
         run.repeat(LONG, *way, at_least=8).finish(faults=8)
 
 
 @pytest.mark.slow
+@pytest.mark.embedded("the snapshots hold no data")
 def test_long_small_snapshots(fresh):
     """Snapshots all the time, so that restarts and slow peers go through them."""
     cluster = fresh(flags=["--snapshot-bytes", "65536", *SPREAD]).wait_ready()
@@ -85,6 +87,7 @@ def test_long_small_snapshots(fresh):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [3, 5])
+@pytest.mark.embedded("tests/redis/test_faults.py has the long runs on Redis")
 def test_long_cut(net, size):
     with faults.Run(net(size=size), SEED) as run:
         run.repeat(LONG, faults.cut_halves, faults.cut_leader, faults.cut_hearing,

@@ -39,6 +39,7 @@ def test_full_disk(disks):
         run.repeat(6, mounts.full_disk).finish(faults=1)
 
 
+@pytest.mark.embedded("requests write to Redis instead of the log")
 def test_full_by_use(disks):
     """Messages until every disk is full. What was taken is there, can be consumed, and makes room
     for more."""
@@ -142,6 +143,7 @@ def test_a_disk_ends_with_its_umount(tmp_path):
             disk.remove()
 
 
+@pytest.mark.embedded("requests write to Redis instead of the log")
 def test_dead_disk_ends_the_node(disks):
     """EIO on the log ends the process at once; the others go on; it comes back with its disk."""
     cluster = disks("ext4")
@@ -166,6 +168,7 @@ def test_dead_disk_ends_the_node(disks):
         run.finish(faults=2)
 
 
+@pytest.mark.embedded("requests write to Redis instead of the log")
 def test_failed_sync_then_power_loss(tmp_path):
     """The system loses what it could not write, and reads it well until the machine starts again.
     What a restarted node has answered from it is there after that, too."""

@@ -45,6 +45,7 @@ def test_a_client_begins_beside_a_frozen_node(fresh):
             must_return(client.cache().put, f"k{n}", n)
 
 
+@pytest.mark.embedded("a node without a quorum can still use Redis")
 def test_what_nobody_can_do_is_refused_soon(fresh):
     """Also where the caller would wait for long: it can ask again, or elsewhere."""
     cluster = fresh().wait_ready()

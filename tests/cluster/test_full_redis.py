@@ -5,12 +5,12 @@ import itertools
 import pytest
 
 from harness.conformance.deployment import Certificates, Deployment
+from harness.engine_markers import REDIS
 from harness.redis_server import Cluster as RedisCluster
 from harness.rukun_cluster import RpcError, wait_until
-from harness.stores import ENGINE, HAS_FAULTS, Store
+from harness.stores import ENGINE, Store
 
-pytestmark = pytest.mark.skipif(ENGINE == "embedded" or HAS_FAULTS,
-                                reason="needs a Redis whose masters stay in place")
+pytestmark = pytest.mark.engines(*REDIS, reason="needs the Redis engine")
 
 PAYLOAD = "x" * 100_000
 STAGES = ("parse", "audit", "store")

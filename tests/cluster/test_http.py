@@ -111,7 +111,7 @@ def test_options_of_all_and_of_nothing(ask):
         "/nothing",
         "/ui/",
         "/ui/login",
-        "/snapshot",
+        pytest.param("/snapshot", marks=pytest.mark.embedded("the Redis engine has no backups")),
         "/raw/cache/-/head",
         "/raw/cache/-/absent",
         "/lock/acquire",

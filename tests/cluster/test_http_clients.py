@@ -22,6 +22,8 @@ from harness.rukun_cluster import SLOW, Answer, Cluster, wait_until
 from harness.stores import ENGINE
 from test_backup import rukun
 
+pytestmark = pytest.mark.xdist_group("one build of the clients")
+
 PROGRAMS = pathlib.Path(__file__).resolve().parent / "http_clients"
 VALUE = random.Random(1).randbytes(1 << 20)  # the default of --max-value-bytes
 BODY_MAX = 8 << 20  # the default of --max-body-bytes

@@ -210,6 +210,7 @@ def test_graceful_stop_behind_the_proxy(fresh, tmp_path, variant):
 
 
 @pytest.mark.parametrize("variant", ["nginx", "nginx-http-1.0", "haproxy"])
+@pytest.mark.embedded("rukun_calls_waiting does not count consumers that wait on Redis")
 def test_long_poll_gets_a_problem_document_when_its_node_stops(fresh, tmp_path, variant):
     stopping = fresh(size=1).wait_ready()["n1"]
     with Proxy(variant, [stopping], tmp_path) as proxy:
@@ -224,6 +225,7 @@ def test_long_poll_gets_a_problem_document_when_its_node_stops(fresh, tmp_path, 
 
 
 @pytest.mark.parametrize("variant", ["nginx", "nginx-http-1.0", "haproxy"])
+@pytest.mark.embedded("GET /snapshot is not supported")
 def test_interrupted_snapshot_is_an_error(fresh, tmp_path, variant):
     stopping = fresh(size=1).wait_ready()["n1"]
     for index in range(32):  # more than the socket buffers hold

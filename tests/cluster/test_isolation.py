@@ -8,8 +8,8 @@ import socket
 import struct
 
 import pytest
+from harness.engine_markers import OWN_REDIS, needs_events
 from harness.rukun_cluster import SPREAD, Cluster, RpcError, wait_until
-from harness.stores import ENGINE
 from tenants import Stream, Tenant
 from test_rights import FLAGS, admin, bearer, guard
 
@@ -136,6 +136,7 @@ def test_a_deadlock_names_no_foreign_lock(cluster):
     assert {edge["resource"] for edge in problem["cycle"]} == {"near/1", "near/2"}
 
 
+@needs_events
 def test_events_of_foreign_caches_and_dead_letters(cluster):
     tenant = Tenant(cluster, "cache.* shop/own/", "queue.* jobs/")
     for cache in "payroll", "shop":
@@ -236,6 +237,7 @@ def test_no_token_outgrows_its_limits_or_its_expiry(cluster):
     assert expiring.status("token.rotate", name=expiring.name) == 403
 
 
+@needs_events
 def test_a_reused_name_revives_nothing(cluster):
     """The node applies the revocation and the new token in one step."""
     leader = admin(cluster, "cluster.info")["groups"][0]["leader"]
@@ -291,6 +293,7 @@ def test_a_snapshot_revokes_too(fresh):
 
 
 @pytest.mark.parametrize("limits", ["connections=2", "in_flight=2"])
+@needs_events
 def test_limits_cover_http_streams(cluster, limits):
     tenant = Tenant(cluster, "cache.* s/", limits=limits)
 
@@ -347,6 +350,7 @@ def test_a_connection_reset_ends_a_wait(fresh, door):
     tenant.ok("lock.info", resource="r/lock")
 
 
+@needs_events
 def test_the_rate_limit_covers_subscriptions(cluster):
     tenant = Tenant(cluster, "cache.* s/", door="rpc", limits="calls=1")
     numbers = [tenant.rpc.send("events", caches=["s"]) for _ in range(100)]
@@ -397,7 +401,7 @@ def test_a_revocation_ends_a_backup(fresh):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(ENGINE != "redis", reason="stops a Redis server of its own")
+@pytest.mark.engines(*OWN_REDIS, reason="stops a Redis server of its own")
 def test_a_token_is_revoked_while_redis_is_down(fresh):
     cluster = guard(fresh(size=1, flags=FLAGS).wait_ready())
     tenant = Tenant(cluster, role="app")

@@ -135,6 +135,7 @@ def test_changed_addresses(fresh):
         run.finish(share=0, faults=0, calls=0)
 
 
+@pytest.mark.embedded("a node without a quorum can still use Redis")
 def test_a_learner_does_not_vote(fresh):
     cluster = fresh().wait_ready()
     node = cluster.grow("n4")

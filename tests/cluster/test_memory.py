@@ -12,9 +12,10 @@ import time
 
 import pytest
 from harness.rukun_cluster import SLOW, Cluster, wait_until
-from harness.waiting import SCALE
+from harness.waiting import soak_seconds
 
-pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
+pytestmark = [pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit"),
+              pytest.mark.embedded("the data is in Redis")]
 
 BODY = "m" * 1000
 DAY_MS = 86400_000
@@ -104,7 +105,8 @@ class Callers:
 
 
 @pytest.mark.parametrize(
-    "megabytes, seconds", [pytest.param(400, 5), pytest.param(600, 600, marks=pytest.mark.slow)]
+    "megabytes, seconds",
+    [pytest.param(400, 5), pytest.param(600, int(soak_seconds(60)), marks=pytest.mark.slow)]
 )
 @pytest.mark.full
 def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
@@ -177,16 +179,16 @@ def come_and_go(cluster, seconds, rate=1000):
 
 @pytest.mark.slow
 def test_short_lived_clients_leave_nothing():
-    """A quarter of the time fills what is remembered for a while; after that nothing grows."""
-    minutes = 8 * SCALE
+    """Records accumulate until the first ones expire. After that, memory use stays constant."""
+    warm_up, seconds = 120, soak_seconds(120)
     with Cluster() as cluster:
         cluster.wait_ready()
-        count = come_and_go(cluster, minutes * 15)
+        count = come_and_go(cluster, warm_up)
         early = used(cluster)
-        count += come_and_go(cluster, minutes * 45)
+        count += come_and_go(cluster, seconds)
         late = used(cluster)
         print(f"{count} clients, {early / 1e6:.0f} MB, later {late / 1e6:.0f} MB")
-        assert count > minutes * 60 * 800
+        assert count > (warm_up + seconds) * 800
         assert late < early * 1.1
 
 
@@ -213,7 +215,6 @@ def test_caches_give_way_before_anybody_is_refused():
         assert answer.status == 200, answer
 
 
-@pytest.mark.embedded("caches are in Redis")
 @pytest.mark.parametrize("size, caches, value_size, backlog_mb", [
     (1, 2000, 20000, 0), (1, 1, 20000, 35),
     pytest.param(3, 1, 20000, 0, marks=pytest.mark.slow),

@@ -124,6 +124,7 @@ def test_caches_and_locks_by_calls(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.embedded("it measures a scrape of topics in the node's memory")
 def test_a_scrape_does_not_look_at_all_topics():
     """100,000 of them take less than 50 ms of CPU time, of which no turn of the loop takes 10."""
     done = subprocess.run([ROOT / "tests" / "bench" / "scrape"], capture_output=True, text=True,

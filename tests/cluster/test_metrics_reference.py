@@ -49,6 +49,8 @@ def test_the_page_lists_what_nodes_expose(cluster):
     expected = {name for name, (kind, _, _) in ROWS.items() if ENGINE != "embedded" or not (
         name.startswith(("rukun_redis_", "rukun_lru_")) or
         name.startswith("rukun_store_") and kind == "gauge")}
+    if ENGINE != "embedded":
+        expected -= {name for name in ROWS if "Absent with the Redis engine" in ROWS[name][2]}
     seen = set()
 
     def has_seen_all():

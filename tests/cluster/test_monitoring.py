@@ -12,7 +12,7 @@ from harness.rukun_cluster import ROOT, wait_until
 RULES = ROOT / "docs" / "monitoring" / "alerts.yml"
 PROMTOOL = shutil.which("promtool")
 
-pytestmark = [pytest.mark.slow,
+pytestmark = [pytest.mark.full,
               pytest.mark.skipif(PROMTOOL is None, reason="promtool is not installed")]
 
 
@@ -81,7 +81,8 @@ def test_alerts_of_the_backlog_on_disk(tmp_path, series, alerts):
     ("0x1440 86400x1440", []),
 ])
 def test_alerts_of_backups(tmp_path, values, alerts):
-    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+    settings = {"rule_files": [str(RULES)], "evaluation_interval": "30m"}
+    (tmp_path / "test.yml").write_text(json.dumps({**settings, "tests": [{
         "interval": "1m",
         "input_series": [{"series": 'rukun_last_backup_timestamp_seconds{instance="n1"}',
                           "values": values}],
@@ -117,10 +118,13 @@ def test_names_of_metrics_are_as_promtool_wants_them(cluster):
                          ("cache/put", {"key": "a", "value": 1}),
                          ("lock/acquire", {"resource": "a", "owner": "ada"})):
         assert cluster["n1"].post("/" + path, fields).status == 200
+    with cluster["n1"].connect() as rpc:
+        rpc.call("cache.get", key="a")
     for node in cluster:
         assert promtool("check", "metrics", text=node.get("/metrics").body.decode()) == ""
 
 
+@pytest.mark.embedded("the Redis engine has no metrics of backups and segments")
 def test_the_dashboard_asks_for_what_there_is(cluster, tmp_path):
     """Each query can be read, and each metric in it is one that nodes have."""
     dashboard = json.loads((ROOT / "docs" / "monitoring" / "dashboard.json").read_text())

@@ -10,13 +10,13 @@ import threading
 import time
 
 import pytest
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import BUILD, SLOW, wait_until
-from harness.stores import ENGINE
 
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 pytest.importorskip("rukun.aio")
 
-pytestmark = pytest.mark.skipif(ENGINE == "redis-cluster", reason="nodes do not tell there")
+pytestmark = needs_events
 
 
 def clients(cluster, **options):
@@ -78,7 +78,7 @@ def test_entries_end_in_time(cluster):
         wait_until(lambda: near.get("short") is None and near.entry("soft").is_stale, 20, "the end")
 
 
-@pytest.mark.skipif(ENGINE != "embedded", reason="one node is enough to hear Redis")
+@pytest.mark.embedded("one node is enough to hear Redis")
 def test_silent_when_nobody_knows(fresh):
     """Two of three nodes stand still: what the third one has may be old."""
     cluster = fresh().wait_ready()

@@ -213,6 +213,7 @@ def test_killed_leader_is_replaced(fresh):
     assert leader.post("/lock/check", {"resource": "before", "owner": "o"})["held"] is True
 
 
+@pytest.mark.embedded("a node without a quorum can still use Redis")
 def test_no_quorum(fresh):
     """Alone of three: alive, not ready, says so, and comes back with the others."""
     cluster = fresh()
@@ -244,6 +245,7 @@ def test_no_quorum(fresh):
     assert survivor.post("/cache/get", {"k": "a"}).status == 200
 
 
+@pytest.mark.embedded("a node without a quorum can still use Redis")
 def test_wiped_node_is_refused(fresh):
     cluster = fresh()
     cluster.wait_ready()

@@ -10,6 +10,7 @@ import threading
 import jsonschema
 import pytest
 
+from harness.engine_markers import needs_events
 from harness.openapi import TOKEN, Api, admin_flags, is_valid, properties
 from harness.openapi_samples import LONG_MS, Sample, forms
 from harness.rukun_cluster import BUILD, ENGINE, JSON, MSGPACK, RAW, Cluster, free_ports, wait_until
@@ -469,6 +470,7 @@ def use_tls(api, folder):
         api.check("node.health", nodes.wait_ready()["n1"].get("/health"))
 
 
+@needs_events
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
                 use_raw_routes, use_other_routes, search_many_topics, list_consumers,

@@ -10,7 +10,9 @@ import pytest
 
 from harness.openapi import TOKEN, admin_flags
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow,
+              pytest.mark.xdist_group("one virtual environment"),
+              pytest.mark.embedded("test_openapi.py checks the document on Redis")]
 HERE = pathlib.Path(__file__).resolve().parent
 SPEC = HERE.parents[1] / "docs/api_spec.yaml"
 PACKAGES = ["openapi-python-client==0.29.1", "openapi-spec-validator==0.9.0"]

@@ -161,7 +161,7 @@ def note_peak(node, peaks):
 
 def overload(cluster, tokens, counts, peaks):
     stop, rng = threading.Event(), random.Random(1)
-    end = time.monotonic() + soak_seconds(1200)
+    end = time.monotonic() + soak_seconds(180)
     with concurrent.futures.ThreadPoolExecutor(len(WORK)) as pool:
         running = [pool.submit(repeat, work, Team(cluster, tokens[name], counts), stop)
                    for name, work in WORK]

@@ -137,9 +137,9 @@ def view(page, address):
     page.wait(f"document.querySelector('main').dataset.view === {json.dumps(address)}")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(CHROMIUM is None, reason="no chromium")
-class TestBrowser:
+class TestIncident:
     def test_poison_messages(self, cluster, browser):
         """Found from the overview, read, one changed and sent again, the others put back."""
         node, topic = cluster["n1"], "thumbnails"
@@ -176,6 +176,10 @@ class TestBrowser:
         assert b'{"file": "notes.png", "size": 18446744073709551615.10}' in body
         assert page.troubles() == []
 
+
+@pytest.mark.slow
+@pytest.mark.skipif(CHROMIUM is None, reason="no chromium")
+class TestBrowser:
     def test_who_had_a_message(self, cluster, browser):
         node, topic = cluster["n1"], "converted"
         assert node.post("/queue/configure", {"topic": topic, "keep_ms": 60000}).status == 200
@@ -322,6 +326,7 @@ class TestBrowser:
             assert row[5].removeprefix("'") == text and json.loads(row[6]) == text
         assert page.troubles() == []
 
+    @pytest.mark.embedded("the data is in Redis")
     def test_full_memory(self, fresh, browser):
         """One node is nearly full, so publishing is refused everywhere: the largest topic is found
         and purged."""
@@ -362,6 +367,7 @@ class TestBrowser:
         page.click("Overview")
         page.wait("document.body.innerText.includes('No problems detected')")
 
+    @pytest.mark.embedded("the data is in Redis")
     def test_a_full_disk(self, browser):
         """One node's disk is full, so publishing is refused everywhere: any node's page names it,
         with what is free and how much is needed, and says when all is well again."""

@@ -40,6 +40,7 @@ def test_the_setting_of_one_node_is_reported_by_all(fresh):
 
 
 @pytest.mark.slow
+@pytest.mark.embedded("the Redis engine has no data groups")
 def test_load_spreads_the_leaders_and_they_gather_afterwards(fresh):
     """Local reads use only the leader's CPU. The low threshold leaves CPU for the others."""
     cluster = fresh(flags=["--leader-spread-percent", "15", "--groups", "2"]).wait_ready()

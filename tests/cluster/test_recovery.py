@@ -15,6 +15,8 @@ from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 from harness.stores import redis_server
 from test_backup import ok, prepare, rukun
 
+pytestmark = pytest.mark.embedded("requests write to Redis instead of the log")
+
 FAULTY = BUILD / "tests" / "cluster" / "rukund"
 FLAGS = ["--groups", "2", "--log-format", "json", "--election-timeout-ms", "300"]
 

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rukun
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import SLOW, RpcError, wait_until
-from harness.stores import ENGINE
 from test_event_stream import Stream
 
 
@@ -42,7 +42,7 @@ def test_waiting_requests_get_a_retryable_error(fresh):
         assert cluster["n2"].post("/queue/consume", {"topic": f"t{n}"})["message"] is not None
 
 
-@pytest.mark.skipif(ENGINE == "redis-cluster", reason="no events with a Redis Cluster")
+@needs_events
 def test_event_streams_are_closed(fresh):
     cluster = fresh().wait_ready()
     node = cluster["n3"]

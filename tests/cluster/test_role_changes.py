@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 
 import pytest
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import SPREAD, Cluster, RpcError, wait_until
 from tenants import Stream, Tenant
 from test_rights import admin, bearer, guard
@@ -122,6 +123,7 @@ def test_an_acquire_whose_id_changes_its_namespace_must_be_repeated(cluster, poo
     assert waits.fill()["value"] == 1 and waits.consume()["message"] == 2
 
 
+@needs_events
 def test_an_event_stream_goes_on_and_reports_a_gap_only_after_a_loss(cluster):
     tenant = Tenant(cluster, "cache.get events/a")
     with contextlib.closing(Stream(tenant.node, tenant.token, "cache=events")) as stream:
@@ -137,6 +139,7 @@ def test_an_event_stream_goes_on_and_reports_a_gap_only_after_a_loss(cluster):
         assert '"key":"c"' not in stream.until('"key":"a"')
 
 
+@needs_events
 def test_an_rpc_subscription_reports_a_gap_after_a_loss(cluster):
     tenant = Tenant(cluster, "cache.get near/", door="rpc")
     tenant.rpc.call("events", caches=["near"], stream=1)

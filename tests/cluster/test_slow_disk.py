@@ -1,7 +1,10 @@
 """One slow disk slows nobody: a majority of the others is enough."""
 
+import pytest
 from harness.slow_disk import HANGS_MS, SlowDisks
 from harness.rukun_cluster import Cluster, wait_until
+
+pytestmark = pytest.mark.embedded("requests write to Redis instead of the log")
 
 
 def led_by(cluster: Cluster, name: str) -> list[int]:

@@ -101,9 +101,10 @@ def test_clients_speak_to_it(node, authority, monkeypatch, tmp_path):
     monkeypatch.setenv("RUKUN_ENDPOINTS", node.rpc)
     rukun.Client(deadline=5).close()
     subprocess.run([TOOL, "cluster", "info"], capture_output=True, check=True)
-    backup = tmp_path / "backup"
-    subprocess.run([TOOL, "snapshot", "save", backup], capture_output=True, check=True)
-    assert backup.stat().st_size > 0
+    if node.cluster.redis is None:
+        backup = tmp_path / "backup"
+        subprocess.run([TOOL, "snapshot", "save", backup], capture_output=True, check=True)
+        assert backup.stat().st_size > 0
     script = 'local c = assert(require("rukun").connect()); assert(c:cache():put("a", 1))'
     done = subprocess.run(["lua5.4", "-e", script], capture_output=True, check=False)
     assert done.returncode == 0, done.stderr

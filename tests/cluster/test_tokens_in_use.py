@@ -9,6 +9,7 @@ import time
 
 import pytest
 import rukun
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import JSON, ROOT, Cluster, wait_until
 from test_rights import FLAGS, NAMED, admin, bearer, guard, make_token
 
@@ -38,6 +39,7 @@ class Open:
         return answer.status, answer.read()
 
 
+@needs_events
 def test_all_that_a_token_has_open_ends(cluster):
     """Waits, streams and calls to come, also where the connection goes on."""
     node = cluster["n2"]

@@ -7,8 +7,8 @@ import subprocess
 from harness import mounts
 import pytest
 from harness.browser import CHROMIUM, Browser
+from harness.engine_markers import REDIS
 from harness.rukun_cluster import SLOW, Cluster, wait_until
-from harness.stores import ENGINE
 from test_consumers import ADMIN, post
 from test_doctor import TOOL
 from test_page_jobs import fact, shows
@@ -208,7 +208,7 @@ def test_doctor_warns_before_the_backlog_fills_the_disk():
         wait_until(lambda: doctor(node)[0] == 0, 60, "free space")
 
 
-@pytest.mark.skipif(ENGINE == "embedded", reason="needs the Redis engine")
+@pytest.mark.engines(*REDIS, reason="needs the Redis engine")
 def test_the_redis_engine_reports_no_figures(cluster):
     node = cluster["n1"]
     ok(node, "/queue/publish", topic="in redis", data=1)

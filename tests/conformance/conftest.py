@@ -8,7 +8,10 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
+import os
+import pathlib
 import sys
+import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -35,9 +38,19 @@ def parameters(item: pytest.Item) -> dict[str, Any]:
     return dict(item.callspec.params) if hasattr(item, "callspec") else {}
 
 
+def scenario_name(item: pytest.Item) -> str:
+    """The same for all drivers, whose tests must therefore go to one xdist worker."""
+    words = item.callspec.id.split("-")
+    words.remove(parameters(item)["sdk"].name)
+    return f"{zlib.crc32(repr([item.originalname, *sorted(words)]).encode()):x}"
+
+
+@pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         driver = parameters(item).get("sdk")
+        if driver is not None:
+            item.add_marker(pytest.mark.xdist_group(scenario_name(item)))
         for capability in (name for mark in item.iter_markers("needs") for name in mark.args):
             assert capability in CAPABILITIES, f"{item.nodeid}: unknown capability {capability}"
             if driver is not None and capability in driver.lacks:
@@ -84,7 +97,8 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> Certificates:
 @pytest.fixture(scope="session")
 def runner(tmp_path_factory: pytest.TempPathFactory,
            certificates: Certificates) -> Iterator[Runner]:
-    with contextlib.closing(Runner(tmp_path_factory.mktemp("drivers"), certificates)) as made:
+    directory = os.environ.get("RUKUN_TEST_BUILT_DRIVERS") or tmp_path_factory.mktemp("drivers")
+    with contextlib.closing(Runner(pathlib.Path(directory), certificates)) as made:
         yield made
 
 

@@ -5,6 +5,7 @@ import collections
 
 import pytest
 
+from harness.engine_markers import reason_to_skip
 from harness.stores import ENGINE, Store
 
 outcomes = []  # of the faults of this process, or of each xdist worker
@@ -13,9 +14,8 @@ said = []  # lines for the end of the run
 
 def pytest_collection_modifyitems(items):
     for item in items:
-        mark = item.get_closest_marker("embedded")
-        if mark is not None and ENGINE != "embedded":
-            item.add_marker(pytest.mark.skip(reason=f"{ENGINE}: {mark.args[0]}"))
+        if reason := reason_to_skip(item, ENGINE):
+            item.add_marker(pytest.mark.skip(reason=f"{ENGINE}: {reason}"))
 
 
 @pytest.hookimpl(optionalhook=True)

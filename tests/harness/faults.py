@@ -316,6 +316,8 @@ class NetCluster(Cluster):
         self.peers = ",".join(f"{node.name}={node.peer}" for node in self.nodes)
         try:
             self.wire()
+            if self.redis is not None:
+                self.expose_redis()
             if start:
                 self.start()
         except BaseException:
@@ -354,6 +356,13 @@ class NetCluster(Cluster):
             self.add_link(hub, f"port{number}", self.space(node), "eth0", self.address(number))
             node.prefix = in_namespace(self.space(node))
         self.add_link(hub, "clients", None, f"{self.stem}c", f"{self.net}.254")
+
+    def expose_redis(self):
+        """The nodes cannot reach this machine's loopback, so Redis also listens on the bridge."""
+        server, host = self.redis.own, f"{self.net}.254"
+        assert server is not None, "network namespaces need a Redis server of their own"
+        server("CONFIG", "SET", "protected-mode", "no", "bind", f"127.0.0.1 {host}")
+        self.flags = [flag.replace(server.address, f"{host}:{server.port}") for flag in self.flags]
 
     def unwire(self):
         for name in self.namespaces:

@@ -1,19 +1,16 @@
 """A pytest plugin for runs with Sentinel failovers. A request that meets a failover may correctly
 fail with 503 or 504. The plain HTTP and RPC clients of the tests then do what the API requires
 and the SDKs do: they resend it with the same request ID. A request that takes effect twice still
-fails its test. Requests with their own deadline are left alone.
-
-A test that cannot resend its requests is marked `no_failover`, and runs between two failovers."""
+fails its test. Requests with their own deadline are left alone."""
 
 import uuid
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
 from harness.hangs import HANG
 from harness.rukun_cluster import Node, Rpc, RpcError
-from harness.stores import ENGINE, HAS_FAULTS, Store
+from harness.stores import ENGINE, HAS_FAULTS
 from harness.waiting import wait_until
 
 HAS_FAILOVERS = ENGINE == "redis-sentinel" and HAS_FAULTS
@@ -55,18 +52,3 @@ def call(rpc: Rpc, method: str, /, **fields: Any) -> Any:
 def resend_after_failovers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Node, "request", request)
     monkeypatch.setattr(Rpc, "call", call)
-
-
-@pytest.fixture(autouse=HAS_FAILOVERS)
-def postpone_failovers(request: pytest.FixtureRequest,
-                       resend_after_failovers: None) -> Iterator[None]:
-    if request.node.get_closest_marker("no_failover") is None:
-        yield
-        return
-    cluster = request.getfixturevalue("cluster")
-    assert Store.faults is not None
-    with Store.faults.lock:
-        for node in cluster:  # Each one must have found the new master.
-            assert node.post("/cache/put", {"k": uuid.uuid4().hex, "v": 1}).status == 200
-        cluster.wait_ready()
-        yield

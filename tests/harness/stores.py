@@ -37,7 +37,6 @@ class Faults(threading.Thread):
         self.deployment = deployment
         self.rng = random.Random(int(os.environ.get("RUKUN_SEED", "1")))
         self.is_over = threading.Event()
-        self.lock = threading.Lock()  # held during a fault
         self.counts = {}  # kind -> how many
         self.error = None
         self.start()
@@ -45,8 +44,7 @@ class Faults(threading.Thread):
     def run(self):
         try:
             while not self.is_over.wait(self.pause):
-                with self.lock:
-                    self.once()
+                self.once()
         except Exception as error:  # pylint: disable=broad-except
             self.error = error  # the run fails by it, see engines.py
 
@@ -148,6 +146,7 @@ class Store:
             if ENGINE == "redis-everysec":
                 self.own("CONFIG", "SET", "appendfsync", "everysec")
             self.own("ACL", "SETUSER", "rukun", *documented_rights())
+            self.own("CONFIG", "REWRITE")  # for tests that restart it
             self.flags.append(f"redis://rukun:secret@{self.own.address}?prefix=app:")
             return
         if Store.shared is None:

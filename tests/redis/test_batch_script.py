@@ -1,9 +1,12 @@
 """The batch script: its fast paths agree with the general scripts, and each of its requests has its
 own outcome."""
+import itertools
 import random
 import re
+import time
 
 import pytest
+from harness.waiting import soak_seconds
 from script_bench import (APPEND, LUA, Connection, RedisError, Refused, Topics, contents, embedded,
                           parts_of, script, unpacked_contents)
 
@@ -199,11 +202,14 @@ def trace(kind, redis, seed):
     return steps
 
 
-@pytest.mark.parametrize("seeds", [range(len(OPTIONS)),
-                                   pytest.param(range(20, 120), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seconds", [0, pytest.param(soak_seconds(45), marks=pytest.mark.slow)])
 @pytest.mark.full
-def test_the_fast_paths_agree_with_the_general_scripts(redis, seeds):
-    for seed in seeds:
+def test_the_fast_paths_agree_with_the_general_scripts(redis, seconds):
+    """It runs each set of options once, and then more seeds until the time is up."""
+    end, first = time.monotonic() + seconds, 20 if seconds else 0
+    for seed in itertools.count(first):
+        if seed >= first + len(OPTIONS) and time.monotonic() > end:
+            break
         expected = trace(General, redis, seed)
         for kind in (Unpacked, Packed, Upgrading):
             for i, step in enumerate(trace(kind, redis, seed)):

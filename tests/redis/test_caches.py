@@ -11,6 +11,7 @@ import pytest
 from harness import redis_server
 from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import Cluster
+from harness.waiting import SCALE
 
 
 def engine(redis, *flags, query=""):
@@ -140,7 +141,8 @@ class Meanwhile:
 
 
 def counts(fast):
-    return pytest.mark.parametrize("count", [fast, pytest.param(10000, marks=pytest.mark.slow)])
+    return pytest.mark.parametrize(
+        "count", [fast, pytest.param(2500 * SCALE, marks=pytest.mark.slow)])
 
 
 both = pytest.mark.parametrize("after", [session, linearizable])

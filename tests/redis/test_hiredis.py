@@ -16,6 +16,8 @@ import pytest
 
 from harness.redis_server import ROOT
 
+pytestmark = pytest.mark.xdist_group("one build")
+
 PACKAGE = "hiredis==3.4.2"  # holds hiredis 1.4.0
 PROGRAMS = ["test_redis_reply", "test_redis_redis", "test_redis_links", "test_redis_calls"]
 PARTS = ["alloc", "async", "hiredis", "net", "read", "sds", "sockcompat"]
@@ -72,7 +74,7 @@ def build(tmp_path_factory):
     environment = {**os.environ, "PKG_CONFIG_PATH": str(prefix)}
     launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
     run("cmake", "-S", ROOT, "-B", folder / "build", "-G", "Ninja", "-DCMAKE_C_COMPILER=gcc",
-        "-DRK_BINDINGS=OFF", *launcher, env=environment)
+        "-DRK_BINDINGS=OFF", "-DCMAKE_BUILD_TYPE=Debug", *launcher, env=environment)
     run("cmake", "--build", folder / "build", "--target", *PROGRAMS, "redis_probe", "rukund",
         env=environment)
     return folder / "build"

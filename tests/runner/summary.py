@@ -60,5 +60,6 @@ def report(verdicts: dict[str, Verdict], resumed: set[str], left_out: list[Step]
     failed = [step for step, verdict in verdicts.items() if verdict.has_failed]
     section("errors", [line for step in failed for line in errors(logs / f"{step}.log")])
     section("failed tests", [line for step in failed for line in failed_tests(step, tests[step])])
+    section("to repeat only what failed", [" ".join(["./dev test", *failed])] if failed else [])
     counts = collections.Counter(test.outcome for step in tests for test in tests[step])
     print(f"\n{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")

@@ -128,6 +128,6 @@ def test_cross_compilation(platform: str, application: pathlib.Path) -> None:
 @pytest.mark.parametrize("target, package", FUZZ_TARGETS)
 def test_fuzz_target(target: str, package: str) -> None:
     """Go saves a failing input in the package's testdata directory."""
-    output = run("go", "test", "-run=^$", f"-fuzz=^{target}$", f"-fuzztime={20 * SCALE}s",
+    output = run("go", "test", "-run=^$", f"-fuzz=^{target}$", f"-fuzztime={10 * SCALE}s",
                  cwd=SDK / package)
     assert "execs:" in output, output

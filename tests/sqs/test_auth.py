@@ -10,7 +10,7 @@ import pytest
 from botocore.awsrequest import AWSRequest
 
 from harness.authority import Authority
-from harness.rukun_cluster import BUILD, ENGINE, RUKUND, SPREAD, Rpc, RpcError, wait_until
+from harness.rukun_cluster import BUILD, RUKUND, SPREAD, Rpc, RpcError, wait_until
 from harness.signing import (KEY, OTHER_KEY, ROOT_TOKEN, Signed, admin, make_token, native, pair_of,
                              secure_flags, sign, start, write)
 
@@ -338,7 +338,7 @@ def test_a_node_does_not_start_with(tmp_path, flags, text):
 
 
 @slow
-@pytest.mark.skipif(ENGINE != "embedded", reason="only the embedded engine has backups")
+@pytest.mark.embedded("only the embedded engine has backups")
 def test_a_restored_cluster_needs_the_key_file(fresh, tmp_path):
     flags = secure_flags(tmp_path)
     node = start(fresh(size=1, flags=flags))["n1"]

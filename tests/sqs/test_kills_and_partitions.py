@@ -135,7 +135,6 @@ class Workload:
 
 def kill_redis(run):
     redis = run.cluster.redis.own
-    redis("CONFIG", "REWRITE")  # saves the nodes' user
     redis.kill()
     run.sleep(0.5, 1)
     redis.start()
@@ -189,7 +188,7 @@ def test_kills(fresh, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(ENGINE not in ("embedded", "redis"), reason="it starts its own Redis server")
+@pytest.mark.engines("embedded", "redis", reason="it starts its own Redis server")
 def test_partitions(tmp_path):
     faults.need_network()
     kinds = [cut_each_node, faults.kill_leader, faults.cut_hearing, faults.cut_bridge]

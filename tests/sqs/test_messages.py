@@ -11,6 +11,7 @@ import uuid
 
 import pytest
 
+from harness.engine_markers import OWN_REDIS
 from harness.rukun_cluster import MSGPACK, wait_until
 from harness.signing import make_token, pair_of
 from harness.sqs_client import Client, SqsError
@@ -350,10 +351,9 @@ def test_receive_attempt_ids_cannot_fill_the_idempotency_records(fresh, name):
         assert len(fifo.receive(ReceiveRequestAttemptId="last")) == 0  # it was not stored
 
 
+@pytest.mark.engines(*OWN_REDIS, reason="reads the keys of its Redis server")
 def test_redis_keeps_idempotency_records_for_about_a_minute(cluster, sqs, queue, fifo):
-    redis = cluster.redis and cluster.redis.own
-    if redis is None:
-        pytest.skip("needs a single Redis server")
+    redis = cluster.redis.own
     client = sqs.at(cluster["n1"], headers={"amz-sdk-invocation-id": str(uuid.uuid4())})
     client.SendMessage(QueueUrl=queue.url, MessageBody="a")
     fifo.send("a", "g")

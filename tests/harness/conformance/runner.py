@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import concurrent.futures
 import dataclasses
+import fcntl
 import functools
+import json
+import os
 import pathlib
 from collections.abc import Callable, Sequence
 
@@ -20,6 +23,18 @@ class Outcome:
     log: str = ""
 
 
+def build_once(driver: Driver, directory: pathlib.Path) -> Launch:
+    """The first process to ask builds the driver. Others with the same directory reuse it."""
+    (directory / driver.name).mkdir(parents=True, exist_ok=True)
+    with open(directory / f"{driver.name}.json", "a+") as record:
+        fcntl.flock(record, fcntl.LOCK_EX)
+        if record.seek(0, os.SEEK_END) == 0:
+            json.dump(driver.build(directory / driver.name), record)
+        record.seek(0)
+        command, environment = json.load(record)
+    return command, environment
+
+
 class Runner:
     """Keeps one process per driver for all scenarios."""
 
@@ -33,9 +48,8 @@ class Runner:
         """Raises the build's error every time."""
         if driver.name not in self._builds:
             build = self._builds[driver.name] = concurrent.futures.Future()
-            (self._directory / driver.name).mkdir()
             try:
-                build.set_result(driver.build(self._directory / driver.name))
+                build.set_result(build_once(driver, self._directory))
             except Exception as error:
                 build.set_exception(error)
         return self._builds[driver.name].result()
