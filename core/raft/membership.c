@@ -65,7 +65,7 @@ void rk_raft_switch_tracker(struct rk_raft *raft, const struct rk_raft_tracker *
     raft->is_learner = self != NULL && self->is_learner;
     if (raft->role != RK_RAFT_LEADER) return;
     if (self == NULL || raft->is_learner) {
-        if (raft->options.step_down_on_removal)
+        if (raft->options.step_down_on_removal && !RK_MUTANT(removed_leads))
             rk_raft_become_follower(raft, raft->term, RK_RAFT_NONE);
         return;
     }

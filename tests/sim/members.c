@@ -273,6 +273,11 @@ static void view_fits(struct sim_node *node, uint32_t id, uint64_t applied)
     rk_raft_conf(node->host->shard->groups[id]->raft, &of_raft);
     /* Raft may have a snapshot that the host takes in its next turn. */
     if (rk_raft_has_ready(node->host->shard->groups[id]->raft)) of_raft = *have;
+    /* A leader with a slow disk applies entries before they reach its log. The model reads
+     * those from a follower, once that has learned of the commit. */
+    if (applied > sim->histories[id].conf_seen &&
+        applied > rk_entry_log_last(node->host->shard->groups[id]->log))
+        return;
     if (want == NULL || (conf_is(sim, have, want) && conf_is(sim, &of_raft, want))) return;
     sim_fail(sim,
              "%s group %u at entry %" PRIu64 ": voters %" PRIx64 "/%" PRIx64

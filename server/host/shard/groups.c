@@ -119,7 +119,7 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     options->check_quorum = true;
     options->pre_vote = true;
     options->early_vote = true;
-    options->step_down_on_removal = !RK_MUTANT(removed_leads);
+    options->step_down_on_removal = true;
     if (shard->uncommitted_bytes != 0)
         options->max_uncommitted_bytes = shard->uncommitted_bytes;
     uint64_t window = shard->memory_bytes / WINDOW_DIVISOR;
