@@ -67,6 +67,7 @@ sqsall         $limit all front build
 sqsclients     $limit all front build
 releasedall    $limit all front build
 frameworks     $limit all front build
+celery         $limit all front build
 kubernetes     $limit all front build
 docker         $limit all front build
 arm64          $limit all front build build-arm64
@@ -269,7 +270,12 @@ step_arm64() {
 }
 
 frameworks=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks}
-step_frameworks() { RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/frameworks; }
+celery_suite=tests/frameworks/test_suites.py::test_celery
+step_celery() { RUKUN_FRAMEWORKS_DIR=$frameworks dist=loadgroup run_pytest "$celery_suite"; }
+
+step_frameworks() {
+    RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/frameworks --deselect "$celery_suite"
+}
 
 step_releasedall() {
     RUKUN_FRAMEWORKS_DIR=$frameworks tests/released/suites "$build" --changed --jobs "$workers"

@@ -33,6 +33,7 @@ jobs:
           - sqsclients
           - releasedall
           - frameworks
+          - celery
           - kubernetes
           - docker
           - arm64

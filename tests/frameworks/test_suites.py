@@ -18,6 +18,7 @@ LEFT_OUT = ["test_failover_switches_to_alternate_url"]
 SLOW = "test_revoked_by_headers_complex_canvas"
 
 CELERY_FILES = ["canvas", "group_chains", "tasks", "inspect", "worker"]
+CELERY_SHARDS = 6  # The tests mostly sleep, so that many can run at once.
 # These read the Redis backend's own keys and pub/sub channels.
 REDIS_INTERNALS = ["test_task_redis_result_backend", "test_redis_subscribed_channels_leak",
                    "test_chord_on_error"]
@@ -101,20 +102,20 @@ def names(said, *verdicts):
     return {name for name, verdict in ended.items() if verdict in verdicts}
 
 
-def test_celery(folder, environment, redis, results):
+@pytest.mark.parametrize("shard", range(CELERY_SHARDS))
+def test_celery(folder, environment, redis, results, tmp_path, shard):
     """Each system is the broker and the result backend. No test fails on Rukun alone."""
     # Many tests use Redis as a scratchpad, and skip unless the backend's name starts with "redis".
-    (folder / "known").mkdir(exist_ok=True)
-    (folder / "known/sitecustomize.py").write_text(
+    (tmp_path / "sitecustomize.py").write_text(
         "import kombu_rukun\nfrom celery.app.backends import BACKEND_ALIASES\n"
         "BACKEND_ALIASES['redis-like'] = BACKEND_ALIASES['rukun']\n")
-    shutil.copy(HERE / "celery_waits.py", folder / "known")
-    cluster = f"rukun://{environment['RUKUN_ENDPOINTS']}/suite"
+    cluster = f"rukun://{environment['RUKUN_ENDPOINTS']}/suite{shard}"
     running = [begin(folder, environment | {
         "KIND": kind, "TEST_BROKER": broker, "TEST_BACKEND": backend, "REDIS_HOST": "127.0.0.1",
         "REDIS_PORT": str(port), "PATH": f"{folder}/environment/bin:{environment['PATH']}",
-        "PYTHONPATH": f"{folder}/known:{environment['PYTHONPATH']}"},
+        "PYTHONPATH": f"{tmp_path}:{environment['PYTHONPATH']}"},
         "-m", "pytest", "-v", "-p", "celery.contrib.pytest", "-p", "celery_waits",
+        "-p", "shards", f"--shard={shard}/{CELERY_SHARDS}",
         *(f"t/integration/test_{name}.py" for name in CELERY_FILES),
         "-k", " and ".join(f"not {name}" for name in (SLOW, AMQP_ONLY, RACY, *REDIS_INTERNALS)),
         cwd=folder / f"celery-{VERSIONS['celery']}")
