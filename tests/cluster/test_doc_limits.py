@@ -78,8 +78,8 @@ def from_constants():
         "Data groups": setting("groups"),
         "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
         "Memory use for new locks": [constant(pressure, "FULL_PERCENT")],
-        "Retained records": constants("server/host/shard/account.c")(
-            "RECORDS_PERCENT", "RECORDS_WITH_QUOTAS_PERCENT"),
+        "Retained records": constants("core/admission/admission.c")(
+            "MOST_PERCENT", "LEAST_PERCENT"),
         "Minimum free disk space": setting("reserve_bytes")[:1],
         "RPC connections": setting("max_connections")[:1],
         "Requests in flight per RPC": setting("max_in_flight")[:1],
