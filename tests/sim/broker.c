@@ -3,9 +3,19 @@
 
 #include "base/assert.h"
 
+enum { FAILED_DELIVERIES = 8 };
+
 static void call(void *context, uint64_t number, const struct rk_request *request)
 {
     const struct sim_node *node = context;
+    if (node->sim->expected == SIM_RELAY_DELIVERY_FAILS && request->op == RK_OP_DELIVER &&
+        rk_slice_is_equal(request->topic, RK_SLICE_LITERAL("fa")) &&
+        node->sim->counts.situations[SIM_RELAY_DELIVERY_FAILS] < FAILED_DELIVERIES) {
+        sim_situation_record(node->sim, SIM_RELAY_DELIVERY_FAILS);
+        rk_broker_reply(node->broker, number,
+                        &(struct rk_reply){.op = request->op, .status = RK_EUNAVAILABLE});
+        return;
+    }
     rk_host_call(node->host, number, request);
 }
 
