@@ -39,7 +39,6 @@ engines        900  default front drivers
 build-clang    2400 full    back
 build-tsan     900  full    back
 build-releases 1800 full    back
-mutants        1200 full    back
 check          1800 full    back
 inventory      600  full    back  build
 rules          600  full    front
@@ -52,6 +51,7 @@ sanitized      1200 full    front build build-clang build-tsan
 upgrades       1500 full    front build build-releases
 build-dist     $limit all back
 build-arm64    $limit all back
+mutants        $limit all back
 planted        $limit all back
 long           $limit all back  build
 clangall       $limit all front build-clang
@@ -120,6 +120,7 @@ default_drivers=c,python,asyncio,lua,go,typescript
 # The longest unit tests. `extended` runs them, and only `clangall` runs them under sanitizers.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
 minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
+minutes+='|test_host_(majority|keeper|fetch_catch_up)'
 minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
 minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
 not_unit='long|bench|fuzz|sim|generative'
@@ -178,7 +179,6 @@ step_engines() {
 step_check() { cmd_check; }
 step_rules() { run_pytest tests/check; }
 step_sdks() { run_pytest tests/sdk -m 'not slow'; }
-step_mutants() { tests/sim/mutants; }
 step_released() { tests/released/run "$build"; }
 step_build-releases() { tests/released/upgrades "$build" --build-only; }
 step_upgrades() { tests/released/upgrades "$build"; }
@@ -244,6 +244,7 @@ step_sanitized() {
 
 # ---- ./dev test --all --------------------------------------------------------------------
 
+step_mutants() { tests/sim/mutants; }
 step_planted() { tests/sim/mutants --slow; }
 step_long() { run_ctest "$build" -L long; }
 step_clangall() { run_ctest "$clang" -R "$minutes"; }

@@ -18,6 +18,7 @@ jobs:
       matrix:
         # The steps of --all in tests/steps.sh. Each one runs the builds that it needs.
         step:
+          - mutants
           - planted
           - long
           - clangall
