@@ -117,7 +117,7 @@ class Root:
         cache = run("ccache", "--get-config", "cache_dir").strip() if shutil.which("ccache") \
             else ""
         environment = {name: value for name, value in os.environ.items()
-                       if not name.startswith(("RUKUN_", "TMPDIR"))}
+                       if not name.startswith(("RUKUN_", "TMPDIR", "PIP_CONSTRAINT"))}
         return run("unshare", "--mount", "--pid", "--fork", "--kill-child",
                    *(["--net"] if own_network else []), "sh", "-ec", ENTER, "sh", self.path, cache,
                    script, env=environment)
