@@ -143,10 +143,10 @@ static void note(struct rk_store *store)
 /* --- those who want to know ---------------------------------------------------------- */
 
 /* Their calls wait for all that changed before them, but not for ever. */
-static void serve_wanted(struct rk_noting *noting)
+static void serve_wanted(struct rk_noting *noting, bool is_wanted)
 {
     if (rk_list_is_empty(&noting->wanted)) return;
-    if (!rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX) return;
+    if (is_wanted && !rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX) return;
     noting->rounds = 0;
     while (!rk_list_is_empty(&noting->wanted)) {
         struct rk_list *link = noting->wanted.next;
@@ -155,12 +155,23 @@ static void serve_wanted(struct rk_noting *noting)
     }
 }
 
+/* Every node samples the totals for its charts with local reads, which must not defeat
+ * NOTE_RATE. They wait for one round at that rate. */
+static bool needs_all_changes(const struct rk_noting *noting)
+{
+    rk_list_each (link, &noting->wanted)
+        if (RK_CONTAINER(link, struct rk_ask, link)->request.consistency !=
+            RK_CONSISTENCY_LOCAL)
+            return true;
+    return false;
+}
+
 static void take_changed(struct rk_store *store)
 {
     struct rk_noting *noting = &store->queues->noting;
     uint64_t now = rk_store_now();
     uint64_t full_ms = noting->burst_full_ms > now ? noting->burst_full_ms : now;
-    bool is_wanted = !rk_list_is_empty(&noting->wanted);
+    bool is_wanted = needs_all_changes(noting);
     noting->next_ms = now + NOTE_MS;
     noting->asking++; /* so that no answer is the last one before all have begun */
     for (int i = 0; i < NOTE_TOPICS && !rk_list_is_empty(&noting->changed); i++) {
@@ -173,8 +184,7 @@ static void take_changed(struct rk_store *store)
         rk_list_remove(&topic->changed);
         if (!rk_topic_note(store, topic->name, false)) break;
     }
-    noting->is_behind = !rk_list_is_empty(&noting->changed);
-    serve_wanted(noting);
+    serve_wanted(noting, is_wanted);
     noting->asking--;
     go_on(store);
 }
@@ -206,10 +216,7 @@ void rk_figures_start(struct rk_ask *call)
 {
     struct rk_store *store = call->store;
     struct rk_noting *noting = &store->queues->noting;
-    /* Every node samples the totals for its charts, which must not defeat NOTE_RATE. */
-    bool may_lag = noting->is_behind && call->request.consistency == RK_CONSISTENCY_LOCAL;
-    if (may_lag ||
-        (rk_list_is_empty(&noting->changed) && noting->count == 0 && !is_busy(noting))) {
+    if (rk_list_is_empty(&noting->changed) && noting->count == 0 && !is_busy(noting)) {
         rk_figures_read(call);
         return;
     }

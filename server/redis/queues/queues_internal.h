@@ -66,7 +66,6 @@ struct rk_noting {
     uint64_t burst_full_ms; /* from then on, a whole burst of topics may be read again */
     uint32_t rounds;        /* that were not enough for those in wanted */
     uint32_t asking;        /* topics that are being asked */
-    bool is_behind;         /* the last round left changed topics */
     bool is_noting;         /* their lines are being written */
     uint64_t missing;       /* topics of which Redis has no line yet */
     struct rk_arena arena;
