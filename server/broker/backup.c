@@ -5,11 +5,12 @@
  * backup therefore takes a lease in group 0 first, and the relay trims an outbox only after
  * it has seen that no lease existed when the delivery was complete. A message that was
  * trimmed is then in the destination's snapshot. One that is in both is dropped by its
- * watermark. The lease ends after the last snapshot, because the backlog segments that
- * follow may take a long time and do not change. */
+ * watermark. The lease ends once the host has pinned the last snapshot, however slowly the
+ * backup is read. */
 #include "broker/module.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/hash.h"
 
 #include <stdio.h>
@@ -25,26 +26,26 @@ enum phase {
     UNHELD,    /* the cluster's version has no relay, or the snapshots are done */
     ACQUIRING, /* no snapshot is started yet */
     HOLDING,
-    VERIFYING, /* the last bytes wait until the lease is known to have lasted */
-    VERIFIED,
+    VERIFYING, /* the reader waits until the lease is known to have lasted */
     FAILED,
 };
 
 struct backup {
     struct rk_broker *broker;
     enum phase phase;
-    uint64_t lease;   /* its number */
-    uint64_t request; /* in flight, or 0 */
-    uint64_t due_ms;  /* to renew the lease, or to give up starting */
-    struct rk_buf last;
-    bool is_complete; /* `last` ends the backup */
-    const char *failure;
+    uint64_t lease;        /* its number */
+    uint64_t request;      /* in flight, or 0 */
+    uint64_t due_ms;       /* to renew the lease, or to give up starting */
+    enum rk_status status; /* if FAILED */
+    char failure[256];
+    bool has_lease; /* or may have it */
 };
 
 static void fail(struct backup *backup, const char *why)
 {
     backup->phase = FAILED;
-    backup->failure = why;
+    backup->status = RK_EUNAVAILABLE;
+    (void)snprintf(backup->failure, sizeof(backup->failure), "%s", why);
 }
 
 static void on_lease(void *context, const struct rk_reply *reply)
@@ -58,7 +59,7 @@ static void on_lease(void *context, const struct rk_reply *reply)
     else if (backup->phase == ACQUIRING)
         backup->phase = HOLDING;
     else if (backup->phase == VERIFYING)
-        backup->phase = VERIFIED;
+        backup->phase = UNHELD;
 }
 
 /* A TTL of 0 releases the lease. */
@@ -75,6 +76,7 @@ static void send_lease(struct backup *backup, uint64_t ttl_ms)
     rk_broker_cancel(backup->broker, backup->request);
     uint64_t id =
         rk_broker_send(backup->broker, &request, ttl_ms != 0 ? on_lease : NULL, backup);
+    backup->has_lease = ttl_ms != 0;
     backup->request = ttl_ms != 0 ? id : 0;
     backup->due_ms = rk_broker_now(backup->broker) + RENEW_MS;
     if (id == 0 && ttl_ms != 0) fail(backup, "out of memory");
@@ -108,47 +110,40 @@ enum rk_status rk_broker_backup_begin(struct rk_broker *broker, const char *prog
     return RK_OK;
 }
 
+/* Moves through the phases, and appends up to `size` bytes if the phase allows it. */
+static void advance(struct backup *backup, struct rk_buf *out, size_t size, bool *is_done)
+{
+    struct rk_host *host = rk_broker_host(backup->broker);
+    *is_done = false;
+    if (backup->phase == STARTING) start(backup);
+    if (backup->phase == HOLDING && rk_host_backup_has_snapshots(host)) {
+        backup->phase = VERIFYING;
+        send_lease(backup, LEASE_MS);
+    }
+    if (backup->phase == HOLDING || backup->phase == UNHELD) {
+        backup->status = rk_host_backup_read(host, out, size, is_done, backup->failure);
+        if (backup->status != RK_OK) backup->phase = FAILED;
+    }
+    RK_ASSERT(!*is_done || backup->phase == UNHELD);
+    if (backup->has_lease && (backup->phase == UNHELD || backup->phase == FAILED))
+        send_lease(backup, 0);
+}
+
 enum rk_status rk_broker_backup_read(struct rk_broker *broker, struct rk_buf *out,
                                      size_t size, bool *is_done, char *error)
 {
     struct backup *backup = rk_broker_state(broker, &rk_backup_module);
-    struct rk_host *host = rk_broker_host(broker);
-    *is_done = false;
-    if (backup->phase == STARTING) start(backup);
-    if (backup->phase == UNHELD)
-        return rk_host_backup_read(host, out, size, is_done, error);
-    if (backup->phase == HOLDING) {
-        size_t start = out->size;
-        enum rk_status status =
-            rk_host_backup_read(host, out, size, &backup->is_complete, error);
-        if (status != RK_OK || !rk_host_backup_has_snapshots(host)) return status;
-        rk_buf_append(&backup->last, out->data + start, out->size - start);
-        out->size = start;
-        backup->phase = VERIFYING;
-        send_lease(backup, LEASE_MS);
-    }
-    if (backup->phase == VERIFIED) {
-        rk_buf_append_slice(out, rk_buf_slice(&backup->last));
-        backup->phase = UNHELD;
-        send_lease(backup, 0);
-        if (rk_buf_check(&backup->last) == RK_OK && rk_buf_check(out) == RK_OK)
-            *is_done = backup->is_complete;
-        else
-            fail(backup, "out of memory");
-    }
+    advance(backup, out, size, is_done);
     if (backup->phase != FAILED) return RK_OK;
-    (void)snprintf(error, 256, "%s", backup->failure);
-    return RK_EUNAVAILABLE;
+    memcpy(error, backup->failure, sizeof(backup->failure));
+    return backup->status;
 }
 
 void rk_broker_backup_end(struct rk_broker *broker)
 {
     struct backup *backup = rk_broker_state(broker, &rk_backup_module);
-    bool has_lease = backup->phase >= ACQUIRING && rk_broker_is_active(broker);
     backup->phase = IDLE;
-    if (has_lease) send_lease(backup, 0);
-    rk_buf_fini(&backup->last);
-    rk_buf_init(&backup->last);
+    if (backup->has_lease && rk_broker_is_active(broker)) send_lease(backup, 0);
     rk_host_backup_end(rk_broker_host(broker));
 }
 
@@ -165,6 +160,9 @@ void rk_broker_backup_saved(struct rk_broker *broker)
 static uint64_t tick(void *state)
 {
     struct backup *backup = state;
+    bool is_done;
+    if (backup->phase == IDLE) return UINT64_MAX;
+    advance(backup, &(struct rk_buf){0}, 0, &is_done);
     if (backup->phase != HOLDING || backup->request != 0) return UINT64_MAX;
     if (rk_broker_now(backup->broker) >= backup->due_ms) send_lease(backup, LEASE_MS);
     return backup->due_ms;
@@ -180,9 +178,7 @@ static enum rk_status open_backup(void **state, struct rk_broker *broker)
 
 static void close_backup(void *state)
 {
-    struct backup *backup = state;
-    rk_buf_fini(&backup->last);
-    rk_free(backup);
+    rk_free(state);
 }
 
 const struct rk_broker_module rk_backup_module = {

@@ -244,10 +244,11 @@ RK_MUST_CHECK enum rk_status rk_host_backup_begin(struct rk_host *host,
 /* Appends the next bytes to out until it holds about `size`; perhaps nothing: then there
  * are some in a later turn. *is_done after the last ones. Any error ends the backup, and
  * error (256 bytes) says why. RK_EUNAVAILABLE: no majority for 10 s, or no snapshot
- * for 30 s. */
+ * for 30 s. RK_EFULL: the node needs the disk space. The first call starts the snapshots,
+ * which then proceed without the reader. With a size of 0, a call only reports errors. */
 RK_MUST_CHECK enum rk_status rk_host_backup_read(struct rk_host *host, struct rk_buf *out,
                                                  size_t size, bool *is_done, char *error);
-/* Whether the snapshots of all groups have been read, so that only segments remain. */
+/* Whether the snapshots of all groups are pinned, so that the contents are fixed. */
 bool rk_host_backup_has_snapshots(const struct rk_host *host);
 /* Done or given up; nothing if there is none. */
 void rk_host_backup_end(struct rk_host *host);

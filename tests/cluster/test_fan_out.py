@@ -1,6 +1,7 @@
 """Subscriptions, dead_topic, queue.ack with `publish`, and the relay behind them."""
 
 import itertools
+import os
 import socket
 
 import pytest
@@ -373,28 +374,49 @@ def name_in_group(node, stem, group):
     raise AssertionError(f"no name is in group {group}")
 
 
-@pytest.mark.embedded("the data is backed up in Redis")
-def test_a_backup_has_messages_that_move_while_it_is_read(fresh, tmp_path):
-    """The reader stalls between the snapshots of the destination and of the source."""
-    (node,) = fresh(size=1, flags=["--groups", "3"]).wait_ready()
-    copy, filler, source, late = (name_in_group(node, *pair) for pair in
-                                  [("copy", 1), ("filler", 2), ("source", 3), ("late", 3)])
-    for _ in range(24):
-        publish(node, filler, ["x" * 500_000])
-    ok(node, "/queue/configure", topic=copy, messages_max=2)
-    ok(node, "/queue/subscribe", topic=source, to=copy)
-    publish(node, source, range(10))
+def begin_backup(node):
     with socket.socket() as reader:
         reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
         reader.connect(("127.0.0.1", int(node.http.split(":")[1])))
         reader.sendall(b"GET /snapshot HTTP/1.0\r\n\r\n")
-        with reader.makefile("rb") as stream:
-            start = stream.read(200_000)
-            ok(node, "/queue/configure", topic=copy, messages_max=0)
-            wait_until(lambda: ok(node, "/queue/info", topic=copy)["ready"] == 10, what="copies")
-            for topic in (source, late):  # group 0's snapshot is too early for these
-                ok(node, "/queue/subscribe", topic=topic, to="unknown")
-            (tmp_path / "backup").write_bytes((start + stream.read()).split(b"\r\n\r\n", 1)[1])
+        return reader.makefile("rb")
+
+
+@pytest.mark.embedded("the data is backed up in Redis")
+def test_a_stalled_backup_reader_keeps_nothing_in_outboxes(fresh):
+    (node,) = fresh(size=1, flags=["--groups", "1"]).wait_ready()
+    for number in range(24):
+        ok(node, "/cache/put", key=f"k{number}", value="x" * 500_000)
+    ok(node, "/queue/subscribe", topic="source", to="copy")
+    with begin_backup(node) as stream:
+        stream.read(1)
+        publish(node, "source", range(10))
+        drained(node, "source")
+        assert len(stream.read()) > 24 * 500_000
+
+
+@pytest.mark.embedded("the data is backed up in Redis")
+def test_a_backup_has_messages_that_move_while_it_is_read(fresh, tmp_path):
+    """The node stalls between the snapshots of the destination and of the source, because opening
+    the snapshot of the idle group between them blocks."""
+    (node,) = fresh(size=1, flags=["--groups", "3"]).wait_ready()
+    copy, source, late = (name_in_group(node, *pair) for pair in
+                          [("copy", 1), ("source", 3), ("late", 3)])
+    assert node.get("/snapshot").status == 200
+    earlier, pipe = (max(node.data.glob(f"snap/0000{group}-*.snap")) for group in (1, 2))
+    pipe.unlink()
+    os.mkfifo(pipe)
+    ok(node, "/queue/configure", topic=copy, messages_max=2)
+    ok(node, "/queue/subscribe", topic=source, to=copy)
+    publish(node, source, range(10))
+    with begin_backup(node) as stream:
+        wait_until(lambda: set(node.data.glob("snap/00001-*.snap")) - {earlier})
+        ok(node, "/queue/configure", topic=copy, messages_max=0)
+        wait_until(lambda: ok(node, "/queue/info", topic=copy)["ready"] == 10, what="copies")
+        for topic in (source, late):  # group 0's snapshot is too early for these
+            ok(node, "/queue/subscribe", topic=topic, to="unknown")
+        with open(pipe, "r+b", buffering=0):
+            (tmp_path / "backup").write_bytes(stream.read().split(b"\r\n\r\n", 1)[1])
     drained(node, source)
 
     restored = fresh(size=1, flags=["--groups", "3"], start=False)

@@ -85,6 +85,9 @@ enum {
  * pinned already. Replaces the holder's previous pin in the group. Index 0 releases it. */
 void rk_backlog_pin(struct rk_backlog *backlog, uint32_t group, uint32_t holder,
                     uint64_t index);
+/* The size of the holder's pinned files that the group itself no longer needs. */
+uint64_t rk_backlog_pinned_bytes(const struct rk_backlog *backlog, uint32_t group,
+                                 uint32_t holder);
 
 /* --- catch-up and repair ------------------------------------------------------------- */
 

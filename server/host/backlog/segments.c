@@ -284,6 +284,20 @@ void rk_backlog_pin(struct rk_backlog *backlog, uint32_t id, uint32_t holder,
     group_update(group);
 }
 
+uint64_t rk_backlog_pinned_bytes(const struct rk_backlog *backlog, uint32_t id,
+                                 uint32_t holder)
+{
+    const struct rk_backlog_group *group = &backlog->groups[id];
+    uint64_t bytes = 0;
+    for (size_t at = 0; at < group->count; at++) {
+        const struct rk_copy *segment = group->segments[at];
+        if (!segment->is_live && !is_marked(group, segment) &&
+            is_in_snapshot(segment, group->pins[holder]))
+            bytes += segment->file_size;
+    }
+    return bytes;
+}
+
 enum rk_status rk_copy_found(struct rk_backlog *backlog, const struct rk_segment_id *id,
                              bool is_spare)
 {

@@ -1,31 +1,50 @@
 #include "host/files/files_internal.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 
-/* A backup is this node's own snapshots, sent one after the other. Each is one that was
- * made after a majority confirmed where its group is, so what was answered before is in it.
- * What is sent is a file: a slow reader holds nothing up. The segments that the snapshots
- * refer to follow them (backup_segments.c). */
+/* Sends a backup at the pace of its reader: the snapshot files that backup_capture.c has
+ * opened, and then the segments that they refer to (backup_segments.c). */
 
 enum {
-    SETTLE_MS = 20000, /* plus CONFIRM_MS, below the CLI's timeout for a silent node */
-    CONFIRM_MS = 10000,
-    SNAPSHOT_MS = 30000,
-    AWAY_MS = 1000,
+    SETTLE_MS = 20000, /* with the wait for a quorum, below the CLI's timeout for silence */
+    READ_MS = 30000,
     PIECE_SIZE = 256 << 10,
 };
 
-/* Leaves what the transfer lane has to close. */
+/* The transfer lane closes the files. */
+static void release(struct rk_files *files)
+{
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        rk_files_file_end(&files->backup.snapshots[id].file);
+        rk_files_backup_pin(files, id, 0);
+    }
+}
+
+void rk_files_backup_fail(struct rk_files *files, enum rk_status status, const char *format,
+                          ...)
+{
+    struct rk_host_backup *backup = &files->backup;
+    va_list arguments;
+    RK_ASSERT(backup->encoder != NULL && backup->status == RK_OK && status != RK_OK);
+    va_start(arguments, format);
+    (void)vsnprintf(backup->why, sizeof(backup->why), format, arguments);
+    va_end(arguments);
+    backup->status = status;
+    release(files);
+}
+
+/* Keeps the files that the transfer lane has yet to close. */
 static void clear(struct rk_host_backup *backup)
 {
-    rk_files_file_end(&backup->file);
-    struct rk_host_file file = backup->file;
+    struct rk_host_backup empty = {0};
+    for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++)
+        empty.snapshots[id].file = backup->snapshots[id].file;
     rk_free(backup->encoder);
     rk_buf_fini(&backup->piece);
     rk_files_backup_backlog_fini(&backup->backlog);
-    memset(backup, 0, sizeof(*backup));
-    backup->file = file;
+    *backup = empty;
 }
 
 enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program)
@@ -47,76 +66,28 @@ enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program
     return RK_OK;
 }
 
-bool rk_files_backup_has_snapshots(const struct rk_files *files)
-{
-    return files->backup.group > files->loop->group_count;
-}
-
 void rk_files_backup_end(struct rk_files *files)
 {
-    for (uint32_t id = 0; files->backup.encoder != NULL && id <= files->loop->group_count;
-         id++)
-        rk_files_backup_pin(files, id, 0);
-    if (files->backup.encoder != NULL && !files->backup.is_done)
-        files->loop->metrics.backup_failures++;
+    if (files->backup.encoder == NULL) return;
+    files->loop->metrics.backup_failures += !files->backup.is_done;
+    release(files);
     clear(&files->backup);
 }
 
 void rk_files_backup_close(struct rk_files *files)
 {
     clear(&files->backup);
-    rk_files_file_close(&files->backup.file);
+    for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++)
+        rk_files_file_close(&files->backup.snapshots[id].file);
 }
 
-void rk_files_confirmed(struct rk_files *files, const struct rk_raft_read_state *read)
+bool rk_files_backup_is_active(const struct rk_files *files)
 {
-    struct rk_loop *loop = files->loop;
-    struct rk_host_backup *backup = &files->backup;
-    if (backup->request == 0 || backup->request != read->request) return;
-    backup->request = 0;
-    if (read->is_lost) return;
-    backup->is_confirmed = true;
-    backup->moved_ms = rk_loop_now(loop);
-    backup->index = read->index;
-}
-
-struct rk_files_group *rk_files_backup_wanted(struct rk_files *files)
-{
-    const struct rk_host_backup *backup = &files->backup;
-    if (!backup->is_confirmed || backup->id.index != 0 || backup->status != RK_OK)
-        return NULL;
-    struct rk_files_group *group = &files->groups[backup->group];
-    bool is_applied = rk_machine_index(rk_group_machine(group->of)) >= backup->index;
-    bool is_outdated = group->mark_index < backup->index || rk_files_must_rewrite(group);
-    return is_applied && is_outdated ? group : NULL;
-}
-
-/* A large snapshot takes its time, so the time limit is on a lack of progress. */
-void rk_files_backup_notify(struct rk_files *files, enum rk_status status, const char *why)
-{
-    struct rk_host_backup *backup = &files->backup;
-    if (rk_files_backup_wanted(files) == NULL) return;
-    backup->moved_ms = rk_loop_now(files->loop);
-    if (status == RK_OK) return;
-    backup->status = status;
-    (void)snprintf(backup->why, sizeof(backup->why), "group %u: snapshot failed: %.200s",
-                   backup->group, why);
-}
-
-/* Asks for the group's index; again where that was lost on the way. */
-static void ask(struct rk_files *files, struct rk_files_group *group)
-{
-    struct rk_loop *loop = files->loop;
-    struct rk_host_backup *backup = &files->backup;
-    uint64_t now = rk_loop_now(loop);
-    /* A history that began from a backup counts from its first entry on. */
-    if (rk_machine_history(rk_group_machine(group->of)) == 0) return;
-    if (backup->request != 0 && now - backup->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
-        return;
-    uint64_t request = ++loop->read_request;
-    if (rk_raft_read_index(rk_group_raft(group->of), request) != RK_OK) return;
-    backup->request = request;
-    backup->asked_ms = now;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        const struct rk_host_file *file = &files->backup.snapshots[id].file;
+        if (file->is_busy || file->source != NULL) return true;
+    }
+    return files->backup.encoder != NULL;
 }
 
 static enum rk_status header_put(struct rk_files *files, struct rk_buf *out)
@@ -143,58 +114,44 @@ static enum rk_status header_put(struct rk_files *files, struct rk_buf *out)
     return rk_backup_begin(backup->encoder, &header, out);
 }
 
-/* Picks a snapshot that is new enough. RK_EBUSY: there is none yet. */
-static enum rk_status part_begin(struct rk_files *files, struct rk_files_group *group)
+static void read_start(struct rk_files *files, struct rk_backup_snapshot *snapshot,
+                       uint64_t offset)
 {
-    struct rk_host_backup *backup = &files->backup;
-    if (!backup->is_confirmed) {
-        ask(files, group);
-        return RK_EBUSY;
-    }
-    if (group->mark_index < backup->index || rk_files_must_rewrite(group)) return RK_EBUSY;
-    backup->id = (struct rk_snapshot_id){group->id, group->mark_index, group->mark_term};
-    rk_files_backup_pin(files, group->id, group->mark_index);
-    backup->size = backup->taken = 0;
-    backup->check = (struct rk_snapshot_check){0};
-    return RK_OK;
-}
-
-static void part_end(struct rk_host_backup *backup)
-{
-    rk_files_file_end(&backup->file);
-    backup->id.index = 0;
-    rk_buf_reset(&backup->piece);
+    struct rk_host_work *work = &files->works[RK_LANE_TRANSFER];
+    work->transfer = RK_TRANSFER_BACKUP;
+    work->id = snapshot->id;
+    work->offset = offset;
+    work->size = PIECE_SIZE;
+    work->file_size = snapshot->size;
+    rk_files_file_start(files, &snapshot->file, RK_WORK_READ);
 }
 
 bool rk_files_backup_start(struct rk_files *files)
 {
     struct rk_host_backup *backup = &files->backup;
-    struct rk_host_work *work = &files->works[RK_LANE_TRANSFER];
-    if (backup->file.is_busy) return false;
-    if (backup->file.is_stale) {
-        rk_files_file_start(files, &backup->file, RK_WORK_CLOSE);
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        if (!backup->snapshots[id].file.is_stale) continue;
+        rk_files_file_start(files, &backup->snapshots[id].file, RK_WORK_CLOSE);
         return true;
     }
-    bool is_read = backup->size != 0 && backup->taken + backup->piece.size == backup->size;
-    if (backup->id.index == 0 || backup->status != RK_OK || backup->piece.size > 0 ||
-        is_read)
+    uint32_t next = backup->capture.group;
+    if (backup->status != RK_OK) return false;
+    if (next <= files->loop->group_count && backup->snapshots[next].id.index != 0)
+        read_start(files, &backup->snapshots[next], 0);
+    else if (backup->group < next && backup->piece.size == 0)
+        read_start(files, &backup->snapshots[backup->group], backup->taken);
+    else
         return false;
-    work->transfer = RK_TRANSFER_BACKUP;
-    work->id = backup->id;
-    work->offset = backup->taken;
-    work->size = PIECE_SIZE;
-    work->file_size = backup->size;
-    rk_files_file_start(files, &backup->file, RK_WORK_READ);
     return true;
 }
 
 /* A corrupt or truncated file must not leave the node as a complete response. */
-static enum rk_status piece_check(struct rk_host_backup *backup, struct rk_host_work *work)
+static enum rk_status piece_check(struct rk_snapshot_check *check,
+                                  struct rk_host_work *work)
 {
     struct rk_slice piece = rk_buf_slice(&work->block.bytes);
     bool is_last = work->offset + piece.size >= work->file_size;
-    if (rk_snapshot_check_add(&backup->check, piece) == RK_OK &&
-        backup->check.is_complete == is_last)
+    if (rk_snapshot_check_add(check, piece) == RK_OK && check->is_complete == is_last)
         return RK_OK;
     return rk_storage_fail(&work->error, RK_ECORRUPT,
                            "group %u: the snapshot file at index %" PRIu64 " is corrupt",
@@ -203,31 +160,25 @@ static enum rk_status piece_check(struct rk_host_backup *backup, struct rk_host_
 
 void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work)
 {
-    struct rk_loop *loop = files->loop;
     struct rk_host_backup *backup = &files->backup;
-    backup->moved_ms = rk_loop_now(loop);
-    if (work->status == RK_ENOENT &&
-        files->groups[work->id.group].mark_index != work->id.index) {
-        /* A newer one has taken its place before it was open. */
-        part_end(backup);
-        return;
-    }
-    if (work->status == RK_OK) work->status = piece_check(backup, work);
-    if (work->status == RK_ENOENT) work->status = RK_ECORRUPT; /* the log names the file */
     struct rk_files_group *group = &files->groups[work->id.group];
+    struct rk_snapshot_check check = {0};
+    bool is_current = group->mark_index == work->id.index;
+    if (work->offset != 0) check = backup->check;
+    if (work->status == RK_OK) work->status = piece_check(&check, work);
+    if (work->status == RK_ENOENT && is_current) work->status = RK_ECORRUPT;
     bool is_corrupt = work->status == RK_ECORRUPT || work->status == RK_EIO;
-    if (is_corrupt && group->mark_index == work->id.index)
-        rk_files_snapshot_corrupt(group, work->error.message);
-    if (is_corrupt && backup->taken == 0 && !backup->has_retried) {
-        backup->has_retried = true;
-        part_end(backup);
+    if (is_corrupt && is_current) rk_files_snapshot_corrupt(group, work->error.message);
+    if (group->id == backup->capture.group && !rk_files_backup_opened(files, work)) return;
+    if (work->status != RK_OK) {
+        rk_files_backup_fail(files, work->status, "%.190s%s", work->error.message,
+                             is_corrupt ? "; the node rewrites it, so save the backup again"
+                                        : "");
         return;
     }
-    backup->status = work->status;
-    (void)snprintf(backup->why, sizeof(backup->why), "%.190s%s", work->error.message,
-                   is_corrupt ? "; the node rewrites it, so save the backup again" : "");
-    if (work->status != RK_OK) return;
-    backup->size = work->file_size;
+    if (group->id != backup->group) return; /* it is read again in its turn */
+    backup->moved_ms = rk_loop_now(files->loop);
+    backup->check = check;
     rk_buf_fini(&backup->piece);
     backup->piece = work->block.bytes;
     rk_buf_init(&work->block.bytes);
@@ -236,13 +187,13 @@ void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work)
 static enum rk_status piece_take(struct rk_files *files, struct rk_buf *out)
 {
     struct rk_host_backup *backup = &files->backup;
+    struct rk_backup_snapshot *snapshot = &backup->snapshots[backup->group];
     enum rk_status status = RK_OK;
     if (backup->piece.size == 0) return RK_EBUSY;
     if (backup->taken == 0) {
-        if (backup->id.group == 0) status = header_put(files, out);
+        if (backup->group == 0) status = header_put(files, out);
         if (status != RK_OK) return status;
-        rk_backup_part(backup->encoder, backup->id);
-        backup->is_confirmed = false;
+        rk_backup_part(backup->encoder, snapshot->id);
     }
     rk_buf_append_slice(out, rk_buf_slice(&backup->piece));
     if (rk_buf_check(out) != RK_OK ||
@@ -251,11 +202,10 @@ static enum rk_status piece_take(struct rk_files *files, struct rk_buf *out)
     rk_backup_bytes(backup->encoder, rk_buf_slice(&backup->piece));
     backup->taken += backup->piece.size;
     rk_buf_reset(&backup->piece);
-    if (backup->taken < backup->size) return RK_OK;
-    part_end(backup);
-    backup->group++;
-    backup->has_retried = false;
-    if (rk_files_backup_has_snapshots(files)) rk_files_backup_sort(&backup->backlog);
+    if (backup->taken < snapshot->size) return RK_OK;
+    rk_files_file_end(&snapshot->file);
+    snapshot->size = backup->taken = 0;
+    if (++backup->group > files->loop->group_count) rk_files_backup_sort(&backup->backlog);
     return RK_OK;
 }
 
@@ -265,9 +215,7 @@ static enum rk_status step(struct rk_files *files, struct rk_buf *out, bool *is_
     struct rk_loop *loop = files->loop;
     struct rk_host_backup *backup = &files->backup;
     enum rk_status status;
-    if (backup->status != RK_OK)
-        return rk_storage_fail(error, backup->status, "%s", backup->why);
-    if (rk_files_backup_has_snapshots(files)) {
+    if (backup->group > loop->group_count) {
         if (rk_files_backup_has_segments_left(backup))
             return rk_files_backup_segment_take(files, out, error);
         status = rk_backup_end(backup->encoder, out);
@@ -275,24 +223,13 @@ static enum rk_status step(struct rk_files *files, struct rk_buf *out, bool *is_
         loop->metrics.backups += backup->is_done;
         return status;
     }
-    if (rk_files_backup_awaits_repairs(files)) {
-        backup->moved_ms = rk_loop_now(loop);
-        return RK_EBUSY;
-    }
-    status = backup->id.index == 0 ? part_begin(files, &files->groups[backup->group])
-                                   : piece_take(files, out);
+    status = piece_take(files, out);
     uint64_t now = rk_loop_now(loop);
-    if (status != RK_EBUSY) backup->moved_ms = now;
-    bool is_reading = backup->id.index != 0;
-    uint64_t limit_ms = is_reading || backup->is_confirmed ? SNAPSHOT_MS : CONFIRM_MS;
-    if (status == RK_EBUSY && now - backup->moved_ms > limit_ms)
-        return rk_storage_fail(
-            error, RK_EUNAVAILABLE, "group %u: %s", backup->group,
-            is_reading ? "cannot read the snapshot"
-            : backup->is_confirmed
-                ? "timed out waiting for a snapshot: the disk is stalled, or the node is "
-                  "lagging"
-                : "timed out waiting for a quorum to confirm the commit index");
+    if (status != RK_EBUSY || backup->group == backup->capture.group)
+        backup->moved_ms = now;
+    if (now - backup->moved_ms > READ_MS)
+        return rk_storage_fail(error, RK_EUNAVAILABLE, "group %u: cannot read the snapshot",
+                               backup->group);
     return status;
 }
 
@@ -305,17 +242,26 @@ enum rk_status rk_files_backup_read(struct rk_files *files, struct rk_buf *out, 
     enum rk_status status = RK_OK;
     *is_done = false;
     RK_ASSERT(backup->encoder != NULL);
-    /* While the reader was away nothing was waited for. */
     uint64_t now = rk_loop_now(loop);
-    if (backup->has_given && now - backup->read_ms > AWAY_MS) backup->moved_ms = now;
+    if (!backup->capture.is_started) {
+        backup->capture = (struct rk_backup_capture){.is_started = true, .moved_ms = now};
+        loop->has_more = true;
+    }
+    /* A pause of the reader does not count toward the time limits. */
+    if (backup->has_given) {
+        backup->paused_ms += now - backup->read_ms;
+        backup->moved_ms = now;
+    }
     backup->read_ms = now;
     size_t size_before = out->size;
+    if (backup->status != RK_OK)
+        status = rk_storage_fail(&why, backup->status, "%s", backup->why);
     if (rk_node_is_removed(files->node) || loop->is_dead)
         status = rk_storage_fail(&why, RK_EUNAVAILABLE,
                                  "the node is no longer serving; use another node");
     while (status == RK_OK && !*is_done && out->size < size)
         status = step(files, out, is_done, &why);
-    backup->has_given = out->size > size_before;
+    if (size > size_before) backup->has_given = out->size > size_before;
     if (status == RK_OK || status == RK_EBUSY) return RK_OK;
     (void)snprintf(error, 256, "%.255s", why.message);
     return status;

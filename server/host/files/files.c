@@ -25,6 +25,7 @@ enum rk_status rk_files_new(struct rk_files **out, struct rk_loop *loop,
     (void)snprintf(files->snapshot_dir, sizeof(files->snapshot_dir), "%s", dir);
     files->snapshot_bytes = options->snapshot_bytes;
     files->memory_bytes = options->bounds[RK_ROOM_MEMORY];
+    files->reserve_bytes = options->bounds[RK_ROOM_DISK];
     files->side_bytes = options->side_bytes != 0 ? options->side_bytes : SIDE_BYTES;
     files->slice_bytes = options->slice_bytes != 0 ? options->slice_bytes : SLICE_BYTES;
     files->verify_ms = options->verify_ms;
@@ -209,6 +210,7 @@ void rk_files_run(struct rk_files *files)
     rk_files_backlog_run(files);
     rk_files_peaks_note(files);
     rk_files_snapshots_run(files);
+    rk_files_backup_run(files);
     files->loop->is_log_shrinking = rk_files_is_log_shrinking(files);
     if (!files->loop->is_dead) rk_files_transfers_run(files);
 }

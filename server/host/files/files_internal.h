@@ -129,24 +129,40 @@ struct rk_backup_pages {
     struct rk_storage_error *error; /* and why it failed */
 };
 
-/* A backup that is being read from this node: one at a time. */
-struct rk_host_backup {
-    struct rk_backup_encoder *encoder; /* NULL: none */
-    struct rk_host_file file;          /* the group's snapshot */
-    struct rk_snapshot_id id;          /* its; index 0: not there yet */
-    struct rk_buf piece;               /* read and not yet taken */
-    uint64_t size, taken;              /* of the file; size 0: it was not opened yet */
-    struct rk_snapshot_check check;    /* of the bytes read so far */
-    enum rk_status status;             /* of making and reading it */
-    struct rk_backup_backlog backlog;
-    char why[256];
-    uint64_t request; /* read round under way; 0: none */
-    uint64_t asked_ms, moved_ms, read_ms;
-    uint64_t index; /* that the snapshot must contain */
-    uint32_t group;
+/* One group's snapshot in a backup. The open file outlives its removal from the directory.
+ */
+struct rk_backup_snapshot {
+    struct rk_host_file file;
+    struct rk_snapshot_id id; /* index 0: not chosen yet */
+    uint64_t size;            /* of the file; 0: it is not open */
+};
+
+/* The progress of taking and opening a backup's snapshots. */
+struct rk_backup_capture {
+    uint32_t group;   /* the first one whose snapshot is not open yet */
+    uint64_t request; /* the ReadIndex round in progress, or 0 */
+    uint64_t index;   /* that the snapshot must contain */
+    uint64_t asked_ms, moved_ms, measured_ms;
+    bool is_started;
     bool is_confirmed;
     bool has_retried; /* the group's snapshot was corrupt, and was rewritten */
-    bool has_given;   /* the last read returned bytes, so the reader may pause */
+};
+
+/* A backup that is being read from this node: one at a time. */
+struct rk_host_backup {
+    struct rk_backup_snapshot snapshots[RK_HOST_GROUPS_MAX + 1];
+    struct rk_backup_encoder *encoder; /* NULL: none */
+    struct rk_backup_capture capture;
+    uint32_t group;                 /* whose snapshot is being sent */
+    struct rk_buf piece;            /* read and not yet taken */
+    uint64_t taken;                 /* of the file */
+    struct rk_snapshot_check check; /* of the bytes read so far */
+    enum rk_status status;          /* of making and reading it */
+    struct rk_backup_backlog backlog;
+    char why[256];
+    uint64_t moved_ms, read_ms;
+    uint64_t paused_ms; /* the total of the reader's pauses until read_ms */
+    bool has_given;     /* the last read returned bytes, so the reader may pause */
     bool is_done;
     char program[RK_BACKUP_TEXT_MAX];
 };
@@ -273,8 +289,9 @@ struct rk_files {
     struct rk_fs *fs;
     char snapshot_dir[RK_FS_PATH_MAX];
     uint64_t snapshot_bytes, side_bytes, slice_bytes, verify_ms;
-    uint64_t memory_bytes; /* the node's limit; 0: none */
-    double log_factor;     /* the log may take this multiple of the state */
+    uint64_t memory_bytes;  /* the node's limit; 0: none */
+    uint64_t reserve_bytes; /* see --disk-reserve-bytes */
+    double log_factor;      /* the log may take this multiple of the state */
     bool is_memory_short;
     bool may_shed_segments;
     bool has_slices;  /* see rk_host_slice */
@@ -400,12 +417,23 @@ void rk_files_verified(struct rk_files *files, const struct rk_host_work *work);
 
 /* backup.c */
 bool rk_files_backup_start(struct rk_files *files); /* a job, if one is wanted */
+/* Whether a backup is in progress, or still has files to close. */
+bool rk_files_backup_is_active(const struct rk_files *files);
+/* Releases all that the backup holds. The next read returns the error. */
+__attribute__((format(printf, 3, 4))) void rk_files_backup_fail(struct rk_files *files,
+                                                                enum rk_status status,
+                                                                const char *format, ...);
+void rk_files_backup_close(struct rk_files *files);
+void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work);
+
+/* backup_capture.c */
+void rk_files_backup_run(struct rk_files *files);
 /* The group whose snapshot a backup is waiting for, or NULL. */
 struct rk_files_group *rk_files_backup_wanted(struct rk_files *files);
 /* The snapshot being taken made progress (RK_OK) or failed. */
 void rk_files_backup_notify(struct rk_files *files, enum rk_status status, const char *why);
-void rk_files_backup_close(struct rk_files *files);
-void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work);
+/* Takes the result of a snapshot's first read. False: another snapshot will be chosen. */
+bool rk_files_backup_opened(struct rk_files *files, const struct rk_host_work *work);
 
 /* backup_segments.c */
 bool rk_files_has_segments(struct rk_files *files);

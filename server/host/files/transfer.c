@@ -44,7 +44,7 @@ static bool transfer_start(struct rk_files *files, uint32_t at)
 
 static bool have_transfers(const struct rk_files *files)
 {
-    bool is_any = files->backup.encoder != NULL || is_used(&files->backup.file);
+    bool is_any = rk_files_backup_is_active(files);
     for (uint32_t id = 0; id <= files->loop->group_count && !is_any; id++)
         is_any = is_moving(&files->groups[id]);
     return is_any;

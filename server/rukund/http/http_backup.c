@@ -65,10 +65,11 @@ void rk_http_backup_run(struct rk_http *http)
     char error[256] = "";
     bool is_done = false;
     http->is_backup_drained = false;
-    if (in == NULL || rk_stream_pending(rk_http_stream(in)) > 0) return;
+    if (in == NULL) return;
+    size_t size = rk_stream_pending(rk_http_stream(in)) > 0 ? 0 : PIECE_SIZE;
     rk_buf_reset(bytes);
     enum rk_status status =
-        rk_broker_backup_read(http->services->broker, bytes, PIECE_SIZE, &is_done, error);
+        rk_broker_backup_read(http->services->broker, bytes, size, &is_done, error);
     if (status != RK_OK) {
         fail(in, status, error);
         return;

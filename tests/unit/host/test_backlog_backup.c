@@ -170,6 +170,59 @@ static void test_a_slow_backup_keeps_the_segments_that_consumers_emptied(void **
     check_restores(&file);
 }
 
+/* Reads the first bytes of a backup, and then lets consumers empty the topic. */
+static struct cluster *drained_during_backup(struct rk_buf *out)
+{
+    struct cluster *cluster = cluster_filled(1);
+    struct rk_host *host = cluster->nodes[0].host;
+    char error[256];
+    bool is_done;
+    rk_buf_init(out);
+    assert_int_equal(rk_host_backup_begin(host, "test"), RK_OK);
+    while (out->size == 0) {
+        assert_int_equal(rk_host_backup_read(host, out, 1, &is_done, error), RK_OK);
+        cluster_step(cluster);
+    }
+    cluster_run(cluster, 1000);
+    assert_true(rk_host_backup_has_snapshots(host));
+    drain(cluster);
+    cluster_run(cluster, 40000);
+    return cluster;
+}
+
+static void test_the_contents_are_pinned_without_the_reader(void **state)
+{
+    (void)state;
+    struct rk_buf file;
+    struct cluster *cluster = drained_during_backup(&file);
+    backup_finish(cluster, &file);
+    cluster_free(cluster);
+    check_restores(&file);
+}
+
+static void test_a_slow_backup_gives_up_disk_space_that_writes_need(void **state)
+{
+    (void)state;
+    struct rk_buf file;
+    char error[256];
+    struct cluster *cluster = drained_during_backup(&file);
+    struct node *node = &cluster->nodes[0];
+    uint64_t required = rk_host_metrics(node->host)->backlog_required_bytes;
+    uint64_t figures[RK_FIGURE_COUNT] = {[RK_FIGURE_DISK_SIZE] = UINT64_C(1) << 40,
+                                         [RK_FIGURE_DISK_FREE] = required + (1 << 20)};
+    rk_host_set_figures(node->host, figures);
+    cluster_run(cluster, 2000);
+    assert_true(segments_of(node).count >= 3);
+    figures[RK_FIGURE_DISK_FREE] = required + MESSAGES * BODY_SIZE / 2;
+    rk_host_set_figures(node->host, figures);
+    cluster_run(cluster, 2000);
+    assert_int_equal(segments_of(node).count, 0);
+    assert_int_equal(backup_read(cluster, 0, &file, true, error), RK_EFULL);
+    rk_host_backup_end(node->host);
+    cluster_free(cluster);
+    rk_buf_fini(&file);
+}
+
 static void corrupt(struct node *node, char name[RK_BACKLOG_NAME_SIZE])
 {
     char path[RK_FS_PATH_MAX];
@@ -337,6 +390,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_backup_keeps_the_segments_that_consumers_emptied),
+        cmocka_unit_test(test_the_contents_are_pinned_without_the_reader),
+        cmocka_unit_test(test_a_slow_backup_gives_up_disk_space_that_writes_need),
         cmocka_unit_test(test_a_backup_waits_for_the_repair_of_a_segment),
         cmocka_unit_test(test_a_backup_fails_if_no_peer_has_the_segment),
         cmocka_unit_test(test_many_corrupt_segments_fail_only_one_backup),
