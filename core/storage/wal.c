@@ -80,6 +80,7 @@ static enum rk_status put(struct rk_wal *wal, struct rk_buf *buf, uint32_t count
         .oldest = wal->oldest,
         .size = (uint32_t)(buf->size - RK_WAL_BATCH_HEAD),
         .count = count,
+        .allocated = (uint32_t)segment->size,
     };
     size_t padding = (size_t)rk_wal_batch_room(head.size) - buf->size;
     uint8_t *end = rk_buf_extend(buf, padding);
@@ -180,7 +181,7 @@ enum rk_status rk_wal_write(struct rk_wal *wal, struct rk_wal_batch *batch,
 }
 
 /* An empty batch: from now on damage to the one before it is proof of corruption. */
-static enum rk_status write_note(struct rk_wal *wal, struct rk_storage_error *error)
+enum rk_status rk_wal_write_note(struct rk_wal *wal, struct rk_storage_error *error)
 {
     struct rk_buf buf;
     rk_buf_init(&buf);
@@ -212,7 +213,7 @@ static enum rk_status tend(struct rk_wal *wal, bool is_idle, bool *out_more,
     enum rk_status status = RK_OK;
     if (is_idle && is_note_due && (has_room || wal->spare_count > 0)) {
         *out_more = true;
-        status = write_note(wal, error);
+        status = rk_wal_write_note(wal, error);
         if (status != RK_OK) wal->is_failed = true;
         return status;
     }

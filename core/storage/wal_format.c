@@ -71,7 +71,7 @@ void rk_wal_batch_seal(uint8_t *bytes, const struct rk_wal_batch_head *head, uin
     rk_put_u64(bytes + 24, head->oldest);
     rk_put_u32(bytes + 32, head->size);
     rk_put_u32(bytes + 36, head->count);
-    rk_put_u32(bytes + 40, head->flags);
+    rk_put_u32(bytes + 40, head->flags | head->allocated / RK_WAL_SECTOR * RK_WAL_SECTOR);
     rk_put_u32(bytes + 44, rk_crc32c(salt, bytes + 8, 36));
     rk_put_u32(bytes + 4,
                rk_crc32c(salt, bytes + 8, RK_WAL_BATCH_HEAD - 8 + (size_t)head->size));
@@ -88,7 +88,8 @@ bool rk_wal_batch_head_parse(struct rk_wal_batch_head *out, struct rk_slice byte
     out->oldest = rk_take_u64(bytes.data + 24);
     out->size = rk_take_u32(bytes.data + 32);
     out->count = rk_take_u32(bytes.data + 36);
-    out->flags = rk_take_u32(bytes.data + 40);
+    out->flags = rk_take_u32(bytes.data + 40) % RK_WAL_SECTOR;
+    out->allocated = rk_take_u32(bytes.data + 40) - out->flags;
     return true;
 }
 

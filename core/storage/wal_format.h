@@ -57,6 +57,7 @@ struct rk_wal_batch_head {
     uint32_t size;    /* bytes of records */
     uint32_t count;   /* records */
     uint32_t flags;
+    uint32_t allocated; /* the file durably has this size or more; 0 from older writers */
 };
 
 /* The start value of a batch's CRC in this life of a segment file. */

@@ -98,6 +98,9 @@ RK_MUST_CHECK enum rk_status rk_wal_take_items(struct rk_wal *wal,
                                                const struct rk_wal_batch *batch,
                                                struct rk_wal_segment *segment,
                                                struct rk_storage_error *error);
+/* Writes and syncs a batch without records. */
+RK_MUST_CHECK enum rk_status rk_wal_write_note(struct rk_wal *wal,
+                                               struct rk_storage_error *error);
 /* Tells the runs where they are: the batch begins at offset of segment. */
 void rk_wal_place_runs(struct rk_wal_batch *batch, struct rk_wal_segment *segment,
                        uint64_t offset);

@@ -232,7 +232,19 @@ enum rk_status rk_wal_cursor_leftover(const struct rk_wal_cursor *cursor,
     return rk_buf_check(&out->offsets);
 }
 
-/* The last `oldest` that the file's batches give; 0 without a whole batch at its start. */
+/* Older versions do not record a segment's size. With them too, only the first two batches
+ * may extend the file, so any later one shows how large the file was. */
+static uint64_t implied_size(const struct rk_wal_cursor *end, uint64_t first_batch)
+{
+    struct rk_wal_batch_head head;
+    bool has_head = rk_wal_batch_head_parse(&head, rest(end, end->offset), end->salt);
+    if (!has_head || head.sequence != end->next || head.sequence < first_batch + 2)
+        return 0;
+    return end->offset + rk_wal_batch_room(head.size);
+}
+
+/* The last `oldest` that the file's batches give; 0 without a whole batch at its start.
+ * RK_ECORRUPT: the file has lost its end, and with it perhaps acknowledged batches. */
 static enum rk_status last_oldest(const struct rk_wal_scan *scan,
                                   const struct rk_wal_scan_file *file, struct rk_buf *buf,
                                   uint64_t *out, struct rk_storage_error *error)
@@ -244,9 +256,21 @@ static enum rk_status last_oldest(const struct rk_wal_scan *scan,
     struct rk_wal_batch_head head;
     uint64_t offset = 0;
     rk_wal_cursor_init(&cursor, scan, &file->head, rk_buf_slice(buf));
-    while (rk_wal_cursor_next(&cursor, &head, &offset))
+    uint64_t allocated = 0;
+    while (rk_wal_cursor_next(&cursor, &head, &offset)) {
         *out = head.oldest;
-    return RK_OK;
+        allocated = head.allocated;
+    }
+    /* An incomplete opening batch may still have its header. */
+    if (*out == 0 &&
+        rk_wal_batch_head_parse(&head, rest(&cursor, cursor.offset), cursor.salt))
+        allocated = head.allocated;
+    if (allocated == 0) allocated = implied_size(&cursor, file->head.first_batch);
+    if (buf->size >= allocated) return RK_OK;
+    return rk_storage_fail(error, RK_ECORRUPT,
+                           "%s: offset %zu: the file is truncated; it had at least %" PRIu64
+                           " bytes",
+                           file->path, buf->size, allocated);
 }
 
 /* One that was in use once and has no sound head now; NULL: none. */
@@ -304,6 +328,19 @@ static enum rk_status newest_lost(const struct rk_wal_scan *scan, uint32_t to,
                            scan->dir, sequence);
 }
 
+/* Without the file "newest", a file that is too short for a batch may have been the newest
+ * segment. No crash leaves one, because a file gets its name after it is filled. */
+static enum rk_status check_stubs(const struct rk_wal_scan *scan,
+                                  struct rk_storage_error *error)
+{
+    for (uint32_t i = 0; i < scan->count; i++)
+        if (scan->files[i].size < RK_WAL_SEGMENT_HEAD + RK_WAL_BATCH_HEAD)
+            return rk_storage_fail(error, RK_ECORRUPT,
+                                   "%s: offset %" PRIu64 ": the file is truncated",
+                                   scan->files[i].path, scan->files[i].size);
+    return RK_OK;
+}
+
 enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_error *error)
 {
     struct rk_buf buf;
@@ -348,6 +385,8 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
         status = newest_lost(scan, to, noted, error);
         goto out;
     }
+    if (noted == 0) status = check_stubs(scan, error);
+    if (status != RK_OK) goto out;
     scan->from = from;
     scan->to = to;
     scan->has_log = true;

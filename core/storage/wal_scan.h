@@ -53,7 +53,7 @@ RK_MUST_CHECK enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk
                                              const char *dir,
                                              struct rk_storage_error *error);
 void rk_wal_scan_fini(struct rk_wal_scan *scan);
-/* Finds from and to. RK_ECORRUPT: a segment is missing or none is whole. */
+/* Finds from and to. RK_ECORRUPT: a segment is missing or truncated, or none is whole. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan,
                                                struct rk_storage_error *error);
 /* The sequence number that the file "newest" has for the log with this ID, or 0. */

@@ -182,19 +182,21 @@ static enum rk_status ensure_spare(struct rk_wal *wal, struct rk_storage_error *
     return fill_now(wal, error);
 }
 
-/* Appends zeros. The write that uses them also syncs them. */
+/* Appends zeros, and syncs them before a batch records the new size. */
 static enum rk_status extend_spare(struct rk_wal *wal, struct rk_wal_segment *segment,
                                    uint64_t size, struct rk_storage_error *error)
 {
-    while (segment->size < size) {
-        enum rk_status status =
-            wal->fs->pwrite(segment->file, segment->size, wal->zeros, PAGE);
-        if (status != RK_OK)
-            return rk_storage_fail(error, status, "cannot extend %s: %s", segment->path,
-                                   rk_storage_reason(status));
-        segment->size += PAGE;
-        wal->spare_bytes += PAGE;
-    }
+    enum rk_status status = RK_OK;
+    uint64_t end = segment->size;
+    if (end >= size) return RK_OK;
+    for (; status == RK_OK && end < size; end += PAGE)
+        status = wal->fs->pwrite(segment->file, end, wal->zeros, PAGE);
+    if (status == RK_OK) status = wal->fs->datasync(segment->file);
+    if (status != RK_OK)
+        return rk_storage_fail(error, status, "cannot extend %s: %s", segment->path,
+                               rk_storage_reason(status));
+    wal->spare_bytes += end - segment->size;
+    segment->size = end;
     return RK_OK;
 }
 
@@ -252,6 +254,7 @@ static enum rk_status encode_opening(struct rk_wal *wal,
                                                   .oldest = wal->oldest,
                                                   .size = (uint32_t)size,
                                                   .count = count,
+                                                  .allocated = (uint32_t)segment->size,
                                                   .flags = RK_WAL_FLAG_OPENING},
                       segment->salt);
     return RK_OK;
@@ -374,12 +377,16 @@ enum rk_status rk_wal_release(struct rk_wal *wal, uint64_t *out,
     uint64_t cut = unused / 2 / PAGE * PAGE;
     *out = unused - cut;
     if (cut == 0) return RK_OK;
-    enum rk_status status = wal->fs->truncate(current->file, current->size - cut);
+    /* The log records the new size first, or recovery would take the file for corrupt. */
+    current->size -= cut;
+    wal->used_bytes -= cut;
+    *out -= RK_WAL_SECTOR;
+    enum rk_status status = rk_wal_write_note(wal, error);
+    if (status != RK_OK) return status;
+    status = wal->fs->truncate(current->file, current->size);
     if (status == RK_OK) status = wal->fs->datasync(current->file);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "cannot truncate %s: %s", current->path,
                                rk_storage_reason(status));
-    current->size -= cut;
-    wal->used_bytes -= cut;
     return RK_OK;
 }

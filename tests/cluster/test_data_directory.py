@@ -198,3 +198,17 @@ def test_json_output(node, tmp_path):
     assert run("restore", file, "--data", data, code=1)["restored"] is False
     os.truncate(file, 100)
     assert run("verify", file, code=1)["code"] == "corrupt"
+
+
+def test_a_truncated_log_is_corrupt(fresh, tmp_path):
+    (node,) = fresh(size=1, flags=["--groups", "1"]).wait_ready()
+    ok(node, "/quota/set", prefix="acknowledged/", bytes_max=1 << 20)
+    node.stop()
+    log = node.data / "wal/00000001.wal"
+    os.truncate(log, log.read_bytes().index(b"acknowledged/") // 512 * 512)
+    node.start()
+    node.wait_exit(1)
+    assert "the file is truncated" in node.log_text()
+    done = subprocess.run([RUKUND, "recover", node.data, "--drop-corrupt", "--to",
+                           tmp_path / "backup"], capture_output=True, text=True)
+    assert "the end of the log is missing" in done.stdout, done

@@ -33,6 +33,7 @@ struct salvage {
     /* The last missing batch: twice the sequence number of the segment that it precedes, or
      * one more if it is in that segment. */
     uint64_t gap;
+    bool is_truncated; /* the file of the last batch */
 };
 
 /* --- files */
@@ -220,6 +221,7 @@ static enum rk_status segment_take(struct salvage *salvage, const struct file *f
         if (head.sequence > salvage->next) salvage->gap = 2 * file->head.sequence + 1;
         salvage->next = head.sequence + 1;
         salvage->oldest = head.oldest;
+        salvage->is_truncated = salvage->bytes.size < head.allocated;
         salvage->newest = file->head.sequence;
         status = batch_take(salvage, rk_slice_of(bytes + RK_WAL_BATCH_HEAD, head.size));
         at += rk_wal_batch_room(head.size);
@@ -282,7 +284,8 @@ enum rk_status rk_wal_salvage(struct rk_wal_recovered *out, struct rk_wal_losses
             status = segment_take(&salvage, &files[i]);
     for (uint32_t id = 0; status == RK_OK && id < RK_WAL_GROUPS_MAX; id++)
         status = group_end(&out->groups[id], &losses->entry_counts[id]);
-    losses->has_lost_end = rk_wal_newest_read(fs, dir, salvage.id) > salvage.newest;
+    losses->has_lost_end =
+        salvage.is_truncated || rk_wal_newest_read(fs, dir, salvage.id) > salvage.newest;
     losses->has_lost_batches = losses->has_lost_end || salvage.gap > 2 * salvage.oldest;
     rk_buf_fini(&salvage.files);
     rk_buf_fini(&salvage.bytes);

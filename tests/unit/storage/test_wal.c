@@ -370,6 +370,16 @@ static void test_golden_write(void **state)
         rk_fs_read_file(rk_memfs_fs(driver.memfs), &bytes, "wal/00000001.wal", 1 << 20),
         RK_OK);
     assert_true(bytes.size >= GOLDEN_SIZE);
+    /* The first release did not record the file's size, and ignores it. */
+    for (size_t at = RK_WAL_SEGMENT_HEAD; at < GOLDEN_SIZE; at += RK_WAL_SECTOR) {
+        struct rk_wal_batch_head head;
+        uint32_t salt = rk_wal_salt(driver.options.id, 1);
+        assert_true(
+            rk_wal_batch_parse(&head, rk_slice_of(bytes.data + at, RK_WAL_SECTOR), salt));
+        assert_int_equal(rk_take_u32(bytes.data + at + 40), bytes.size + head.flags);
+        head.allocated = 0;
+        rk_wal_batch_seal(bytes.data + at, &head, salt);
+    }
     bool is_same = sizeof(golden_head) == GOLDEN_SIZE &&
                    memcmp(bytes.data, golden_head, GOLDEN_SIZE) == 0;
     if (!is_same)

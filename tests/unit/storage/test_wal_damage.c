@@ -3,6 +3,8 @@
 
 #include "base/alloc.h"
 #include "storage/inspect.h"
+#include "storage/wal_private.h"
+#include "storage/wal_release.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -276,6 +278,106 @@ static void test_flip_under_way(void **state)
     driver_fini(&driver);
 }
 
+/* Opens a copy of the log in which one file is cut to `size` bytes. */
+static enum rk_status open_truncated(struct driver *driver, const char *path, uint64_t size)
+{
+    struct rk_memfs *intact = driver->memfs;
+    struct rk_file *file = NULL;
+    driver->memfs = rk_memfs_clone(intact);
+    struct rk_fs *fs = rk_memfs_fs(driver->memfs);
+    assert_int_equal(fs->open(fs, &file, path, RK_FS_WRITE), RK_OK);
+    assert_int_equal(fs->truncate(file, size), RK_OK);
+    fs->close(file);
+    enum rk_status status = driver_open(driver, NULL);
+    driver_close(driver);
+    rk_memfs_free(driver->memfs);
+    driver->memfs = intact;
+    return status;
+}
+
+static void test_any_truncation_of_the_newest_segment_is_corruption(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct driver driver;
+        uint64_t room;
+        fill(&driver, seed, 40);
+        assert_int_equal(driver_open(&driver, NULL), RK_OK);
+        if (seed % 2 == 0) assert_int_equal(rk_wal_release(driver.wal, &room, NULL), RK_OK);
+        const struct rk_wal_segment newest = *rk_wal_current(driver.wal);
+        driver_close(&driver);
+        for (uint64_t size = 0; size < newest.size; size += RK_WAL_SECTOR / 4)
+            assert_int_equal(open_truncated(&driver, newest.path, size), RK_ECORRUPT);
+        assert_int_equal(open_truncated(&driver, newest.path, newest.size), RK_OK);
+        driver_fini(&driver);
+    }
+}
+
+static void test_a_truncated_batch_of_an_older_version(void **state)
+{
+    (void)state;
+    struct driver driver;
+    struct rk_wal_batch_head head;
+    uint8_t sector[RK_WAL_SECTOR];
+    driver_init(&driver, 5);
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    for (int i = 0; i < 2; i++) {
+        driver_append(&driver, 0, 1, 1, 200);
+        assert_int_equal(driver_write(&driver), RK_OK);
+    }
+    const struct rk_wal_segment segment = *rk_wal_current(driver.wal);
+    for (uint64_t at = RK_WAL_SEGMENT_HEAD; at < driver.wal->offset; at += sizeof(sector)) {
+        assert_int_equal(rk_fs_read_full(segment.file, at, sector, sizeof(sector)), RK_OK);
+        assert_true(
+            rk_wal_batch_parse(&head, rk_slice_of(sector, sizeof(sector)), segment.salt));
+        head.allocated = 0;
+        rk_wal_batch_seal(sector, &head, segment.salt);
+        assert_int_equal(driver.wal->fs->pwrite(segment.file, at, sector, sizeof(sector)),
+                         RK_OK);
+    }
+    driver_close(&driver);
+    assert_int_equal(open_truncated(&driver, segment.path, 1536 + 100), RK_ECORRUPT);
+    assert_int_equal(open_truncated(&driver, segment.path, 8192),
+                     RK_OK); /* as on a full disk */
+    driver_fini(&driver);
+}
+
+/* A full disk makes the log shorten one segment and extend the next. */
+static enum rk_status resize_segments(struct driver *driver)
+{
+    uint64_t room;
+    enum rk_status status = rk_wal_release(driver->wal, &room, NULL);
+    rk_memfs_set_capacity(driver->memfs, rk_memfs_used(driver->memfs) + (60 << 10));
+    for (int i = 0; status == RK_OK && i < 2; i++) {
+        driver_append(driver, 0, 1, 1, 20000);
+        status = rk_wal_allocate(driver->wal, &driver->batch, NULL);
+        if (status == RK_OK) status = driver_write(driver);
+    }
+    return status;
+}
+
+static void test_a_crash_while_resizing_is_no_truncation(void **state)
+{
+    (void)state;
+    enum { SEEDS = 16 };
+    enum rk_status status = RK_EIO;
+    for (uint64_t run = SEEDS; status != RK_OK; run++) {
+        struct driver driver;
+        assert_true(run < 100 * SEEDS);
+        driver_init(&driver, run);
+        driver.options.segment_first = driver.options.segment_later = 64 << 10;
+        assert_int_equal(driver_open(&driver, NULL), RK_OK);
+        rk_memfs_crash_at(driver.memfs, rk_memfs_op_count(driver.memfs) + run / SEEDS);
+        status = resize_segments(&driver);
+        driver_close(&driver);
+        rk_memfs_crash_at(driver.memfs, 0);
+        rk_memfs_restart(driver.memfs, RK_MEMFS_CRASH_RANDOM);
+        assert_int_equal(driver_open(&driver, NULL), RK_OK);
+        driver_check(&driver, true);
+        driver_fini(&driver);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +387,9 @@ int main(void)
         cmocka_unit_test(test_a_torn_segment_proves),
         cmocka_unit_test(test_missing_segment),
         cmocka_unit_test(test_flip_under_way),
+        cmocka_unit_test(test_any_truncation_of_the_newest_segment_is_corruption),
+        cmocka_unit_test(test_a_truncated_batch_of_an_older_version),
+        cmocka_unit_test(test_a_crash_while_resizing_is_no_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
