@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+enum { REPORT_S = 30 };
+
 #if (defined(__GLIBC__) || defined(__APPLE__)) && !defined(RK_PORTABLE)
 #include <execinfo.h>
 
@@ -20,6 +22,7 @@ static void print_backtrace(void) {}
 
 void rk_assert_failed(const char *condition, const char *file, int line)
 {
+    (void)alarm(REPORT_S); /* ends the process even if standard error is blocked */
     fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, condition);
     fflush(stderr);
     print_backtrace();

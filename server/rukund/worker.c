@@ -9,6 +9,8 @@
 #include "rukund/protocols.h"
 #include "rukund/remedy.h"
 #include "rukund/rpc/rpc.h"
+#include "rukund/sys/log_output.h"
+#include "rukund/sys/stop.h"
 #include "rukund/sys/zoneinfo.h"
 #include "storage/reserve.h"
 
@@ -139,6 +141,7 @@ static void io_fatal(void *context, enum rk_status status, const char *text)
     if (status == RK_EFULL) say_free_space(worker);
     /* An entry of a newer version needs an upgrade, not a recovery. */
     if (status != RK_EUNSUPPORTED) rk_crash_loop_dying();
+    rk_log_output_flush();
     /* At once: nothing that was not durable may be acknowledged any more. */
     _exit(70);
 }
@@ -175,10 +178,9 @@ static void on_alarm(void *context)
     rk_reactor_touch(&worker->reactor);
 }
 
-static void on_signal(evutil_socket_t number, short what, void *context)
+static void on_signal(void *context, int number)
 {
     struct rk_worker *worker = context;
-    (void)what;
     if (worker->reactor.is_stopping) {
         rk_log_line(&worker->log, RK_LOG_WARN,
                     "received a second stop signal; exiting immediately");
@@ -298,7 +300,6 @@ static enum rk_status open_host(struct rk_worker *worker)
 
 static enum rk_status open_loop(struct rk_worker *worker)
 {
-    static const int signals[2] = {SIGTERM, SIGINT};
     static const char *const names[RK_HOST_LANES] = {"snapshot", "transfer", "background",
                                                      "backlog-read", "backlog-write"};
     worker->reactor.base = event_base_new();
@@ -332,12 +333,9 @@ static enum rk_status open_loop(struct rk_worker *worker)
                                    worker->reactor.base, names[i], worker, on_work_done});
     if (status == RK_OK)
         status = rk_converter_new(&worker->services.converter, worker->reactor.base);
-    for (int i = 0; status == RK_OK && i < 2; i++) {
-        worker->signals[i] =
-            evsignal_new(worker->reactor.base, signals[i], on_signal, worker);
-        if (worker->signals[i] == NULL || evsignal_add(worker->signals[i], NULL) != 0)
-            status = RK_ENOMEM;
-    }
+    if (status == RK_OK)
+        status = rk_stop_new(&worker->stop, worker->reactor.base, &worker->log, on_signal,
+                             worker);
     return status;
 }
 
@@ -547,8 +545,8 @@ static void close_all(struct rk_worker *worker)
     rk_crash_loop_stop();
     if (worker->host != NULL) rk_host_close(worker->host);
     rk_alarm_close(&worker->alarm);
-    for (int i = 0; i < 2; i++)
-        if (worker->signals[i] != NULL) event_free(worker->signals[i]);
+    rk_log_line(&worker->log, RK_LOG_INFO, "stopped");
+    rk_stop_free(worker->stop);
     if (worker->reactor.dns != NULL) evdns_base_free(worker->reactor.dns, 0);
     if (worker->reactor.base != NULL) {
         (void)event_base_loop(worker->reactor.base, EVLOOP_NONBLOCK); /* deferred frees */
@@ -563,7 +561,6 @@ static void close_all(struct rk_worker *worker)
     rk_buf_fini(&worker->documents.slots_text);
     rk_buf_fini(&worker->reply_buf);
     rk_memory_close(&worker->memory);
-    rk_log_line(&worker->log, RK_LOG_INFO, "stopped");
     rk_log_fini(&worker->log);
 }
 
@@ -571,6 +568,7 @@ int rk_worker_run(const struct rk_config *config)
 {
     struct rk_worker worker;
     rk_worker_init(&worker, config);
+    rk_log_output_start();
     rk_memory_open(&worker.memory, config->memory_bytes);
     (void)signal(SIGPIPE, SIG_IGN);
     worker.listeners = rk_listeners_new(&worker.services);
@@ -584,5 +582,6 @@ int rk_worker_run(const struct rk_config *config)
                    rk_worker_open_services(&worker) == RK_OK && open_listeners(&worker);
     if (is_open) rk_worker_loop(&worker);
     close_all(&worker);
+    rk_log_output_flush();
     return is_open ? 0 : 1;
 }

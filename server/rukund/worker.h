@@ -19,7 +19,7 @@ struct rk_worker {
 
     struct rk_reactor reactor;
     struct rk_alarm alarm;
-    struct event *signals[2];
+    struct rk_stop *stop;
     struct rk_streams streams;
     struct rk_buffers buffers;
     struct rk_answers_all answers;

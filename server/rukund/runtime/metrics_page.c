@@ -132,6 +132,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     for (int i = 0; i < 4; i++)
         rk_buf_printf(out, "rukun_log_lines_total{level=\"%s\"} %llu\n", levels[i],
                       (unsigned long long)services->log->lines[i]);
+    rk_metrics_print_one(out, "rukun_log_dropped_lines_total", services->log->drops);
     const struct rk_machine *settings = rk_host_machine(services->host, 0);
     if (settings != NULL && engine->ops->no_backup_reason == NULL)
         rk_metrics_print_one(out, "rukun_last_backup_timestamp_seconds",

@@ -2,11 +2,11 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "rukund/sys/thread.h"
 
 #include <errno.h>
 #include <event2/event.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -78,13 +78,8 @@ enum rk_status rk_background_new(struct rk_background **out,
     (void)pthread_cond_init(&background->signal, NULL);
     (void)pthread_mutex_init(&background->mutex, NULL);
 
-    sigset_t all, before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&background->thread, NULL, run_thread, background);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error != 0) goto fail;
-    (void)pthread_setname_np(background->thread, options->name);
+    if (!rk_thread_start(&background->thread, options->name, run_thread, background))
+        goto fail;
     *out = background;
     return RK_OK;
 

@@ -1,5 +1,8 @@
 #include "rukund/sys/crash_loop.h"
 
+#include "rukund/sys/log_output.h"
+#include "rukund/sys/thread.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -95,6 +98,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     (void)context;
     handlers_restore();
     rk_crash_loop_dying();
+    rk_log_output_flush();
     if (info->si_code <= 0) (void)raise(number);
 }
 
@@ -122,17 +126,6 @@ static void *record_slow_entries(void *context)
     }
     if (recorded != 0) (void)slot_write(SLOT_SLOW, 0);
     return NULL;
-}
-
-static void thread_start(void)
-{
-    sigset_t all, before;
-    (void)sem_init(&watch.stop, 0, 0);
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    watch.has_thread = pthread_create(&watch.thread, NULL, record_slow_entries, NULL) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (watch.has_thread) (void)pthread_setname_np(watch.thread, "crash-watch");
 }
 
 static void data_quote(const char *data)
@@ -184,7 +177,9 @@ void rk_crash_loop_watch(struct rk_log *log, const char *data, const uint64_t *a
                      RK_LOG_TEXT("file", path), RK_LOG_TEXT("reason", strerror(errno)));
     watch.applying = applying;
     handlers_install();
-    thread_start();
+    (void)sem_init(&watch.stop, 0, 0);
+    watch.has_thread =
+        rk_thread_start(&watch.thread, "crash-watch", record_slow_entries, NULL);
 }
 
 void rk_crash_loop_stop(void)

@@ -1,10 +1,10 @@
 #include "rukund/sys/log.h"
 
 #include "rukund/sys/hide.h"
+#include "rukund/sys/log_output.h"
 
 #include <stdio.h>
 #include <time.h>
-#include <unistd.h>
 
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
@@ -90,11 +90,13 @@ void rk_log_write(struct rk_log *log, enum rk_log_level level, const char *messa
     append_field(log, &(struct rk_log_field)RK_LOG_TEXT("msg", message));
     for (size_t i = 0; i < count; i++)
         append_field(log, &fields[i]);
+    const struct rk_log_field gap =
+        RK_LOG_NUMBER("dropped_lines", log->drops - log->reported_drops);
+    if (gap.number != 0) append_field(log, &gap);
     rk_buf_append_string(line, log->is_json ? "}\n" : "\n");
     rk_hide_text(line->data, line->size);
-    for (size_t at = 0; at < line->size;) {
-        ssize_t written = write(STDERR_FILENO, line->data + at, line->size - at);
-        if (written <= 0) break;
-        at += (size_t)written;
-    }
+    if (rk_log_output_write(rk_buf_slice(line)))
+        log->reported_drops = log->drops;
+    else
+        log->drops++;
 }

@@ -1,7 +1,7 @@
 /* log.h - structured lines on stderr: logfmt, or one JSON object each.
  *
  * A line has a time, a level, a message that is a constant text, and fields. Loop thread
- * only; a line is one write. */
+ * only; log_output.h writes the lines. */
 #ifndef RK_RUKUND_LOG_H
 #define RK_RUKUND_LOG_H
 
@@ -14,6 +14,7 @@ struct rk_log {
     const char *node;
     struct rk_buf line;
     uint64_t lines[RK_LOG_ERROR + 1]; /* written, by level */
+    uint64_t drops, reported_drops;   /* lines that did not fit into the buffer */
 };
 
 struct rk_log_field {
