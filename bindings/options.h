@@ -45,6 +45,7 @@ struct option {
 
 static const struct option client_options[] = {
     OPTION(rukun_options, endpoints, TEXT),
+    OPTION(rukun_options, cluster, TEXT),
     OPTION(rukun_options, name, TEXT),
     OPTION(rukun_options, token, TEXT),
     OPTION(rukun_options, forward, BOOLEAN),

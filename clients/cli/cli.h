@@ -29,6 +29,7 @@ struct cli {
     cli_option_set given; /* a bit for each option that was; see CLI_HAS */
     bool is_help;
     const char *endpoints;
+    const char *cluster;
     bool is_json; /* -o json */
     bool is_shared;
     uint64_t wait_ms; /* RUKUN_WAIT_FOREVER unless given */

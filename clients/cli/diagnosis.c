@@ -246,7 +246,7 @@ static const struct probe *find_tls_failure(const struct survey *survey)
 bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *err)
 {
     char error[CONNECTION_ERROR_SIZE];
-    struct survey *survey = survey_new(cli->endpoints, error);
+    struct survey *survey = survey_new(cli->endpoints, cli->cluster, error);
     const struct probe *rejected = survey != NULL ? find_login_failure(survey) : NULL;
     rukun_error_init(err);
     if (survey == NULL || rejected != NULL) {

@@ -46,6 +46,7 @@ const struct manual_entry manual_variables[] = {
                         "`https://` for the HTTP port. Default: `127.0.0.1:7500`, or ports "
                         "7501 to 7503 if only "
                         "those are open."},
+    {"RUKUN_CLUSTER", "ID of the only cluster to use, apart from its restores."},
     {"RUKUN_TOKEN", "Access token, if the cluster requires authentication."},
     {"RUKUN_TOKEN_FILE", "File with the access token, used if `RUKUN_TOKEN` is not set. A "
                          "running command reads it again when the token is rotated."},

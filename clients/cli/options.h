@@ -38,7 +38,7 @@ _Static_assert(CLI_OPTIONS <= 128, "cli_option_set has a bit for each option");
 
 #define CLI_BIT(option) ((cli_option_set)1 << CLI_##option)
 /* Those that every verb of an area has beside its own. */
-#define CLI_COMMON (CLI_BIT(ENDPOINTS) | CLI_BIT(OUTPUT) | CLI_BIT(HELP))
+#define CLI_COMMON (CLI_BIT(ENDPOINTS) | CLI_BIT(CLUSTER) | CLI_BIT(OUTPUT) | CLI_BIT(HELP))
 
 enum cli_kind {
     CLI_KIND_FLAG,

@@ -21,6 +21,7 @@ rukun_client *cli_client(struct cli *cli, int *code)
     rukun_options options;
     rukun_options_init(&options);
     options.endpoints = cli->endpoints;
+    options.cluster = cli->cluster;
     options.interrupted = spawn_is_interrupted;
     rukun_error err;
     rukun_error_init(&err);

@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 #include "base/secrets/stderr.h"
-#include "cli/node/probe.h"
+#include "c/src/net/cluster_id.h"
+#include "cli/node/survey.h"
 #include "cli/terminal/screen.h"
 
 static int complain(const char *path, const char *text)
@@ -161,7 +162,7 @@ static void print_progress(uint64_t before, uint64_t after)
     fprintf(rk_stderr(), "rukun: progress: downloading, %s\n", bytes);
 }
 
-enum step { DOWNLOAD, CONFIRM };
+enum step { IDENTIFY, DOWNLOAD, CONFIRM };
 
 /* Writes the body to out. Returns the HTTP status, or 0 with the cause in error. */
 static int request(const struct cli *cli, enum step step, const char *address, FILE *out,
@@ -187,11 +188,13 @@ static int request(const struct cli *cli, enum step step, const char *address, F
     if (connection_open(&connection, &settings, endpoint.address,
                         step == DOWNLOAD ? SILENCE_S : CONFIRM_S)) {
         connection.received = print_progress;
-        status = step == DOWNLOAD
-                     ? connection_get(&connection, &settings, endpoint.address,
-                                      "/snapshot?confirm=true", out, size)
-                     : connection_post(&connection, &settings, endpoint.address,
-                                       "/snapshot-confirm", out, size);
+        status =
+            step != CONFIRM
+                ? connection_get(&connection, &settings, endpoint.address,
+                                 step == IDENTIFY ? "/cluster" : "/snapshot?confirm=true",
+                                 out, size)
+                : connection_post(&connection, &settings, endpoint.address,
+                                  "/snapshot-confirm", out, size);
     }
     (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s", connection.error);
     connection_close(&connection);
@@ -353,6 +356,29 @@ static void confirm(const struct cli *cli, const char *address)
             address, error);
 }
 
+/* The download has no handshake, and the address may lead to another cluster. */
+static int check_cluster(const struct cli *cli, const char *address)
+{
+    const char *pin = rk_cluster_pin(cli->cluster);
+    if (pin == NULL) return complain(address, RK_CLUSTER_PIN_INVALID);
+    if (pin[0] == '\0') return EXIT_DONE;
+    char error[CONNECTION_ERROR_SIZE] = "out of memory", *text = NULL;
+    size_t text_size = 0;
+    uint64_t size;
+    FILE *body = open_memstream(&text, &text_size);
+    int status = body != NULL ? request(cli, IDENTIFY, address, body, &size, error) : 0;
+    if (body != NULL) (void)fclose(body);
+    json_t *document = json_loadb(text, text_size, 0, NULL);
+    bool is_allowed = status == 200 && survey_is_allowed(pin, document);
+    if (!is_allowed)
+        (void)complain(address, status == 200 ? RK_CLUSTER_PIN_MISMATCH
+                                : status != 0 ? document_text(document, "detail")
+                                              : error);
+    json_decref(document);
+    free(text);
+    return is_allowed ? EXIT_DONE : EXIT_UNAVAILABLE;
+}
+
 static int snapshot_save(struct cli *cli)
 {
     char address[256], path[PATH_MAX], reason[REASON_SIZE] = "";
@@ -363,6 +389,7 @@ static int snapshot_save(struct cli *cli)
     if (length < 0 || (size_t)length >= sizeof(path))
         return complain(final, "the path is too long");
     int code = address_find(cli, address, sizeof(address));
+    if (code == EXIT_DONE) code = check_cluster(cli, address);
     if (code != EXIT_DONE) return code;
     code = fetch(cli, address, path, &size);
     enum verdict verdict =

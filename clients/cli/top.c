@@ -211,6 +211,7 @@ static bool open_client(struct cli *cli, rukun_error *err)
     rukun_options options;
     rukun_options_init(&options);
     options.endpoints = cli->endpoints;
+    options.cluster = cli->cluster;
     options.interrupted = spawn_is_interrupted;
     return cli->client != NULL ||
            rukun_client_open(&cli->client, &options, err) == RUKUN_OK;

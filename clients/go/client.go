@@ -71,6 +71,7 @@ func Connect(ctx context.Context, options ...Option) (*Client, error) {
 	c.cluster = cluster.New(cluster.Config{
 		Dialer:    transport.Dialer{Name: config.name, Credentials: credentials, OnEvent: c.locks.handleEvent},
 		Endpoints: endpoints, Patience: config.patience, Token: config.token.reader(config.deadline),
+		Pin: config.cluster, Deadline: config.deadline,
 		OnSwitch: c.leaveCluster, OnStatus: c.notifier.add,
 	})
 	c.config.token = tokenSource{} // otherwise a log statement that prints the client would reveal it

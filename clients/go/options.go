@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxDeadline = 10 * time.Minute
-	maxNameSize = 127
+	maxDeadline   = 10 * time.Minute
+	maxNameSize   = 127
+	clusterIDSize = 32
 )
 
 // Option configures Connect. An option overrides its environment variable.
@@ -23,6 +24,7 @@ type Option func(*config)
 
 type config struct {
 	endpoints     string
+	cluster       string
 	token         tokenSource
 	ca, cert, key string
 	tls           *tls.Config
@@ -42,6 +44,10 @@ type config struct {
 func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = strings.Join(endpoints, ",") + "," } // never selects the default
 }
+
+// WithCluster makes the client use only the cluster with this ID, or a restore of it. The default
+// is RUKUN_CLUSTER. An empty ID allows any cluster.
+func WithCluster(id string) Option { return func(c *config) { c.cluster = id } }
 
 // WithCA sets the PEM file with the CA certificates to trust, and enables TLS unless an endpoint
 // starts with tcp:// or http://. The default is RUKUN_CA, or else the system's CAs.
@@ -81,7 +87,7 @@ func WithLazyConnect() Option { return func(c *config) { c.lazy = true } }
 
 func newConfig(options []Option) (config, error) {
 	c := config{
-		endpoints: os.Getenv("RUKUN_ENDPOINTS"), token: tokenFromEnvironment(),
+		endpoints: os.Getenv("RUKUN_ENDPOINTS"), cluster: os.Getenv("RUKUN_CLUSTER"), token: tokenFromEnvironment(),
 		ca: os.Getenv("RUKUN_CA"), cert: os.Getenv("RUKUN_CERT"), key: os.Getenv("RUKUN_KEY"),
 		deadline: 10 * time.Second, sessionTTL: 10 * time.Second, patience: 2 * time.Second,
 	}
@@ -93,6 +99,8 @@ func newConfig(options []Option) (config, error) {
 		return c, newError(ErrOutOfBounds, "WithDeadline: %v is out of range (1ms to 10m)", c.deadline)
 	case c.sessionTTL < time.Second || c.sessionTTL > time.Hour:
 		return c, newError(ErrOutOfBounds, "WithSessionTTL: %v is out of range (1s to 1h)", c.sessionTTL)
+	case c.cluster != "" && (len(c.cluster) != clusterIDSize || strings.Trim(c.cluster, "0123456789abcdef") != ""):
+		return c, newError(ErrInvalid, "cluster: expected the 32 lowercase hex digits of the ID that rukun cluster info shows; check RUKUN_CLUSTER")
 	case len(c.token.fixed) > maxTokenSize:
 		return c, newError(ErrOutOfBounds, "token: longer than %d bytes; check RUKUN_TOKEN", maxTokenSize)
 	case len(c.name) > maxNameSize || !utf8.ValidString(c.name):

@@ -1,11 +1,16 @@
 """Endpoints, discovery, the generic call and closing."""
 
+import contextlib
+import socket
+import subprocess
+import time
 from collections.abc import Iterator
 
 import pytest
 from harness.conformance.deployment import IS_SECURE, Certificates, Deployment
-from harness.conformance.sdk import LONG_MS, Client, Sdk
+from harness.conformance.sdk import LONG_MS, Client, Sdk, SdkError
 from harness.ports import free_ports
+from harness.rukun_cluster import RUKUND
 
 needs = pytest.mark.needs
 
@@ -149,3 +154,57 @@ def test_a_new_client_passes_over_an_empty_node(sdk: Sdk, empty_node: Deployment
     members = sdk.endpoints(sdk.deployment.nodes[1:], proxy)
     client = sdk.connect(proxy, endpoints=f"{sdk.endpoints(empty_node.nodes)},{members}")
     assert sdk.holders(name) == [] and [client.lock(name).fence] == sdk.holders(name)
+
+
+@pytest.mark.parametrize("accepts", [pytest.param(True, marks=[pytest.mark.full, needs("sessions")]),
+                                     pytest.param(False, marks=pytest.mark.slow)])
+def test_a_new_client_waits_for_silent_endpoints(
+        sdk: Sdk, empty_node: Deployment, accepts: bool) -> None:
+    """They may be stale, so the client uses the remaining node in the end."""
+    with contextlib.ExitStack() as stack:
+        endpoints = [sdk.endpoints(empty_node.nodes)]
+        for _ in range(2):
+            address = stack.enter_context(
+                socket.create_server(("127.0.0.1", 0), backlog=100 * accepts)).getsockname()
+            stack.enter_context(socket.create_connection(address))  # fills a backlog of 0
+            endpoints.append(sdk.endpoint(f"127.0.0.1:{address[1]}"))
+        start = time.monotonic()
+        sdk.connect(endpoints=",".join(endpoints)).lock(sdk.name("lock"))
+        assert time.monotonic() - start >= 4.9
+
+
+def test_a_cluster_id_selects_even_the_smaller_cluster(sdk: Sdk, empty_node: Deployment) -> None:
+    name, endpoints = sdk.name("lock"), f"{sdk.endpoints()},{sdk.endpoints(empty_node.nodes)}"
+    sdk.connect(endpoints=endpoints, cluster=empty_node.call("cluster.info")["cluster"]).lock(name)
+    assert sdk.holders(name) == [] and empty_node.call("lock.info", resource=name)["holders"]
+
+
+@needs("environment")
+def test_a_cluster_id_rules_out_the_source_of_a_restore(sdk: Sdk) -> None:
+    process = sdk.spawn(RUKUN_CLUSTER=sdk.admin("cluster.info")["cluster"][:16] + "0" * 16)
+    with pytest.raises(SdkError) as raised:
+        command = sdk.start_connect(process=process, deadline_ms=500)
+        command.result()
+        Client(process, client=command.id).do("cache.get", cache="c", key="k")
+    assert raised.value.code in ("connect", "unavailable")
+
+
+@pytest.fixture(scope="module")
+def id_before_restore(empty_node: Deployment) -> str:
+    """Restores the empty node from its own backup."""
+    (node,) = empty_node.nodes
+    before, backup = node.map()["cluster"], empty_node.cluster.folder / "backup"
+    backup.write_bytes(node.get("/snapshot").body)
+    empty_node.kill(node)
+    node.wipe()
+    subprocess.run([RUKUND, "restore", backup, "--data", node.data], check=True, capture_output=True)
+    empty_node.heal()
+    assert node.map()["cluster"] != before
+    return before
+
+
+@pytest.mark.embedded("Redis is backed up by its own tools")
+def test_a_cluster_id_allows_a_restore(
+        sdk: Sdk, empty_node: Deployment, id_before_restore: str) -> None:
+    client = sdk.connect(endpoints=sdk.endpoints(empty_node.nodes), cluster=id_before_restore)
+    assert client.lock(sdk.name("lock")).fence > 0

@@ -304,7 +304,7 @@ end
 
 local client_known = values.set("endpoints", "name", "token", "session_ttl", "deadline",
                                 "forward", "ca", "cert", "key", "token_file", "lazy", "on_state",
-                                "on_call")
+                                "on_call", "cluster")
 
 --- A client; or nil, message, code (connect: no endpoint answered within the deadline).
 --- options: endpoints ("host:port,host:port" or a list; default RUKUN_ENDPOINTS, else
@@ -315,6 +315,7 @@ local client_known = values.set("endpoints", "name", "token", "session_ttl", "de
 --- token_file (RUKUN_TOKEN_FILE) is read for each connection. lazy: do not wait for the cluster.
 --- on_state gets client:connection() when it changes. on_call gets a table with operation,
 --- duration, code and outcome for each request.
+--- cluster (RUKUN_CLUSTER): an ID; the client uses only that cluster or a restore of it.
 function rukun.connect(options)
     options = values.check(options, client_known)
     local endpoints = options.endpoints
@@ -330,6 +331,7 @@ function rukun.connect(options)
         name = options.name,
         token = given.token,
         token_file = options.token_file,
+        cluster = options.cluster,
         lazy = options.lazy,
         on_state = given.on_state,
         on_call = given.on_call,

@@ -376,6 +376,14 @@ local function token_of(options)
     return function() return read_token(options.token_file) end
 end
 
+local function pin_of(options)
+    local pin = options.cluster or os.getenv("RUKUN_CLUSTER") or ""
+    if pin == "" then return nil end
+    if type(pin) == "string" and #pin == 32 and not pin:find("[^0-9a-f]") then return pin end
+    error("cluster: expected the 32 lowercase hex digits of the ID that rukun cluster info " ..
+          "shows; check RUKUN_CLUSTER", 3)
+end
+
 -- The addresses, and whether they are for TLS.
 local function nodes_of(endpoints)
     if type(endpoints) == "table" then endpoints = table.concat(endpoints, ",") end
@@ -395,17 +403,18 @@ local function nodes_of(endpoints)
 end
 
 local client_known = set("endpoints", "token", "deadline", "idle", "pool_size", "server_name",
-                         "token_file", "on_state", "on_call")
+                         "token_file", "on_state", "on_call", "cluster")
 
 --- A client. No I/O. options: endpoints (HTTP addresses: "host:port", "https://host:port", with
 --- commas or as a list; default 127.0.0.1:7400), token, deadline (10 seconds for a call, its own
 --- wait not counted), idle (60: how long an unused connection is kept), pool_size (32 connections
 --- a node), server_name (the name in the nodes' certificates, where addresses are numbers).
---- token_file, on_state, on_call and a function as token: see rukun.connect.
+--- cluster, token_file, on_state, on_call and a function as token: see rukun.connect.
 function resty.new(options)
     options = check(options, client_known)
     local nodes, is_tls = nodes_of(options.endpoints or "127.0.0.1:7400")
     return setmetatable({ calls = new_calls(nodes, {
+        pin = pin_of(options),
         token = token_of(options),
         on_state = options.on_state,
         on_call = options.on_call,

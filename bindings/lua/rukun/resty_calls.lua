@@ -288,7 +288,7 @@ local function travel(self, operation, name, next_body, ends)
             is_lost = is_lost or text.is_lost
             problem = address .. ": " .. tostring(headers)
             avoid(self, address)
-            self.cluster:failed(address, problem)
+            self.cluster:failed(address, problem, headers == "timeout")
             is_forwarding = true
             ngx.sleep(0.02)
         elseif not answer then
@@ -384,13 +384,13 @@ function Calls:call(operation, name, fields, wait_ms)
 end
 
 --- nodes: a list of "host:port". options: deadline_ms, idle_ms, pool_size, token (a string or a
---- function), is_tls, server_name, on_state, on_call.
+--- function), is_tls, server_name, on_state, on_call, pin (a cluster ID).
 return function(nodes, options)
     local get_token = type(options.token) == "function" and options.token or nil
     return setmetatable({
         nodes = nodes,
         turn = 1,
-        cluster = new_cluster(nodes, options.on_state),
+        cluster = new_cluster(nodes, options),
         on_call = options.on_call,
         get_token = get_token,
         authorization = options.token and not get_token and

@@ -6,9 +6,10 @@ local now = require("rukun.resty_leases").now
 
 local UNAVAILABLE_SECONDS = 2
 local SILENCE_SECONDS = 2 -- of the own cluster, before the client follows another one
+local MINORITY_JOIN_SECONDS = 5 -- that a new client waits for silent endpoints
 local ORIGIN_DIGITS = 16 -- of a cluster ID, which a restore keeps
 
-local NOBODY = { nodes = 0 }
+local NOBODY, SILENT = { nodes = 0 }, { nodes = 0 }
 
 local Cluster = {}
 Cluster.__index = Cluster
@@ -33,8 +34,10 @@ function Cluster:served()
 end
 
 --- An attempt has found no node that serves.
-function Cluster:failed(address, reason)
-    self.responders[address] = self.responders[address] or NOBODY
+function Cluster:failed(address, reason, is_timeout)
+    if not (self.responders[address] or NOBODY).id then
+        self.responders[address] = is_timeout and SILENT or NOBODY
+    end
     self.trouble_since = self.trouble_since or now()
     self.silent_since = self.silent_since or now()
     if self.state ~= "unavailable" and now() >= self.trouble_since + UNAVAILABLE_SECONDS then
@@ -42,16 +45,31 @@ function Cluster:failed(address, reason)
     end
 end
 
+local function is_related(a, b)
+    return a:sub(1, ORIGIN_DIGITS) == b:sub(1, ORIGIN_DIGITS)
+end
+
 local function is_successor(self, other)
     local own = self.own
     if self.left[other.id] then return false end
-    if other.id:sub(1, ORIGIN_DIGITS) == own.id:sub(1, ORIGIN_DIGITS) then
+    if is_related(other.id, own.id) then
         return other.restored_at > 0 and other.restored_at >= own.restored_at
     end
     for _, address in ipairs(self.endpoints) do
         if (self.responders[address] or NOBODY).id ~= other.id then return false end
     end
     return other.nodes >= own.nodes
+end
+
+-- Whether silent endpoints may yet show another cluster, because this one covers no majority.
+local function awaits_silent(self, cluster)
+    local covered, has_silent = 0, false
+    for _, address in ipairs(self.endpoints) do
+        if self.responders[address].id == cluster.id then covered = covered + 1 end
+        has_silent = has_silent or self.responders[address] == SILENT
+    end
+    return has_silent and 2 * math.max(covered, cluster.nodes) <= #self.endpoints and
+        now() < self.joining_since + self.join_seconds
 end
 
 -- A cluster with fewer nodes than the client has endpoints may be an empty node at one of them.
@@ -63,7 +81,11 @@ local function join(self)
         is_complete = is_complete and responder ~= nil
         if responder and responder.nodes > largest.nodes then largest = responder end
     end
-    if is_complete or largest.nodes >= #self.endpoints then self.own = largest end
+    self.joining_since = self.joining_since or now()
+    if self.pin or largest.nodes >= #self.endpoints or
+        is_complete and not awaits_silent(self, largest) then
+        self.own = largest
+    end
 end
 
 --- Takes the Rukun-Cluster header of a response to a request that expected this cluster. Returns
@@ -72,6 +94,9 @@ function Cluster:responded(address, header, expected)
     local id, nodes, restored_at = (header or ""):match("^(%x+);nodes=(%d+);restored_at=(%d+)")
     if not id then return false end
     local other = { id = id, nodes = tonumber(nodes), restored_at = tonumber(restored_at) }
+    if self.pin and id ~= self.pin and not (other.restored_at > 0 and is_related(id, self.pin)) then
+        return false
+    end
     self.responders[address] = other
     if not self.own then join(self) end
     if not self.own then return true end
@@ -80,7 +105,7 @@ function Cluster:responded(address, header, expected)
         return expected ~= id and not (expected:find("^nodes=") and other.nodes >= #self.endpoints)
     end
     local was_empty_node = self.switches == 0 and #self.endpoints > 1 and self.own.nodes == 1 and
-        other.nodes > 1
+        other.nodes > 1 and not self.pin
     local is_silent = self.silent_since and now() >= self.silent_since + SILENCE_SECONDS
     if not was_empty_node and not (is_silent and is_successor(self, other)) then return false end
     self.left[self.own.id] = true
@@ -92,10 +117,13 @@ end
 
 --- The value of the Rukun-Cluster header of a request.
 function Cluster:expected()
-    return self.own and self.own.id or "nodes=" .. #self.endpoints
+    return self.own and self.own.id or self.pin or "nodes=" .. #self.endpoints
 end
 
-return function(endpoints, on_state)
-    return setmetatable({ endpoints = endpoints, on_state = on_state, state = "connecting",
-                          reason = "", switches = 0, responders = {}, left = {} }, Cluster)
+return function(endpoints, options)
+    return setmetatable({
+        endpoints = endpoints, on_state = options.on_state, pin = options.pin,
+        join_seconds = math.min(MINORITY_JOIN_SECONDS, options.deadline_ms / 2000),
+        state = "connecting", reason = "", switches = 0, responders = {}, left = {},
+    }, Cluster)
 end

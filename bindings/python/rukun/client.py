@@ -73,6 +73,8 @@ class Client:
 
     endpoints: "host:port,host:port" or a list of such; by default RUKUN_ENDPOINTS, else
         127.0.0.1:7500 or, where nothing listens there, 7501 to 7503. The rest of the cluster is found from any of them.
+    cluster: a cluster ID; by default RUKUN_CLUSTER. The client uses only that cluster or a
+        restore of it.
     name: what lists show for this client; by default program and pid.
     token: by default RUKUN_TOKEN. A function is called at the start, and again in the thread
         "rukun-connection" whenever a node rejects the token.
@@ -108,7 +110,8 @@ class Client:
                  serializer: Serializer | None = None,
                  token_file: str | os.PathLike[str] | None = None,
                  on_state: Callable[[Connection], object] | None = None,
-                 on_call: Callable[[CallInfo], object] | None = None):
+                 on_call: Callable[[CallInfo], object] | None = None,
+                 cluster: str | None = None):
         self._hooks = Hooks(token if callable(token) else None, on_state, on_call)
         self._codec = Codec(serializer)
         if endpoints is not None and not isinstance(endpoints, str):
@@ -116,7 +119,7 @@ class Client:
         self._options = values.options(
             endpoints=endpoints, name=name, token=None if callable(token) else token,
             forward=forward, lazy=not connect or connect == "background",
-            must_connect=not connect,
+            must_connect=not connect, cluster=cluster,
             **{what: None if file is None else os.fspath(file)
                for what, file in (("ca", ca), ("cert", cert), ("key", key),
                                   ("token_file", token_file))},

@@ -106,9 +106,10 @@ class Node:
         return False
 
     def client(self, **options: Any) -> Client:
-        """Returns a new client of this node, which ignores RUKUN_CA and RUKUN_TOKEN. The options
-        are those of `rukun.Client`."""
+        """Returns a new client of this node, which ignores RUKUN_CA, RUKUN_CLUSTER and RUKUN_TOKEN.
+        The options are those of `rukun.Client`."""
         options.setdefault("token", "")
+        options.setdefault("cluster", "")
         return Client(f"tcp://{self.rpc}", **options)
 
     def clean(self) -> None:
@@ -142,10 +143,11 @@ if importlib.util.find_spec("pytest") is not None:
 
     @pytest.fixture(scope="session")
     def rukun_node() -> Generator[Node, None, None]:
-        """One node for all tests. RUKUN_CA is unset while it runs, because that variable would
-        make the program under test connect to the node with TLS."""
+        """One node for all tests. RUKUN_CA and RUKUN_CLUSTER are unset while it runs, because
+        they would keep the program under test from connecting to the node."""
         with Node() as node, pytest.MonkeyPatch.context() as patch:
             patch.delenv("RUKUN_CA", raising=False)
+            patch.delenv("RUKUN_CLUSTER", raising=False)
             yield node
 
     @pytest.fixture

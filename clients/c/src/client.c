@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "net/cluster_id.h"
 #include "net/here.h"
 #include "pem/trust.h"
 
@@ -119,6 +120,9 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     enum rk_status status = rk_token_init(client, opts, err);
     if (status != RK_OK) return status;
     names_set(client, opts->name);
+    const char *pin = rk_cluster_pin(opts->cluster);
+    if (pin == NULL) return rk_error_set(err, RK_EINVAL, RK_CLUSTER_PIN_INVALID);
+    (void)snprintf(client->discovery->pin, sizeof(client->discovery->pin), "%s", pin);
     const char *endpoints = opts->endpoints;
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
     if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();

@@ -161,6 +161,7 @@ void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli)
     rukun_options options;
     rukun_options_init(&options);
     options.endpoints = cli->endpoints;
+    options.cluster = cli->cluster;
     options.deadline_ms = (uint64_t)PROBE_TIMEOUT_S * 1000;
     if (!can_ask(diagnosis) || rukun_client_open(&cli->client, &options, NULL) != RUKUN_OK)
         return;

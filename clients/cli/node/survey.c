@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "c/src/net/cluster_id.h"
 #include "c/src/net/here.h"
 
 /* Enough for the nodes to reconnect, or to notice a failure, and to report it. */
@@ -12,6 +13,13 @@ static const struct timespec notice_time = {1, 200000000};
 bool survey_is_bootstrapped(const json_t *cluster)
 {
     return document_text(cluster, "cluster")[0] != '\0';
+}
+
+bool survey_is_allowed(const char *pin, const json_t *cluster)
+{
+    return rk_cluster_pin_allows(
+        pin, document_text(cluster, "cluster"),
+        json_integer_value(json_object_get(cluster, "restored_at")) > 0);
 }
 
 const json_t *survey_node(const struct survey *survey, const char *name)
@@ -49,6 +57,7 @@ static size_t rank_of(const json_t *cluster)
 static void choose(struct survey *survey, json_t *cluster)
 {
     if (rank_of(cluster) == 0 || rank_of(cluster) < rank_of(survey->cluster)) return;
+    if (survey_is_bootstrapped(cluster) && !survey_is_allowed(survey->pin, cluster)) return;
     json_incref(cluster);
     json_decref(survey->cluster);
     survey->cluster = cluster;
@@ -175,7 +184,8 @@ static void visit_nodes(struct survey *survey)
     ask_nodes(survey);
 }
 
-struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZE])
+struct survey *survey_new(const char *endpoints, const char *cluster,
+                          char error[CONNECTION_ERROR_SIZE])
 {
     struct rk_endpoint endpoint;
     struct rk_endpoint_error invalid;
@@ -195,9 +205,12 @@ struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZ
         probe->path = endpoint.is_http ? "/cluster" : NULL;
         probe->is_due = true;
     }
-    if (survey->endpoint_count == 0) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE,
-                       "no endpoints given; set --endpoints or RUKUN_ENDPOINTS");
+    survey->pin = rk_cluster_pin(cluster);
+    if (survey->endpoint_count == 0 || survey->pin == NULL) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s",
+                       survey->pin == NULL
+                           ? RK_CLUSTER_PIN_INVALID
+                           : "no endpoints given; set --endpoints or RUKUN_ENDPOINTS");
         survey_free(survey);
         return NULL;
     }

@@ -15,13 +15,15 @@ struct survey {
     json_t *nodes;          /* the nodes that were probed, in the order of `ports` */
     bool lacks_mapped_http; /* the only node has mapped ports, and no endpoint is HTTP */
     size_t endpoint_count;
+    const char *pin; /* see rk_cluster_pin */
     struct probe endpoints[SURVEY_ENDPOINTS_MAX];
     struct probe ports[SURVEY_NODES_MAX * SURVEY_PORTS]; /* hello and /health of each */
 };
 
 /* endpoints: NULL for the environment's or this machine's. NULL: error says which setting
  * is invalid. */
-struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZE]);
+struct survey *survey_new(const char *endpoints, const char *cluster,
+                          char error[CONNECTION_ERROR_SIZE]);
 void survey_free(struct survey *survey);
 
 /* Never NULL. The address is "" if the node's port is unknown and was not probed. */
@@ -30,6 +32,8 @@ const struct probe *survey_probe(const struct survey *survey, const char *node,
 bool survey_has_response(const struct survey *survey, const char *node);
 /* The entry of "nodes" in survey->cluster, or NULL. */
 const json_t *survey_node(const struct survey *survey, const char *name);
+/* Whether a client that is pinned to this ID may use the cluster. */
+bool survey_is_allowed(const char *pin, const json_t *cluster);
 bool survey_is_bootstrapped(const json_t *cluster);
 /* The name of the leader of group 0; "" if there is none. */
 const char *survey_leader(const json_t *cluster);

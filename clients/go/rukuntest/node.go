@@ -81,10 +81,10 @@ func NewNode(flags ...string) (*Node, error) {
 func (n *Node) Endpoint() string { return "tcp://" + n.RPC }
 
 // Client returns a new client of the node, which is closed at the end of the test. It ignores the
-// RUKUN_ENDPOINTS, RUKUN_TOKEN, RUKUN_TOKEN_FILE and RUKUN_CA variables.
+// RUKUN_ENDPOINTS, RUKUN_CLUSTER, RUKUN_TOKEN, RUKUN_TOKEN_FILE and RUKUN_CA variables.
 func (n *Node) Client(t testing.TB, options ...rukun.Option) *rukun.Client {
 	t.Helper()
-	defaults := []rukun.Option{rukun.WithEndpoints(n.Endpoint()), rukun.WithToken("")}
+	defaults := []rukun.Option{rukun.WithEndpoints(n.Endpoint()), rukun.WithToken(""), rukun.WithCluster("")}
 	client, err := rukun.Connect(context.Background(), append(defaults, options...)...)
 	if err != nil {
 		t.Fatal(err)

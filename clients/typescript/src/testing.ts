@@ -110,7 +110,7 @@ export class TestNode {
 
   /** Returns a new client of this node, whatever the `RUKUN_*` variables say. */
   connect(options: ConnectOptions = {}): Promise<Client> {
-    return connect({ endpoints: this.endpoint, token: "", ...options });
+    return connect({ endpoints: this.endpoint, token: "", cluster: "", ...options });
   }
 
   /** Restarts the node without data, at the same addresses. Open clients follow it after 2 s. */

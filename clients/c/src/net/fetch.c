@@ -22,6 +22,7 @@ struct rk_fetch {
     size_t received_size;
     struct rk_buf body;
     struct rk_get_response response;
+    bool is_timeout;
 };
 
 static void end(struct rk_fetch *fetch, int status, const char *why)
@@ -33,6 +34,7 @@ static void end(struct rk_fetch *fetch, int status, const char *why)
         .status = status,
         .body = status != 0 ? rk_buf_slice(&fetch->body) : RK_SLICE_EMPTY,
         .why = why,
+        .is_timeout = fetch->is_timeout,
         .was_connected = fetch->is_connected,
         .is_mismatch = fetch->channel != NULL && rk_channel_is_mismatch(fetch->channel)};
     fetch->options.done(fetch->options.context, &result);
@@ -103,6 +105,7 @@ static void on_event(struct bufferevent *stream, short what, void *context)
             rk_channel_new(fetch->options.trust, fetch->options.address, stream);
         if (fetch->channel == NULL) end(fetch, 0, "out of memory");
     } else if ((what & BEV_EVENT_TIMEOUT) != 0) {
+        fetch->is_timeout = true;
         on_closed(fetch, "no response");
     } else if ((what & BEV_EVENT_ERROR) != 0) {
         on_closed(fetch, evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR()));

@@ -14,6 +14,7 @@ struct rk_fetch_result {
     struct rk_slice body;
     const char *why;
     bool was_connected;
+    bool is_timeout;
     bool is_mismatch; /* of the TLS settings, see mismatch.h */
 };
 

@@ -66,10 +66,12 @@ bool rk_discovery_add(struct rukun_client *client, const struct rk_endpoint *end
     return endpoint->is_http ? use_http(client, known) : use_rpc(client, known->address);
 }
 
-void rk_discovery_failed(struct rukun_client *client, const char *address)
+void rk_discovery_failed(struct rukun_client *client, const char *address, bool is_timeout)
 {
     struct rk_known_endpoint *endpoint = rk_discovery_find(client, address);
-    if (endpoint != NULL) endpoint->has_failed = true;
+    if (endpoint == NULL) return;
+    endpoint->has_failed = true;
+    endpoint->has_timed_out |= is_timeout;
 }
 
 /* The protocol of an endpoint is settled once a cluster has responded there. */
@@ -137,6 +139,7 @@ static void on_fetched(void *context, const struct rk_fetch_result *result)
         is_protocol_open(rk_discovery_find(client, learner->address)))
         (void)use_rpc(client, learner->address);
     learner->is_asking = false;
+    if (result->is_timeout) rk_discovery_failed(client, learner->address, true);
     if (code != 200) {
         char status[200];
         json_t *problem = json_loadb((const char *)text.data, text.size, 0, NULL);
@@ -190,7 +193,7 @@ static void on_found(void *context, struct addrinfo *found, const char *why)
     learner->next = found;
     if (found != NULL) return;
     note(learner, why);
-    rk_discovery_failed(learner->client, learner->address);
+    rk_discovery_failed(learner->client, learner->address, false);
 }
 
 static void hang_up(struct rk_learner *learner)
@@ -217,7 +220,7 @@ static void learner_tick(struct rk_learner *learner, uint64_t now, uint64_t dela
     if (learner->next == NULL && learner->found != NULL) {
         reset(learner);
         learner->has_failed = true;
-        rk_discovery_failed(learner->client, learner->address);
+        rk_discovery_failed(learner->client, learner->address, false);
         learner->retry_ms = now + PAUSE_MS;
     }
     if (learner->next == NULL && now >= learner->retry_ms + delay_ms) {

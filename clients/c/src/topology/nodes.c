@@ -144,7 +144,7 @@ void rk_nodes_responded(struct rk_link *link, bool is_problem, struct rk_slice b
 void rk_nodes_closed(struct rk_link *link, bool was_ready)
 {
     struct rukun_client *client = link->client;
-    rk_discovery_failed(client, link->address);
+    rk_discovery_failed(client, link->address, link->has_timed_out);
     if (was_ready) {
         client->discovery->member_ms = rk_now_ms();
         client->health->refresh_ms = 0;

@@ -1,14 +1,15 @@
 /* switching.c - decides which cluster a client joins, and whether another is its successor.
  */
 #include "topology/discovery.h"
-#include "topology/health.h"
+#include "net/cluster_id.h"
 
 #include <string.h>
 
 enum {
-    SILENCE_MS = 2000,  /* long enough to dial every known address several times */
-    JOIN_MS = 500,      /* that a new client waits for a silent endpoint */
-    ORIGIN_DIGITS = 16, /* of a cluster ID, which a restore keeps */
+    SILENCE_MS = 2000, /* long enough to dial every known address several times */
+    JOIN_MS = 500,     /* that a new client waits for a silent endpoint */
+    MINORITY_JOIN_MS =
+        5000, /* the same for a cluster without a majority of the endpoints */
 };
 
 static bool is_member_responding(const struct rukun_client *client)
@@ -47,17 +48,33 @@ static bool has_replaced_all(const struct rukun_client *client,
     return other->node_count >= own->node_count && (has_addresses || has_endpoints);
 }
 
-/* A cluster with fewer nodes than the client has endpoints may be an empty node at one of
- * them. The other endpoints get the chance to show a larger one. */
-const char *rk_join_objection(const struct rukun_client *client,
-                              const struct rk_topology *first)
+/* A stale endpoint may stay silent, so half of the deadline is left for connecting. */
+static uint64_t join_wait_ms(const struct rukun_client *client,
+                             const struct rk_topology *first)
 {
     const struct rk_discovery *discovery = client->discovery;
-    if (first->node_count >= discovery->endpoint_count) return NULL;
-    bool may_wait = rk_now_ms() < client->health->trouble_ms + JOIN_MS;
+    uint32_t covered = 0;
+    for (uint32_t i = 0; i < discovery->endpoint_count; i++)
+        covered += strcmp(discovery->endpoints[i].cluster, first->cluster) == 0;
+    if (covered < first->node_count) covered = first->node_count;
+    uint64_t half_ms = client->default_deadline_ms / 2;
+    if (2 * covered > discovery->endpoint_count || half_ms < JOIN_MS) return JOIN_MS;
+    return half_ms < MINORITY_JOIN_MS ? half_ms : MINORITY_JOIN_MS;
+}
+
+/* A cluster with fewer nodes than the client has endpoints may be an empty node at one of
+ * them. The other endpoints get the chance to show a larger one. */
+const char *rk_join_objection(struct rukun_client *client, const struct rk_topology *first)
+{
+    struct rk_discovery *discovery = client->discovery;
+    if (discovery->pin[0] != '\0' || first->node_count >= discovery->endpoint_count)
+        return NULL;
+    if (discovery->joining_ms == 0) discovery->joining_ms = rk_now_ms();
+    bool may_wait = rk_now_ms() < discovery->joining_ms + join_wait_ms(client, first);
     for (uint32_t i = 0; i < discovery->endpoint_count; i++) {
         const struct rk_known_endpoint *other = &discovery->endpoints[i];
-        bool is_pending = other->node_count == 0 && !other->has_failed;
+        bool is_pending =
+            other->node_count == 0 && (!other->has_failed || other->has_timed_out);
         if (other->node_count > first->node_count || (is_pending && may_wait))
             return "the node's cluster has fewer nodes than there are endpoints";
     }
@@ -68,7 +85,7 @@ bool rk_join_is_provisional(const struct rukun_client *client)
 {
     const struct rk_topology *own = client->topology;
     return own->switches == 0 && own->node_count == 1 &&
-           client->discovery->endpoint_count > 1;
+           client->discovery->endpoint_count > 1 && client->discovery->pin[0] == '\0';
 }
 
 const char *rk_switch_objection(struct rukun_client *client,
@@ -76,7 +93,7 @@ const char *rk_switch_objection(struct rukun_client *client,
 {
     const struct rk_topology *own = client->topology;
     if (rk_join_is_provisional(client) && other->node_count > 1) return NULL;
-    bool is_related = strncmp(own->cluster, other->cluster, ORIGIN_DIGITS) == 0;
+    bool is_related = rk_cluster_is_related(own->cluster, other->cluster);
     bool is_successor =
         is_related ? other->restored_at != 0 && other->restored_at >= own->restored_at
                    : has_replaced_all(client, other);

@@ -9,6 +9,7 @@
 
 #include "api/delivery_id.h"
 #include "base/slot.h"
+#include "net/cluster_id.h"
 
 static const char NO_DOCUMENT[] = "the response is not a Rukun cluster document";
 
@@ -167,6 +168,8 @@ static const char *merge(struct rukun_client *client, const char *address,
         !take_groups(&next, json_object_get(document, "groups")) ||
         !take_slots(&next, json_object_get(document, "slots")))
         return NO_DOCUMENT;
+    if (!rk_cluster_pin_allows(client->discovery->pin, cluster, next.restored_at != 0))
+        return RK_CLUSTER_PIN_MISMATCH;
     struct rk_known_endpoint *endpoint = rk_discovery_find(client, address);
     if (endpoint != NULL) {
         memcpy(endpoint->cluster, next.cluster, sizeof(next.cluster));

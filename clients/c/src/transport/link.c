@@ -420,6 +420,7 @@ static void on_event(struct bufferevent *stream, short what, void *context)
         why = link->state == RK_LINK_HELLO ? "no response" : "connection timed out";
     else if (what & BEV_EVENT_ERROR)
         why = evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR());
+    link->has_timed_out |= (what & BEV_EVENT_TIMEOUT) != 0;
     /* A node with a queue of TLS handshakes would otherwise work only on abandoned ones. */
     if ((what & BEV_EVENT_TIMEOUT) && link->state == RK_LINK_HELLO &&
         link->channel != NULL && link->slow_handshakes < HELLO_DOUBLINGS_MAX)

@@ -64,6 +64,7 @@ struct rk_link {
     uint64_t reading_ms;  /* until when the node may still be reading a burst of waits */
     bool is_suspect;      /* a call was abandoned, and the node has been silent since */
     size_t pending_size;  /* bytes not yet sent or confirmed at the last look */
+    bool has_timed_out;   /* an attempt to connect, at least once */
     bool has_greeted;     /* a hello has left on this connection */
     bool is_unauthorized; /* the last attempt ended with a rejected token */
     bool is_known;        /* named by the newest cluster document or by the options */

@@ -18,6 +18,10 @@ const mismatchesToFail = 3
 type Config struct {
 	Dialer    transport.Dialer
 	Endpoints []transport.Endpoint
+	// Pin is the ID of the only cluster that the client may use, apart from its restores, or empty.
+	Pin string
+	// Deadline is the time limit for connecting.
+	Deadline time.Duration
 	// Patience is how long trouble lasts before the client is unavailable, and how long all members
 	// must be out of reach before it follows another cluster. It leaves a node after half as long.
 	Patience time.Duration
@@ -59,9 +63,10 @@ type Cluster struct {
 	troubleSince time.Time
 	trouble      string // the latest sign of trouble
 
-	lastContact time.Time       // when a member last had a connection or responded over HTTP
-	left        map[string]bool // the IDs of the clusters that the client has left
-	switched    chan struct{}
+	joiningSince time.Time       // when the first cluster responded
+	lastContact  time.Time       // when a member last had a connection or responded over HTTP
+	left         map[string]bool // the IDs of the clusters that the client has left
+	switched     chan struct{}
 	// isProvisional means that the cluster is the first one, and has always had a single node although
 	// there are several endpoints. It may be an empty node at one of them.
 	isProvisional bool

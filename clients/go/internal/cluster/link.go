@@ -23,7 +23,8 @@ type link struct {
 	connecting     bool
 	asking         bool // a request for the cluster document is pending
 	failures       int
-	mismatches     int // consecutive attempts that failed with a TLS mismatch
+	hasTimedOut    bool // an attempt, at least once
+	mismatches     int  // consecutive attempts that failed with a TLS mismatch
 	retryAt        time.Time
 	downSince      time.Time // zero while connected, and before the first attempt
 	cluster        string    // the ID of the cluster that last responded at the address
@@ -228,6 +229,7 @@ func (c *Cluster) detach(l *link) {
 func (c *Cluster) linkFailed(l *link, failure *transport.Failure) {
 	l.retryAt = time.Now().Add(firstDialDelay + Backoff(l.failures, 2*firstDialDelay, maxDialDelay-firstDialDelay))
 	l.failures++
+	l.hasTimedOut = l.hasTimedOut || failure.IsTimeout()
 	if l.mismatches++; failure.Kind != transport.TLSMismatch {
 		l.mismatches = 0
 	}

@@ -13,6 +13,9 @@ const lineageSize = 16
 // joinTime is how long a new client waits for a silent endpoint.
 const joinTime = 500 * time.Millisecond
 
+// minorityJoinTime replaces joinTime for a cluster that covers no majority of the endpoints.
+const minorityJoinTime = 5 * time.Second
+
 // Switches returns how often the client has changed clusters. It increases before OnSwitch runs.
 func (c *Cluster) Switches() int64 { return c.switches.Load() }
 
@@ -28,11 +31,13 @@ func (c *Cluster) join(l *link, info *api.ClusterInfoResponse) *transport.Failur
 	if !isValid(info) {
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
 	}
-	switch {
-	case c.topology.id == "" && !c.mayJoin(info):
+	switch pin := c.config.Pin; {
+	case pin != "" && info.Cluster != pin && !isRestoreOf(pin, info):
+		return &transport.Failure{Kind: transport.NotReady, Reason: "the node's cluster does not match RUKUN_CLUSTER or the cluster option"}
+	case c.topology.id == "" && pin == "" && !c.mayJoin(info):
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node's cluster has fewer nodes than there are endpoints"}
 	case c.topology.id == "":
-		c.status.Cluster, c.isProvisional = info.Cluster, true
+		c.status.Cluster, c.isProvisional = info.Cluster, pin == ""
 	case info.Cluster == c.topology.id:
 	case c.mayFollow(info) || c.isProvisional && l.isEndpoint && len(info.Nodes) > c.topology.size:
 		c.isProvisional = false
@@ -50,13 +55,33 @@ func (c *Cluster) mayJoin(info *api.ClusterInfoResponse) bool {
 	if len(info.Nodes) >= len(c.config.Endpoints) {
 		return true
 	}
-	mayWait := time.Since(c.troubleSince) < joinTime
+	if c.joiningSince.IsZero() {
+		c.joiningSince = time.Now()
+	}
+	mayWait := time.Since(c.joiningSince) < c.joinWait(info)
 	for _, l := range c.links {
-		if l.size > len(info.Nodes) || mayWait && l.size == 0 && l.failures == 0 {
+		if l.size > len(info.Nodes) || mayWait && l.size == 0 && (l.failures == 0 || l.hasTimedOut) {
 			return false
 		}
 	}
 	return true
+}
+
+// joinWait leaves half of the deadline for connecting, because a stale endpoint may stay silent.
+func (c *Cluster) joinWait(info *api.ClusterInfoResponse) time.Duration {
+	covered := 0
+	for _, l := range c.links {
+		if l.cluster == info.Cluster {
+			covered++
+		}
+	}
+	switch half := c.config.Deadline / 2; {
+	case 2*covered > len(c.links) || 2*len(info.Nodes) > len(c.links) || half < joinTime:
+		return joinTime
+	case half < minorityJoinTime:
+		return half
+	}
+	return minorityJoinTime
 }
 
 // rejectsToken reports whether the cluster rejects the token. A node that does so does not name its
@@ -93,8 +118,12 @@ func (c *Cluster) mayFollow(info *api.ClusterInfoResponse) bool {
 }
 
 func (t *topology) isRestoredAs(info *api.ClusterInfoResponse) bool {
-	return len(t.id) >= lineageSize && len(info.Cluster) >= lineageSize &&
-		t.id[:lineageSize] == info.Cluster[:lineageSize] && info.RestoredAt != 0 && info.RestoredAt >= t.restoredAt
+	return isRestoreOf(t.id, info) && info.RestoredAt >= t.restoredAt
+}
+
+func isRestoreOf(id string, info *api.ClusterInfoResponse) bool {
+	return len(id) >= lineageSize && len(info.Cluster) >= lineageSize &&
+		id[:lineageSize] == info.Cluster[:lineageSize] && info.RestoredAt != 0
 }
 
 // isAdvertisedBy reports whether a document has the addresses of all nodes.

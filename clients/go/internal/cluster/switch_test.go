@@ -66,7 +66,7 @@ func TestOnlyASmallFirstClusterIsLeftForALargerOne(t *testing.T) {
 		"after a cluster has shrunk": {[]*api.ClusterInfoResponse{clusterOf("a", "1", 0, "p", "q", "r"), one}, two, true, false},
 	} {
 		c := New(Config{Patience: time.Hour, OnSwitch: func() {}, Endpoints: []transport.Endpoint{{Address: "p"}, {Address: "q"}, {Address: "r"}}})
-		c.lastContact = time.Now()
+		c.lastContact, c.joiningSince = time.Now(), time.Now().Add(-minorityJoinTime)
 		c.mu.Lock()
 		for _, info := range test.joined {
 			if failure := c.join(c.links[0], info); failure != nil {

@@ -32,6 +32,14 @@ type Failure struct {
 
 func (f *Failure) Error() string { return f.Reason }
 
+// IsTimeout reports whether the address was silent, as opposed to refusing the connection.
+func (f *Failure) IsTimeout() bool { return *f == *errDialTimeout || *f == *errNoResponse }
+
+var (
+	errDialTimeout = &Failure{Unreachable, "connection timed out"}
+	errNoResponse  = &Failure{WrongProtocol, "no response"}
+)
+
 var errTLSRequired = &Failure{TLSMismatch,
 	"the port requires TLS; use tls:// or https:// in RUKUN_ENDPOINTS and set RUKUN_CA"}
 
@@ -45,7 +53,7 @@ func dialFailure(err error) *Failure {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return &Failure{Unreachable, "Connection refused"}
 	case isTimeout(err):
-		return &Failure{Unreachable, "connection timed out"}
+		return errDialTimeout
 	}
 	return &Failure{Unreachable, err.Error()}
 }
@@ -68,7 +76,7 @@ func streamFailure(err error) *Failure {
 	case errors.As(err, &opErr) && opErr.Op == "remote error":
 		return alertFailure(opErr.Err.Error())
 	case isTimeout(err):
-		return &Failure{WrongProtocol, "no response"}
+		return errNoResponse
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
 		return &Failure{WrongProtocol, "connection closed by the node"}
 	}

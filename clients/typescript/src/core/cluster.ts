@@ -74,7 +74,8 @@ export class Cluster implements LinkOwner {
     this.dialer = new Dialer(settings.tls && new Credentials(settings.tls));
     this.health = new Health((state, reason, isSwitch) => calls.onStateChange(
       { state, reason, clusterId: this.topology.cluster || undefined, isSwitch }));
-    this.succession = new Succession(settings.endpoints.map(({ address }) => address));
+    this.succession = new Succession(
+      settings.endpoints.map(({ address }) => address), settings.cluster);
     for (const { address, protocol } of settings.endpoints) {
       Object.assign(this.linkTo(address), { protocol, isEndpoint: true });
     }
@@ -177,7 +178,7 @@ export class Cluster implements LinkOwner {
 
   onDialFailed(link: Link, failure: DialFailure): void {
     if (this.isClosed) return;
-    this.succession.onFailure(link.address);
+    this.succession.onFailure(link.address, failure instanceof DialError && failure.isTimeout);
     const kind = failure instanceof DialError ? failure.kind : "token";
     let why = kind === "token" ? failure.message : `${link.address}: ${failure.message}`;
     if (kind === "unauthorized") why = withAdvice(why, this.settings.token);
@@ -228,8 +229,11 @@ export class Cluster implements LinkOwner {
   /** Rejects the document of another cluster, or else leaves the client's cluster for that one. */
   private admit(document: ClusterDocument, from: Link): string | undefined {
     const { topology, succession, health } = this;
+    if (!succession.isAllowed(document)) {
+      return "the node's cluster does not match RUKUN_CLUSTER or the cluster option";
+    }
     succession.onResponder(from.address, document);
-    if (!topology.isKnown && !succession.mayJoin(document, now())) {
+    if (!topology.isKnown && !succession.mayJoin(document, now(), this.settings.deadlineMs)) {
       return "the node's cluster has fewer nodes than there are endpoints";
     }
     if (!topology.isKnown || document.cluster === topology.cluster) return undefined;

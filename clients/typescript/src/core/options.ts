@@ -13,6 +13,8 @@ import { fileToken, fixedToken, providedToken, Token } from "./token";
 export interface ConnectOptions {
   /** Node addresses. One is enough. Default: `RUKUN_ENDPOINTS`, or else `127.0.0.1:7500`. */
   endpoints?: string | readonly string[] | undefined;
+  /** The ID of the only cluster to use, apart from its restores. Default: `RUKUN_CLUSTER`. */
+  cluster?: string | undefined;
   /** The access token. Default: `RUKUN_TOKEN`. */
   token?: string | undefined;
   /**
@@ -58,6 +60,8 @@ export interface Settings {
   sessionName: string;
   /** Empty if the user gave none. */
   endpoints: Endpoint[];
+  /** Undefined if any cluster is allowed. */
+  cluster: string | undefined;
   token: Token;
   /** Undefined for plaintext. */
   tls: TlsSources | undefined;
@@ -72,7 +76,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const OPTIONS = new Set([
   "endpoints", "token", "tokenFile", "tokenProvider", "ca", "cert", "key", "deadlineMs",
-  "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal",
+  "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal", "cluster",
 ]);
 const NAME_BYTES_MAX = 127;
 
@@ -104,6 +108,13 @@ function readToken(options: ConnectOptions, environment: Environment, limitMs: n
   const path = options.tokenFile ?? environment.RUKUN_TOKEN_FILE;
   return path && !environment.RUKUN_TOKEN?.trim() ?
     fileToken(path, limitMs) : fixedToken(environment.RUKUN_TOKEN);
+}
+
+function readCluster(options: ConnectOptions, environment: Environment): string | undefined {
+  const id = given("cluster", options.cluster, environment.RUKUN_CLUSTER);
+  if (id === undefined || /^[0-9a-f]{32}$/.test(id)) return id;
+  throw invalid("cluster", "expected the 32 lowercase hex digits of the ID that " +
+    "rukun cluster info shows; check RUKUN_CLUSTER");
 }
 
 function readTls(
@@ -143,6 +154,7 @@ export function readSettings(options: ConnectOptions, environment: Environment):
     name: name ?? program,
     sessionName: name === undefined ? origin : `${name} (${origin})`,
     endpoints,
+    cluster: readCluster(options, environment),
     token: readToken(options, environment, deadlineMs),
     tls: readTls(options, environment, endpoints),
     deadlineMs,

@@ -9,6 +9,8 @@ const LINEAGE_DIGITS = 16;
 
 /** How long a new client waits for a silent endpoint. */
 const JOIN_MS = 500;
+/** The same if the cluster covers no majority of the endpoints. */
+const MINORITY_JOIN_MS = 5000;
 
 type Own = Pick<Topology, "cluster" | "restoredAt" | "members">;
 
@@ -19,16 +21,25 @@ export class Succession {
    * Whether the cluster is the client's first, and has always had a single node although there are
    * several endpoints. It may then be an empty node at one of them.
    */
-  isProvisional = true;
+  isProvisional: boolean;
   /** The cluster that responded last at each endpoint. */
   private readonly responders: Map<string, string | undefined>;
-  /** The number of its nodes; 0 if the endpoint has only failed. */
+  /** The number of its nodes; 0 if the endpoint has only refused connections. */
   private readonly sizes = new Map<string, number>();
+  private readonly timedOut = new Set<string>();
   private joiningSince: number | undefined;
   private readonly left = new Set<string>();
 
-  constructor(endpoints: readonly string[]) {
+  /** @param pin The ID of the only cluster to use, apart from its restores. */
+  constructor(endpoints: readonly string[], private readonly pin?: string) {
+    this.isProvisional = pin === undefined;
     this.responders = new Map(endpoints.map((address) => [address, undefined]));
+  }
+
+  isAllowed(document: ClusterDocument): boolean {
+    const { pin } = this;
+    return pin === undefined || document.cluster === pin ||
+      isRestore({ cluster: pin, restoredAt: undefined }, document);
   }
 
   onResponder(address: string, { cluster, members }: ClusterDocument): void {
@@ -37,8 +48,11 @@ export class Succession {
     this.sizes.set(address, members.length);
   }
 
-  onFailure(address: string): void {
-    if (this.responders.has(address) && !this.sizes.has(address)) this.sizes.set(address, 0);
+  onFailure(address: string, isTimeout: boolean): void {
+    if (!this.responders.has(address) || this.responders.get(address) !== undefined) return;
+    if (isTimeout) this.timedOut.add(address);
+    if (this.timedOut.has(address)) this.sizes.delete(address);
+    else this.sizes.set(address, 0);
   }
 
   /** Records the number of nodes in the client's cluster. */
@@ -50,10 +64,14 @@ export class Succession {
    * Whether a new client takes this cluster. One with fewer nodes than the client has endpoints may
    * be an empty node at one of them, so the others get the chance to show a larger one.
    */
-  mayJoin({ members }: ClusterDocument, time: number): boolean {
-    if (members.length >= this.responders.size) return true;
+  mayJoin({ cluster, members }: ClusterDocument, time: number, deadlineMs: number): boolean {
+    if (this.pin !== undefined || members.length >= this.responders.size) return true;
     if (Math.max(...this.sizes.values()) > members.length) return false;
-    return this.sizes.size === this.responders.size || time - (this.joiningSince ??= time) >= JOIN_MS;
+    const covered = [...this.responders.values()].filter((id) => id === cluster).length;
+    // A stale endpoint may stay silent, so half of the deadline is left for connecting.
+    const waitMs = 2 * Math.max(covered, members.length) > this.responders.size ?
+      JOIN_MS : Math.max(JOIN_MS, Math.min(MINORITY_JOIN_MS, deadlineMs / 2));
+    return this.sizes.size === this.responders.size || time - (this.joiningSince ??= time) >= waitMs;
   }
 
   /**
@@ -87,7 +105,7 @@ export class Succession {
   }
 }
 
-function isRestore(own: Own, { cluster, restoredAt }: ClusterDocument): boolean {
+function isRestore(own: Omit<Own, "members">, { cluster, restoredAt }: ClusterDocument): boolean {
   return cluster.slice(0, LINEAGE_DIGITS) === own.cluster.slice(0, LINEAGE_DIGITS) &&
     restoredAt !== undefined && restoredAt >= (own.restoredAt ?? 0);
 }

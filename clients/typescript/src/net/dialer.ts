@@ -25,7 +25,7 @@ export type FailureKind =
   "unreachable" | "other_protocol" | "tls_mismatch" | "unauthorized" | "protocol";
 
 export class DialError extends Error {
-  constructor(readonly kind: FailureKind, message: string) {
+  constructor(readonly kind: FailureKind, message: string, readonly isTimeout = false) {
     super(message);
   }
 }
@@ -64,7 +64,8 @@ function summarize(failures: Map<string, DialError>): DialError {
   const mismatch = all.find(({ kind }) => kind === "tls_mismatch");
   if (mismatch && all.every(({ kind }) => kind === "tls_mismatch")) return mismatch;
   return all.find(({ kind }) => kind === "other_protocol") ??
-    new DialError("unreachable", (mismatch ?? all[0]).message);
+    new DialError("unreachable", (mismatch ?? all[0]).message,
+      all.some(({ isTimeout }) => isTimeout));
 }
 
 /** Owns all sockets of a client. They do not keep the process alive. */
@@ -148,7 +149,7 @@ export class Dialer {
         leftMs -= TICK_MS;
         if (leftMs > 0) return;
         if (this.credentials && isConnected) this.stepMs = Math.min(2 * stepMs, TLS_STEP_MAX_MS);
-        fail(new DialError(kind, silence));
+        fail(new DialError(kind, silence, true));
       }, TICK_MS).unref();
       const succeed = (result: T): void => {
         isOver = true;

@@ -7,6 +7,7 @@ static rukun_status client_connect(struct command *command)
     rukun_options_init(&opts);
     opts.endpoints = text_of(command, "endpoints");
     opts.token = text_of(command, "token");
+    opts.cluster = text_of(command, "cluster");
     opts.token_file = text_of(command, "token_file");
     opts.ca = text_of(command, "ca");
     opts.cert = text_of(command, "cert");

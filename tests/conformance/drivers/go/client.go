@@ -38,6 +38,9 @@ func (c *command) connectOptions() []rukun.Option {
 	if c.Token != nil {
 		options = append(options, rukun.WithToken(*c.Token))
 	}
+	if c.Cluster != "" {
+		options = append(options, rukun.WithCluster(c.Cluster))
+	}
 	if c.TokenFile != "" {
 		options = append(options, rukun.WithTokenFile(c.TokenFile))
 	}

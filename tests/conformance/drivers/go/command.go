@@ -24,6 +24,7 @@ type command struct {
 	To                       *string
 
 	Endpoints, Token, CA, Cert *string
+	Cluster                    string
 	TokenFile                  string `json:"token_file"`
 	DeadlineMs                 millis `json:"deadline_ms"`
 	SessionTTLMs               millis `json:"session_ttl_ms"`

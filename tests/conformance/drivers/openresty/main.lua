@@ -12,6 +12,7 @@ local POLL_SECONDS = 0.002
 function operations.connect(command)
     clients[command.id] = resty.new({
         endpoints = command.endpoints, token = command.token, token_file = command.token_file,
+        cluster = command.cluster,
         deadline = protocol.seconds(command.deadline_ms),
         server_name = "localhost", -- nginx cannot verify an IP address
     })

@@ -7,7 +7,7 @@ import { formatJson, parseJson } from "./values";
 export const clientHandlers: Handlers = {
   async connect({ id, endpoints, token, ca, cert, key, name, ...c }, { signal }) {
     clients.set(id, await connect({
-      endpoints, token, ca, cert, key, name, signal, tokenFile: c.token_file,
+      endpoints, token, ca, cert, key, name, signal, tokenFile: c.token_file, cluster: c.cluster,
       deadlineMs: c.deadline_ms, sessionTtlMs: c.session_ttl_ms,
     }));
   },

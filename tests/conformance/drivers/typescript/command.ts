@@ -9,6 +9,7 @@ export type FollowUps = { topic: string; data: Value }[];
 export interface Command {
   id: number; op: string; client: number; name: string;
   endpoints?: string; token?: string; ca?: string; cert?: string; key: string;
+  cluster?: string;
   token_file?: string;
   deadline_ms?: number; session_ttl_ms?: number;
   method: string; fields: string;
