@@ -1,7 +1,7 @@
 # The layers, lowest first. A library links only to what it may include.
 set(layers base pem api)
 if(RK_SERVER OR RK_TESTS)
-    list(APPEND layers cron ring raft admission state storage)
+    list(APPEND layers cron ring raft policy state storage)
 endif()
 foreach(layer IN LISTS layers)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${layer}/CMakeLists.txt)

@@ -13129,7 +13129,13 @@ components:
           description: "Clock offset from the responding node, in milliseconds."
         health:
           type: "string"
-          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or `partitioned`."
+          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`, `disk_slow`, `throttled`, `behind` or `partitioned`."
+        impaired:
+          type: "boolean"
+          description: "True while the node is set aside and not ready. `health` has the reason."
+        inodes_low:
+          type: "boolean"
+          description: "True if its disk has few free inodes. `disk_free` then counts 1 MiB for each."
         problem:
           type: "string"
           description: "Its health as text for people. Absent if that is `ok`."

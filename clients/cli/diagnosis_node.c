@@ -171,6 +171,10 @@ static bool check_replication(struct diagnosis *diagnosis, const json_t *node)
          FINDING_WRONG},
         {"paused", "Free disk space on it, raise its --memory-bytes, or delete data.",
          FINDING_WRONG},
+        {"disk_low", "Free space on the disk of its data directory.", FINDING_WRONG},
+        {"disk_slow", "Check the disk of its data directory, and what else uses it.",
+         FINDING_WRONG},
+        {"throttled", "Check its CPU limit, and whether its machine swaps.", FINDING_WRONG},
         {"behind",
          "This is normal after a restart. If it persists, check the node's disk and "
          "network.",
@@ -178,8 +182,11 @@ static bool check_replication(struct diagnosis *diagnosis, const json_t *node)
     };
     for (size_t i = 0; i < sizeof(findings) / sizeof(findings[0]); i++) {
         if (strcmp(document_text(node, "health"), findings[i].health) != 0) continue;
-        diagnosis_add(diagnosis, findings[i].level, document_text(node, "name"),
-                      findings[i].advice, "%s", document_text(node, "problem"));
+        bool is_impaired = document_is_true(node, "impaired");
+        diagnosis_add(diagnosis, is_impaired ? FINDING_WRONG : findings[i].level,
+                      document_text(node, "name"), findings[i].advice, "%s%s",
+                      document_text(node, "problem"),
+                      is_impaired ? "; it is set aside, so redundancy is reduced" : "");
         return true;
     }
     return false;
@@ -228,6 +235,14 @@ static void check_disk(struct diagnosis *diagnosis, const json_t *node)
     bool has_figures = document_number(node, "disk_size") > 0;
     if (has_figures)
         (void)snprintf(figures, sizeof(figures), " (%s of %s free)", left, all);
+    if (document_is_true(node, "inodes_low")) {
+        diagnosis_add(diagnosis,
+                      strcmp(document_text(node, "disk"), "calm") == 0 ? FINDING_NOTE
+                                                                       : FINDING_WRONG,
+                      name, "Delete files of other programs on that disk; see df -i.",
+                      "the disk of node %s is running out of inodes", name);
+        return;
+    }
     /* Only the backlog causes the level high, and diagnosis_check_backlog has the details.
      */
     if (strcmp(document_text(node, "disk"), "high") == 0 &&

@@ -35,9 +35,11 @@ static const struct view_field address_columns[] = {
 const char *cli_node_state(const json_t *node)
 {
     static const char *const words[][2] = {
-        {"empty", "no data"},         {"one_way", "one-way"}, {"stopping", "stopping"},
-        {"disk_hung", "disk hung"},   {"paused", "paused"},   {"behind", "behind"},
-        {"partitioned", "link down"},
+        {"empty", "no data"},         {"one_way", "one-way"},
+        {"stopping", "stopping"},     {"disk_hung", "disk hung"},
+        {"paused", "paused"},         {"behind", "behind"},
+        {"partitioned", "link down"}, {"disk_slow", "disk slow"},
+        {"throttled", "throttled"},   {"disk_low", "disk full"},
     };
     const char *memory = document_text(node, "memory");
     bool is_up = document_is_true(node, "up");

@@ -35,5 +35,5 @@ rk_library(rk_state
         locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
         machine/growth.c machine/memories.c machine/retire.c
-    DEPENDS rk_base rk_admission rk_api)
+    DEPENDS rk_base rk_policy rk_api)
 target_link_libraries(rk_state PRIVATE PkgConfig::LIBCRYPTO)

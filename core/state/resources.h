@@ -4,7 +4,7 @@
 #ifndef RK_STATE_RESOURCES_H
 #define RK_STATE_RESOURCES_H
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "api/holdings.h"
 #include "state/command.h"
 #include "state/machine.h"

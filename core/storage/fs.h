@@ -33,7 +33,10 @@ struct rk_file {
 struct rk_fs_space {
     uint64_t total_bytes;
     uint64_t free_bytes; /* for this process, without what is kept for root */
+    bool counts_inodes;  /* the file system has a fixed number of them */
+    bool lacks_inodes;   /* so free_bytes counts only RK_FS_INODE_BYTES for each free one */
 };
+enum { RK_FS_INODE_BYTES = 1 << 20, RK_FS_INODES_FEW = 1024 };
 
 /* Called for each name in a folder except "." and "..". Another status than RK_OK ends the
  * walk and becomes the result of `list`. */

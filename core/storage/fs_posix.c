@@ -210,6 +210,11 @@ static enum rk_status os_space(struct rk_fs *fs, struct rk_fs_space *out, const 
     if (statvfs(path, &info) != 0) return status_of_errno(errno);
     out->total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
     out->free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
+    /* Btrfs and others that create inodes on demand report none. */
+    out->counts_inodes = info.f_files != 0;
+    out->lacks_inodes = out->counts_inodes && info.f_favail < RK_FS_INODES_FEW &&
+                        (uint64_t)info.f_favail * RK_FS_INODE_BYTES < out->free_bytes;
+    if (out->lacks_inodes) out->free_bytes = (uint64_t)info.f_favail * RK_FS_INODE_BYTES;
     return RK_OK;
 }
 

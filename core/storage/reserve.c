@@ -3,8 +3,9 @@
 #include "base/mutant.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
-enum { STEP = 1 << 20, ZEROS = 64 << 10 };
+enum { STEP = 1 << 20, ZEROS = 64 << 10, INODES_MAX = 128 };
 
 static const uint8_t zeros[ZEROS];
 
@@ -47,6 +48,27 @@ void rk_reserve_close(struct rk_reserve *reserve)
 {
     reserve->fs->close(reserve->file);
     reserve->file = NULL;
+}
+
+/* Creates or deletes the empty files that reserve inodes. They need not be durable, and the
+ * reserve of bytes works without them. */
+static void hold_inodes(struct rk_reserve *reserve, bool is_held)
+{
+    struct rk_fs *fs = reserve->fs;
+    char dir[RK_FS_PATH_MAX], path[RK_FS_PATH_MAX], name[16];
+    uint64_t count = is_held ? reserve->size / RK_FS_INODE_BYTES : INODES_MAX;
+    reserve->has_inodes = is_held;
+    if (count == 0 || rk_fs_join(dir, reserve->dir, "reserve-inodes") != RK_OK) return;
+    if (is_held) (void)!fs->mkdir(fs, dir);
+    for (unsigned i = 0; i < count && i < INODES_MAX; i++) {
+        struct rk_file *file = NULL;
+        (void)snprintf(name, sizeof(name), "%u", i);
+        if (rk_fs_join(path, dir, name) != RK_OK) return;
+        if (!is_held)
+            (void)!fs->unlink(fs, path);
+        else if (fs->open(fs, &file, path, RK_FS_WRITE | RK_FS_CREATE) == RK_OK)
+            fs->close(file);
+    }
 }
 
 /* Gives the file's space back. */
@@ -107,6 +129,7 @@ enum rk_status rk_reserve_poll(struct rk_reserve *reserve, bool is_refused,
         reserve->level = RK_RESERVE_LOW;
         if (reserve->size > 0) {
             reserve->level = RK_RESERVE_CRITICAL;
+            if (space.counts_inodes) hold_inodes(reserve, false);
             status = release(reserve, error);
         }
     } else if (reserve->level == RK_RESERVE_CRITICAL &&
@@ -119,6 +142,9 @@ enum rk_status rk_reserve_poll(struct rk_reserve *reserve, bool is_refused,
     } else {
         reserve->level = space.free_bytes < low ? RK_RESERVE_LOW : RK_RESERVE_OK;
     }
+    if (space.counts_inodes && !reserve->has_inodes && reserve->level == RK_RESERVE_OK &&
+        (!space.lacks_inodes || space.free_bytes >= 2 * low))
+        hold_inodes(reserve, true);
     *out = reserve->level;
     return status;
 }

@@ -29,7 +29,8 @@ struct rk_reserve {
     struct rk_file *file; /* while being filled */
     uint64_t size;
     uint64_t filled;
-    bool is_taken; /* what there was of the file is known */
+    bool is_taken;   /* what there was of the file is known */
+    bool has_inodes; /* one per RK_FS_INODE_BYTES of size, in dir/reserve-inodes */
     enum rk_reserve_level level;
 };
 

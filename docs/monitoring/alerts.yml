@@ -42,10 +42,10 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun node {{ $labels.member }} is up but not healthy"
+          summary: "Rukun node {{ $labels.member }} is up but not healthy, so redundancy is reduced"
           description: >-
-            The node lags, its disk hangs, or it has another fault that keeps it from counting toward
-            the majority. Run "rukun doctor" for the cause.
+            The node lags or stalls, its disk is low, slow or hung, or it has another fault. Run
+            "rukun doctor" for the cause, and do not stop another node.
       - alert: RukunDataDamaged
         expr: rukun_data_damaged == 1
         labels: {severity: page}

@@ -6,4 +6,4 @@ rk_library(rk_broker
         schedules/scheduler.c schedules/zones.c
         multi_topic.c quotas/admission.c quotas/claims.c quotas/costs.c quotas/lookups.c
         quotas/memory.c quotas/quota_calls.c quotas/quotas.c
-    DEPENDS rk_base rk_admission rk_api rk_cron rk_state rk_host)
+    DEPENDS rk_base rk_policy rk_api rk_cron rk_state rk_host)

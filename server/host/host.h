@@ -11,6 +11,7 @@
 #include "api/api.h"
 #include "base/prefault.h"
 #include "host/store.h"
+#include "policy/pressure.h"
 #include "storage/fs.h"
 #include "storage/wal.h"
 
@@ -36,16 +37,6 @@ enum rk_host_link {
     RK_LINK_SNAPSHOT = 2,
     RK_LINK_COUNT
 };
-
-/* How near a node is to a bound. Each tells the others; a leader refuses by the highest
- * level among the members that are up (RK_EFULL), before it reaches the log: they all have
- * to hold what it takes. What frees room is never refused. */
-enum rk_host_level {
-    RK_LEVEL_CALM,
-    RK_LEVEL_HIGH, /* messages and cache entries are refused */
-    RK_LEVEL_FULL, /* and all else that grows: sessions, locks, settings */
-};
-enum rk_host_room { RK_ROOM_DISK, RK_ROOM_MEMORY, RK_ROOM_COUNT };
 
 /* --leader-placement. The numbers are part of the peer protocol. */
 enum rk_placement_setting { RK_PLACEMENT_AUTO, RK_PLACEMENT_TOGETHER, RK_PLACEMENT_SPREAD };
@@ -258,21 +249,9 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
                        enum rk_host_level level);
 /* A node's measurements, which admission acts on. The node sends them to the other members
  * each second, and at once when they matter. 0: unknown. */
-enum rk_host_figure {
-    RK_FIGURE_MEMORY_USED,
-    RK_FIGURE_MEMORY_BOUND,
-    RK_FIGURE_DISK_FREE,
-    RK_FIGURE_DISK_SIZE,
-    RK_FIGURE_COUNT
-};
 void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_COUNT]);
 /* The input of automatic leader placement. Call it about once per second. */
 void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu);
-/* The level at which `used` of `bound` bytes stands, seen from the level before: a level
- * that was reached ends a twentieth of the bound below where it begins, so that it does not
- * come and go with every message. */
-enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
-                                    uint64_t bound);
 
 /* Keeps flushes short for a while, because a latency-sensitive client is active. Requests
  * and entries of group 0 have the same effect. */
@@ -313,6 +292,7 @@ struct rk_host_node_status {
     const char *health; /* "ok", or the name of its problem; see node/health.h */
     bool is_up;         /* messages pass in both directions between it and this node */
     bool is_damaged;    /* its data failed a checksum: it neither votes nor leads */
+    bool is_impaired;   /* and set aside; `health` has the reason */
     enum rk_host_level levels[RK_ROOM_COUNT]; /* as it last said */
     uint64_t figures[RK_FIGURE_COUNT];        /* likewise */
     /* Likewise: growth is refused with less free disk, and near so much memory; 0: not
@@ -349,7 +329,7 @@ struct rk_host_status {
     uint64_t restored_at; /* from a backup, in seconds since 1970; 0: never */
     uint32_t map_version;
     bool has_quorum;   /* every group has a leader that was confirmed by a majority */
-    bool is_caught_up; /* the log and the machine version; stays true once it is */
+    bool is_caught_up; /* with the log and the machine version, and it is not impaired */
     const struct rk_host_group_status *groups; /* 0 first */
     uint32_t group_count;                      /* with group 0 */
     const struct rk_host_node_status *nodes;
@@ -362,6 +342,7 @@ struct rk_host_status {
     bool is_reconciled;       /* all groups have the membership that the table wishes */
     struct rk_host_placement placement;
     struct rk_host_backlog backlog;
+    enum rk_host_level disk_level;
     /* Names a live segment that no peer can repair, and the remedies; "": there is none. */
     const char *lost_segment;
 };

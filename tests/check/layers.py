@@ -29,7 +29,7 @@ STATE_USES = {
                "caches locks definitions",
 }
 
-CORE = {"core/base", "core/api", "core/admission", "core/cron", "core/ring", "core/raft",
+CORE = {"core/base", "core/api", "core/policy", "core/cron", "core/ring", "core/raft",
         "core/storage"} | STATE
 
 # What the rest of the server sees of the host, and the doors of its rooms: a shard knows
@@ -63,12 +63,12 @@ LAYERS = {
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
                  PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
-    "core/admission": ({"core/base", "core/admission"}, PURE),
+    "core/policy": ({"core/base", "core/policy"}, PURE),
     "core/cron": ({"core/base", "core/cron"}, PURE),
     "core/ring": ({"core/base", "core/ring"}, PURE),
     "core/raft": ({"core/base", "core/raft"}, PURE),
     # Of storage only the type that names a segment.
-    "core/state": ({"core/base", "core/api", "core/admission", "core/storage/segment_id.h"}
+    "core/state": ({"core/base", "core/api", "core/policy", "core/storage/segment_id.h"}
                    | STATE, PURE),
     **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
                               | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
@@ -87,7 +87,7 @@ LAYERS = {
     "server/host/files": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | {"server/host/files"}, PURE),
     "server/host/driver": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
                            | {"server/host/driver"}, PURE),
-    "server/broker": ({"core/base", "core/api", "core/admission", "core/cron", "server/broker"}
+    "server/broker": ({"core/base", "core/api", "core/policy", "core/cron", "server/broker"}
                       | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",

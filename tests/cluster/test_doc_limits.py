@@ -45,7 +45,7 @@ def from_constants():
     queues = constants("core/state/queues/queues.h")
     caches = constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
-    shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
+    shard, pressure = constants("server/host/shard/shard.h"), "core/policy/thresholds.h"
     return {
         "Name of a lock": request("RK_NAME_MAX"),
         "`publish_id`": request("RK_NAME_MAX"),
@@ -76,10 +76,10 @@ def from_constants():
         "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
         "Nodes": [constant("core/state/members.h", "RK_MEMBERS_NODES_MAX")],
         "Data groups": setting("groups"),
-        "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
-        "Memory use for new locks": [constant(pressure, "FULL_PERCENT")],
-        "Retained records": constants("core/admission/admission.c")(
-            "MOST_PERCENT", "LEAST_PERCENT"),
+        "Memory use for publishes": [constant(pressure, "RK_HIGH")],
+        "Memory use for new locks": [constant(pressure, "RK_FULL")],
+        "Retained records": constants(pressure)(
+            "RK_SHARE_PERCENT", "RK_RECORDS_LEAST_PERCENT"),
         "Minimum free disk space": setting("reserve_bytes")[:1],
         "RPC connections": setting("max_connections")[:1],
         "Requests in flight per RPC": setting("max_in_flight")[:1],

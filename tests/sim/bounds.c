@@ -94,7 +94,8 @@ static void full_check(struct sim_node *node, uint32_t id,
     /* What raft has not given to the log yet can not be read there. */
     uint64_t last = rk_entry_log_last(node->host->shard->groups[id]->log);
     size_t count;
-    if (!node->was_full || node->host->node->self->levels[RK_ROOM_DISK] != RK_LEVEL_FULL ||
+    if (!node->was_full ||
+        node->host->node->self->condition.usage.levels[RK_ROOM_DISK] != RK_LEVEL_FULL ||
         seen >= last)
         return;
     uint64_t from = status->applied < seen ? status->applied + 1 : seen + 1;

@@ -63,6 +63,7 @@ static void pick_backlog(struct sim *sim)
 void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
 {
     if (fixed->is_overload) {
+        sim->config.is_impaired = fixed->is_impaired;
         overload_plan(sim, fixed->memory_mib);
         return;
     }

@@ -41,7 +41,8 @@ static void place_print(const struct sim *sim)
             (unsigned)(sim->now_us % 1000000));
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
     if (given.is_members) fprintf(stderr, " --members");
-    if (given.is_overload) fprintf(stderr, " --overload");
+    if (given.is_overload)
+        fprintf(stderr, given.is_impaired ? " --impaired" : " --overload");
     if (given.memory_mib != 0) fprintf(stderr, " --memory %" PRIu64, given.memory_mib);
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
     if (given.run_ms != 0) fprintf(stderr, " --time %" PRIu64, given.run_ms);
@@ -118,16 +119,30 @@ static void counts_add(struct sim_counts *sum, const struct sim_counts *one)
         sum->situations[i] += one->situations[i];
 }
 
+static struct harm control_run(uint64_t seed, const struct options *options)
+{
+    struct sim *sim = sim_new(seed, &options->fixed);
+    sim->is_verbose = options->is_verbose;
+    sim->is_control = true;
+    running = sim;
+    overload_run(sim);
+    running = NULL;
+    struct harm harm = sim->control;
+    sim_free(sim);
+    return harm;
+}
+
 static uint64_t seed_run(uint64_t seed, const struct options *options,
                          struct sim_counts *counts)
 {
     struct sim *sim = sim_new(seed, &options->fixed);
     sim->is_verbose = options->is_verbose;
     sim->expected = options->expected;
-    running = sim;
     /* CPU time, because other tests can leave the simulator very little of it. */
     time_t seconds = options->fixed.days != 0 ? 10 * SEED_SECONDS : SEED_SECONDS;
     (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
+    if (sim->config.is_impaired) sim->control = control_run(seed, options);
+    running = sim;
     (sim->overload != NULL ? overload_run : sim_run)(sim);
     running = NULL;
     uint64_t trace = sim->trace;
@@ -164,10 +179,12 @@ static uint64_t number_of(const char *text, const char **end)
 
 __attribute__((noreturn)) static void usage(void)
 {
-    fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
-                    "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
-                    "[--seconds N] [--keep-going] [--expect SITUATION] "
-                    "[--without RULE] [--members] [--overload [--memory MIB]]\nrules:");
+    fprintf(
+        stderr,
+        "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
+        "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
+        "[--seconds N] [--keep-going] [--expect SITUATION] "
+        "[--without RULE] [--members] [--overload | --impaired] [--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -217,6 +234,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--repeat") == 0) return &options->must_repeat;
     if (strcmp(name, "--keep-going") == 0) return &options->goes_on;
     if (strcmp(name, "--members") == 0) return &options->fixed.is_members;
+    if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;
 }
 
@@ -319,6 +337,7 @@ int main(int count, char **arguments)
     struct sim_counts counts = {0};
     uint64_t failed = 0;
     options_parse(&options, count, arguments);
+    options.fixed.is_overload |= options.fixed.is_impaired;
     given = options.fixed;
     if (given.is_overload) overload_meter_enable();
     (void)signal(SIGABRT, on_signal);

@@ -182,7 +182,9 @@ void sim_messages_pass(struct sim *sim, const struct sim_conn *conn, struct rk_s
     struct rk_slice header;
     struct sim_section section;
     struct rk_buf out;
-    bool is_left = sim->is_healed || !sim->config.has_message_faults;
+    struct sim_node *to = &sim->nodes[conn->to];
+    bool is_left = !to->misses_tables && !to->misses_segments &&
+                   (sim->is_healed || !sim->config.has_message_faults);
     rk_buf_init(&out);
     if (!sim_frame_open(&in, frame, &header)) sim_fail(sim, "a frame lost its header");
     if (!is_left) rk_buf_append_slice(&out, header);
@@ -190,7 +192,7 @@ void sim_messages_pass(struct sim *sim, const struct sim_conn *conn, struct rk_s
         bool is_raft = section.kind == RK_SECTION_RAFT;
         if (is_raft && sim->echoes != NULL)
             echo_keep(sim, conn->from, conn->to, header, &section);
-        if (is_left) continue;
+        if (is_left || sim_script_drops(to, &section)) continue;
         if (is_raft)
             treat(sim, &place, header, &section, &out);
         else

@@ -88,6 +88,9 @@ static void arrive(struct sim *sim, struct sim_conn *conn, struct packet *packet
 {
     uint64_t at = sim->now_us + delay;
     if (at <= conn->arrival_us) at = conn->arrival_us + 1;
+    uint64_t rate = receiver(sim, conn)->link_bytes_per_ms;
+    if (rate == 0) rate = sender(sim, conn)->link_bytes_per_ms;
+    if (rate != 0) at += 1000 * packet->size / rate;
     conn->arrival_us = packet->due_us = at;
     sim_after(sim, at - sim->now_us, receiver(sim, conn), deliver, packet, 0)->drop = free;
 }

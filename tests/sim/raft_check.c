@@ -452,7 +452,8 @@ void sim_check_flushed(struct sim_node *node)
     sim_members_node(node);
     for (uint32_t id = 0; id <= node->host->loop.group_count; id++)
         view_check(node, id);
-    node->was_full = node->host->node->self->levels[RK_ROOM_DISK] == RK_LEVEL_FULL;
+    node->was_full =
+        node->host->node->self->condition.usage.levels[RK_ROOM_DISK] == RK_LEVEL_FULL;
     if (node->views[0].applied <= history->shown) return;
     history->shown = node->views[0].applied;
     sim_clients_state(node);

@@ -74,6 +74,7 @@ static bool is_level(struct sim *sim)
 void sim_run(struct sim *sim)
 {
     const struct sim_config *config = &sim->config;
+    if (sim->expected == SIM_QUORUM_NEEDS_REFETCH) sim->config.snapshot_bytes = 2000;
     sim_programs_start(sim);
     sim_world_start(sim);
     if (sim_chance(sim, 70)) {
@@ -82,6 +83,7 @@ void sim_run(struct sim *sim)
     }
     if (config->days != 0) sim_soak_start(sim);
     sim_clients_start(sim);
+    sim_script_run(sim);
     sim_faults_start(sim);
     sim_segment_faults_start(sim);
     if (config->is_members)

@@ -94,6 +94,7 @@ struct sim_config {
     struct sim_backlog_config backlog;
     bool is_members;     /* on the command line; see mistakes.c */
     bool is_overload;    /* on the command line; see overload/overload.h */
+    bool is_impaired;    /* likewise */
     uint64_t memory_mib; /* likewise; 0: the default */
 };
 
@@ -184,12 +185,14 @@ struct sim_node {
     bool has_fallen;       /* fatal was reported */
     bool has_broker_calls; /* that the host has not flushed yet */
     bool is_cleanly_idle;
-    struct rk_list backlog; /* of a paused node */
-    uint64_t timer;         /* number of the timer that counts */
-    uint64_t rate_ppm;      /* 1,000,000: exact */
+    bool misses_tables, misses_segments; /* see scripts.c */
+    struct rk_list backlog;              /* of a paused node */
+    uint64_t timer;                      /* number of the timer that counts */
+    uint64_t rate_ppm;                   /* 1,000,000: exact */
     uint64_t clock_from_us, clock_base_us, boot_ms;
     int64_t wall_lead_ms;
     uint64_t disk_min_us, disk_max_us, disk_stuck_until_us;
+    uint64_t link_bytes_per_ms; /* of each connection from or to it; 0: unlimited */
     struct rk_wal *wal;
     struct rk_wal_batch *batch; /* at the disk */
     uint64_t batch_us;          /* since when */
@@ -338,6 +341,8 @@ struct sim {
     struct sim_backlog *backlog;   /* likewise */
     struct sim_soak *soak;         /* NULL: none */
     struct sim_overload *overload; /* likewise */
+    bool is_control; /* this run measures `control`; see overload/impaired.c */
+    struct harm control;
     struct sim_counts counts;
 };
 
@@ -570,6 +575,10 @@ void sim_situation_record(struct sim *sim, enum sim_situation situation);
 void sim_situations_flushed(const struct sim_node *node);
 /* The frame has to wait for those that arrived while its receiver was paused. */
 void sim_situations_delayed(struct sim *sim, struct rk_slice frame);
+
+/* scripts.c */
+void sim_script_run(struct sim *sim);
+bool sim_script_drops(struct sim_node *to, const struct sim_section *section);
 
 /* probes.c */
 /* Asks once for a write of each group: they are all answered. */

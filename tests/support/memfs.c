@@ -321,6 +321,7 @@ static enum rk_status memfs_space(struct rk_fs *fs, struct rk_fs_space *out,
     struct rk_memfs *memfs = memfs_of(fs);
     if (memfs->is_down) return RK_EIO;
     uint64_t used = rk_memfs_used(memfs);
+    *out = (struct rk_fs_space){0};
     out->total_bytes = memfs->capacity == 0 ? UINT64_MAX / 2 : memfs->capacity;
     out->free_bytes = out->total_bytes > used ? out->total_bytes - used : 0;
     return RK_OK;

@@ -679,9 +679,13 @@ type ClusterNode struct {
 	KnowsVersion int64 `msgpack:"knows_version,omitempty"`
 	// Clock offset from the responding node, in milliseconds.
 	ClockMs int64 `msgpack:"clock_ms"`
-	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or
-	// `partitioned`.
+	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
+	// `disk_slow`, `throttled`, `behind` or `partitioned`.
 	Health string `msgpack:"health,omitempty"`
+	// True while the node is set aside and not ready. `health` has the reason.
+	Impaired bool `msgpack:"impaired,omitempty"`
+	// True if its disk has few free inodes. `disk_free` then counts 1 MiB for each.
+	InodesLow bool `msgpack:"inodes_low,omitempty"`
 	// Its health as text for people. Absent if that is `ok`.
 	Problem string `msgpack:"problem,omitempty"`
 	// Whether every group keeps a majority if it stops now.

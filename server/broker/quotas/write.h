@@ -6,7 +6,7 @@
 #ifndef RK_BROKER_QUOTAS_WRITE_H
 #define RK_BROKER_QUOTAS_WRITE_H
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "broker/quotas/quotas.h"
 
 enum { RK_QUOTA_STEPS_MAX = 256 }; /* writes of one quota that a tick decides or looks up */

@@ -5,8 +5,6 @@
 #include <inttypes.h>
 
 enum {
-    MARGIN_SHARE = 8, /* of the disk, for the WAL and for messages already in flight */
-    MARGIN_MAX = 256 << 20,
     DEAD_SHARE = 8, /* of the live segments, which dead ones may take beyond the slack */
     QUIET_MS = 5000,
     /* A snapshot must free this part of its own size, normally and if the disk is low. */
@@ -14,67 +12,32 @@ enum {
     SHORT_GAIN_SHARE = 8,
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-/* What the node has yet to write. */
-struct pending {
-    uint64_t message_bytes, snapshot_bytes;
-};
-
 /* Draining frees space only through a snapshot, which needs every segment on disk. So all
  * that is in memory must still fit when publishing stops, beside the largest snapshot. */
-static struct pending pending_of(const struct rk_backlog *backlog)
+void rk_space_review(struct rk_backlog *backlog)
 {
-    uint64_t spillable = 0, largest = 0;
+    struct rk_host_metrics *metrics = &backlog->loop->metrics;
+    uint64_t messages = backlog->totals.unwritten_bytes, snapshot = 0;
     for (uint32_t id = 0; id <= backlog->loop->group_count; id++) {
         struct rk_machine *machine = backlog->groups[id].machine;
         struct rk_backlog_totals totals;
         if (machine == NULL) continue;
         rk_machine_backlog_totals(machine, &totals);
-        spillable += totals.all.spillable_bytes;
-        if (rk_machine_bytes(machine) > largest) largest = rk_machine_bytes(machine);
+        messages += totals.all.spillable_bytes;
+        if (rk_machine_bytes(machine) > snapshot) snapshot = rk_machine_bytes(machine);
     }
-    return (struct pending){backlog->totals.unwritten_bytes + spillable, largest};
-}
-
-static uint64_t margin_bytes(const struct rk_backlog *backlog)
-{
-    return smaller(backlog->space.total_bytes / MARGIN_SHARE, MARGIN_MAX);
-}
-
-static uint64_t required_bytes(const struct rk_backlog *backlog, struct pending pending)
-{
-    const struct rk_host_metrics *metrics = &backlog->loop->metrics;
-    uint64_t margin = margin_bytes(backlog);
-    uint64_t log_growth =
-        metrics->log_limit - smaller(metrics->log_space, metrics->log_limit);
-    return backlog->reserve_bytes + pending.message_bytes + pending.snapshot_bytes +
-           margin + smaller(log_growth, margin) + backlog->hysteresis_bytes;
-}
-
-/* On a low disk the waiting messages leave memory, and so both the current snapshots and
- * the next one. That gain must not end the state, since new messages would undo it at once.
- */
-static uint64_t hysteresis_bytes(const struct rk_backlog *backlog, struct pending pending)
-{
-    uint64_t margin = margin_bytes(backlog);
-    return smaller(margin / 8 + 2 * pending.message_bytes, margin);
-}
-
-void rk_space_review(struct rk_backlog *backlog)
-{
-    struct pending pending = pending_of(backlog);
-    uint64_t required = required_bytes(backlog, pending);
-    /* Without a backlog the disk reserve alone decides. */
-    bool is_low = backlog->totals.file_count > 0 && backlog->space.free_bytes < required;
-    backlog->loop->metrics.backlog_required_bytes =
-        backlog->totals.file_count > 0 ? required : 0;
+    uint64_t margin = rk_disk_margin(backlog->space.total_bytes);
+    uint64_t log_growth = rk_excess(metrics->log_limit, metrics->log_space);
+    uint64_t required = backlog->reserve_bytes + messages + snapshot + margin +
+                        rk_smaller(log_growth, margin) + backlog->hysteresis_bytes;
+    if (backlog->totals.file_count == 0) required = 0; /* the reserve alone decides */
+    metrics->backlog_required_bytes = required;
+    bool is_low = backlog->space.free_bytes < required;
     if (is_low == backlog->is_disk_low) return;
     backlog->is_disk_low = is_low;
-    backlog->hysteresis_bytes = is_low ? hysteresis_bytes(backlog, pending) : 0;
+    /* The waiting messages now leave memory, and so the current and the next snapshots.
+     * That gain must not end the level, because new messages would undo it at once. */
+    backlog->hysteresis_bytes = is_low ? rk_smaller(margin / 8 + 2 * messages, margin) : 0;
     if (is_low)
         rk_loop_log(backlog->loop, RK_LOG_WARN,
                     "disk is almost full (%" PRIu64 " bytes free, %" PRIu64
@@ -122,7 +85,7 @@ bool rk_backlog_wants_snapshot(struct rk_backlog *backlog, uint32_t *out)
     const struct rk_host_backlog *totals = &backlog->totals;
     uint64_t now = rk_loop_now(backlog->loop), best = 0;
     if (totals->dead_bytes == 0 && totals->corrupt_count == 0) return false;
-    uint64_t live = totals->file_bytes - smaller(totals->dead_bytes, totals->file_bytes);
+    uint64_t live = totals->file_bytes - rk_smaller(totals->dead_bytes, totals->file_bytes);
     bool is_short = rk_backlog_is_disk_low(backlog);
     bool is_over =
         is_short || totals->dead_bytes > backlog->slack_bytes + live / DEAD_SHARE;

@@ -54,12 +54,21 @@ void rk_host_link_down(struct rk_host *host, const char *name, enum rk_host_link
     rk_node_link_down(host->node, name, link, is_refused);
 }
 
+static void report_level(struct rk_host *host, enum rk_host_room room,
+                         enum rk_host_level level)
+{
+    if (rk_node_usage(host->node)->levels[room] == level) return;
+    struct rk_usage usage = *rk_node_usage(host->node);
+    usage.levels[room] = level;
+    rk_node_set_usage(host->node, &usage);
+}
+
 void rk_host_disk_level_update(struct rk_host *host)
 {
     enum rk_host_level level = host->disk_level;
     if (level < RK_LEVEL_HIGH && rk_backlog_is_disk_low(host->loop.backlog))
         level = RK_LEVEL_HIGH;
-    rk_node_set_level(host->node, RK_ROOM_DISK, level);
+    report_level(host, RK_ROOM_DISK, level);
 }
 
 void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
@@ -68,7 +77,7 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
     if (room == RK_ROOM_MEMORY) {
         rk_backlog_set_memory_short(host->loop.backlog, level >= RK_LEVEL_HIGH);
         rk_files_set_memory_short(host->files, level >= RK_LEVEL_HIGH);
-        rk_node_set_level(host->node, room, level);
+        report_level(host, room, level);
         return;
     }
     if (level != host->disk_level) rk_shard_forget_survey(host->shard);
@@ -78,7 +87,10 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
 
 void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_COUNT])
 {
-    rk_node_set_figures(host->node, figures);
+    struct rk_usage usage = *rk_node_usage(host->node);
+    memcpy(usage.figures, figures, sizeof(usage.figures));
+    usage.figures[RK_FIGURE_STATE_BYTES] = rk_shard_bytes(host->shard);
+    rk_node_set_usage(host->node, &usage);
 }
 
 void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu)

@@ -385,6 +385,7 @@ void rk_host_written(struct rk_host *host, enum rk_status status)
         rk_loop_fatal(loop, status, "cannot write the log: %s", rk_status_text(status));
         return;
     }
+    loop->last_write_ms = rk_loop_now(loop) - loop->writing_ms;
     loop->metrics.batches++;
     loop->metrics.log_bytes += batch->result.written_bytes;
     loop->metrics.log_space = batch->result.space.file_bytes;
@@ -445,7 +446,7 @@ void rk_host_flush(struct rk_host *host)
             has_more = rk_shard_pass(host->shard);
         if (!loop->is_dead) rk_files_run(host->files);
         if (!loop->is_dead) rk_node_readiness_check(host->node);
-        if (!loop->is_dead) rk_node_shortage_check(host->node);
+        if (!loop->is_dead) rk_node_containment_check(host->node);
         has_more |= rk_backlog_take_news(loop->backlog);
         loop->flush_size = 0;
     }

@@ -73,16 +73,18 @@ static void nodes_fill(struct rk_host *host, struct rk_host_status *out)
             .is_up = rk_health_are_linked(host->node, rk_node_self(host->node), member),
             .health = rk_health_name(rk_health_of(host->node, member)),
             .is_damaged = member->is_damaged,
-            .levels = {(enum rk_host_level)member->levels[RK_ROOM_DISK],
-                       (enum rk_host_level)member->levels[RK_ROOM_MEMORY]},
+            .is_impaired =
+                rk_member_is_impaired(member) && rk_health_hears(host->node, member),
+            .levels = {member->condition.usage.levels[RK_ROOM_DISK],
+                       member->condition.usage.levels[RK_ROOM_MEMORY]},
             .role = rk_member_role(host->node, member),
             .behind = rk_member_lag(host->node, member),
             .knows_version = member == rk_node_self(host->node) ? host->loop.machine_version
                                                                 : member->machine_version,
             .clock_ms = member->wall_lead_ms,
         };
-        memcpy(nodes[i].figures, member->figures, sizeof(nodes[i].figures));
-        memcpy(nodes[i].bounds, member->bounds, sizeof(nodes[i].bounds));
+        memcpy(nodes[i].figures, member->condition.usage.figures, sizeof(nodes[i].figures));
+        memcpy(nodes[i].bounds, member->condition.usage.bounds, sizeof(nodes[i].bounds));
     }
     out->nodes = nodes;
     out->node_count = rk_node_member_count(host->node);
@@ -121,6 +123,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->lost_segment = rk_files_lost_segment(host->files);
     out->placement = rk_node_placement(host->node);
     rk_backlog_status(loop->backlog, &out->backlog);
+    out->disk_level = rk_node_usage(host->node)->levels[RK_ROOM_DISK];
     nodes_fill(host, out);
     if (!loop->is_running) return;
     const struct rk_node_identity identity = rk_node_identity(host->node);
@@ -131,8 +134,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;
     out->has_quorum = !rk_node_is_removed(host->node) && has_quorum(host);
-    out->is_caught_up =
-        rk_node_is_caught_up(host->node) && !rk_node_self(host->node)->is_paused;
+    out->is_caught_up = rk_node_is_caught_up(host->node) && !loop->is_impaired;
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);
     struct rk_host_group_status *groups = host->group_status;
@@ -208,7 +210,7 @@ bool rk_host_leads(const struct rk_host *host, uint32_t group)
 
 uint64_t rk_host_memory_limit(const struct rk_host *host)
 {
-    return rk_node_self(host->node)->bounds[RK_ROOM_MEMORY];
+    return rk_node_usage(host->node)->bounds[RK_ROOM_MEMORY];
 }
 
 uint32_t rk_host_group_count(const struct rk_host *host)

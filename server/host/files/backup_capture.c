@@ -139,7 +139,7 @@ static uint64_t retained_bytes(const struct rk_files *files)
 static void check_space(struct rk_files *files)
 {
     struct rk_host_backup *backup = &files->backup;
-    const uint64_t *figures = rk_node_self(files->node)->figures;
+    const uint64_t *figures = rk_node_usage(files->node)->figures;
     uint64_t now = rk_loop_now(files->loop);
     uint64_t paused_ms =
         backup->paused_ms + (backup->has_given ? now - backup->read_ms : 0);

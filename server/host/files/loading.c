@@ -10,9 +10,7 @@
 #include <stdio.h>
 
 enum {
-    BESIDE_PERCENT = 80, /* of the memory limit, which both states together may reach */
-    FILE_FACTOR = 4,     /* the state usually takes up to this multiple of its file */
-    FULL_PERCENT = 90,
+    FILE_FACTOR = 4,    /* the state usually takes up to this multiple of its file */
     RECORD_USUAL = 320, /* bytes of memory that an object takes beyond its record */
     RECORD_LEAST = 64,
     RECORD_MOST = 640,
@@ -131,8 +129,8 @@ void rk_files_memory_explain(const struct rk_files *files,
 
 uint64_t rk_files_room_beside(const struct rk_files *files)
 {
-    const uint64_t *figures = rk_node_self(files->node)->figures;
-    uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND] / 100 * BESIDE_PERCENT;
+    const uint64_t *figures = rk_node_usage(files->node)->figures;
+    uint64_t limit = rk_percent(figures[RK_FIGURE_MEMORY_BOUND], RK_HIGH);
     uint64_t used = figures[RK_FIGURE_MEMORY_USED];
     if (limit == 0) return UINT64_MAX;
     return limit > used ? limit - used : 0;
@@ -142,11 +140,12 @@ uint64_t rk_files_room_beside(const struct rk_files *files)
  * that is too high must not keep this node from catching up. */
 bool rk_files_is_oversize(const struct rk_files_group *group)
 {
-    const uint64_t *figures = rk_node_self(group->files->node)->figures;
+    const uint64_t *figures = rk_node_usage(group->files->node)->figures;
     uint64_t old_size = rk_machine_bytes(rk_group_machine(group->of));
     const struct rk_snapshot_receive *receive = &group->receive;
-    uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND] / 100 * FULL_PERCENT;
-    bool fits_sender = receive->from->figures[RK_FIGURE_MEMORY_USED] < limit;
+    uint64_t limit = rk_percent(figures[RK_FIGURE_MEMORY_BOUND], RK_FULL);
+    bool fits_sender =
+        receive->from->condition.usage.figures[RK_FIGURE_MEMORY_USED] < limit;
     uint64_t new_size = fits_sender ? receive->least_size : receive->usual_size;
     return limit != 0 && new_size > old_size &&
            figures[RK_FIGURE_MEMORY_USED] + (new_size - old_size) > limit;

@@ -8,7 +8,6 @@ enum {
     THRESHOLD_MIN = 16 << 20,
     HOLD_SIZE = 64 << 20, /* of a group's log, kept for slow followers beyond that */
     ROOM_DIVISOR = 4,     /* of the space that the log has or could take */
-    REPLAY_PERCENT = 75,  /* of the memory limit; the rest is for the buffers of a replay */
     EXCESS_DIVISOR =
         16, /* of the limit: a replay may always need this much more than now */
 };
@@ -17,12 +16,12 @@ static const double FACTOR_MIN = 0.5;
 
 uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes)
 {
-    const struct rk_member *self = rk_node_self(files->node);
-    uint64_t space = self->figures[RK_FIGURE_DISK_FREE] + files->loop->metrics.log_space;
-    uint64_t reserve = self->bounds[RK_ROOM_DISK];
+    const struct rk_usage *own = rk_node_usage(files->node);
+    uint64_t space = own->figures[RK_FIGURE_DISK_FREE] + files->loop->metrics.log_space;
+    uint64_t reserve = own->bounds[RK_ROOM_DISK];
     uint64_t room = space > reserve ? (space - reserve) / ROOM_DIVISOR : 0;
     files->log_factor = RK_WAL_LIVE_FACTOR;
-    if (self->figures[RK_FIGURE_DISK_SIZE] == 0 || room >= RK_WAL_LIVE_FACTOR * state_bytes)
+    if (own->figures[RK_FIGURE_DISK_SIZE] == 0 || room >= RK_WAL_LIVE_FACTOR * state_bytes)
         return state_bytes;
     double factor = (double)room / (double)state_bytes;
     files->log_factor = factor > FACTOR_MIN ? factor : FACTOR_MIN;
@@ -43,8 +42,9 @@ uint64_t rk_files_snapshot_threshold(const struct rk_files_group *group)
 bool rk_files_is_log_too_long(const struct rk_files_group *group)
 {
     const struct rk_host_metrics *metrics = &group->loop->metrics;
-    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
-                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
+    bool is_low =
+        rk_node_usage(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
+        group->files->log_factor < RK_WAL_LIVE_FACTOR;
     uint64_t extra = is_low ? 0 : HOLD_SIZE;
     return rk_entry_log_bytes(rk_group_log(group->of)) >
                rk_files_snapshot_threshold(group) + extra ||
@@ -77,7 +77,7 @@ void rk_files_peaks_note(struct rk_files *files)
  * another. The running node therefore takes snapshots that leave the peaks behind. */
 struct rk_files_group *rk_files_due_by_replay(struct rk_files *files)
 {
-    const uint64_t *figures = rk_node_self(files->node)->figures;
+    const uint64_t *figures = rk_node_usage(files->node)->figures;
     uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND], total = 0, most = 0;
     struct rk_files_group *due = NULL;
     for (uint32_t id = 0; id <= files->loop->group_count; id++) {
@@ -89,7 +89,8 @@ struct rk_files_group *rk_files_due_by_replay(struct rk_files *files)
         most = excess;
         due = group;
     }
-    bool fits = limit == 0 || total <= limit / EXCESS_DIVISOR ||
-                figures[RK_FIGURE_MEMORY_USED] + total <= limit / 100 * REPLAY_PERCENT;
+    bool fits =
+        limit == 0 || total <= limit / EXCESS_DIVISOR ||
+        figures[RK_FIGURE_MEMORY_USED] + total <= rk_percent(limit, RK_PAST_EVICTING);
     return fits ? NULL : due;
 }

@@ -121,7 +121,8 @@ static bool has_memory_for(const struct rk_files *files, size_t size)
     if (!files->is_memory_short) return true;
     for (uint32_t id = 0; id <= files->loop->group_count; id++)
         held += files->groups[id].receive.storing + files->groups[id].receive.waiting.size;
-    return held <= RK_FILES_WINDOW_SIZE && !rk_node_self(files->node)->is_disk_hung;
+    return held <= RK_FILES_WINDOW_SIZE &&
+           !rk_node_self(files->node)->condition.is_disk_hung;
 }
 
 /* What comes next in the file waits for the transfer lane: at most as much as a sender has
@@ -358,7 +359,7 @@ static void progress_check(struct rk_files_group *group)
         if (awaited == 0)
             receive_fail(group, RK_ETIMEOUT, "the log has not reached its index");
         else if (rk_backlog_is_failing(loop->backlog) ||
-                 rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
+                 rk_node_usage(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
             receive_fail(
                 group, RK_EFULL,
                 "cannot write its backlog segments; check the disk and its free space");
@@ -383,7 +384,7 @@ static void obsolete_segments_delete(struct rk_files_group *group)
 {
     struct rk_loop *loop = group->loop;
     if (!group->files->may_shed_segments ||
-        rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_CALM ||
+        rk_node_usage(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_CALM ||
         rk_entry_log_last(rk_group_log(group->of)) >= group->receive.id.index)
         return;
     uint64_t size = rk_backlog_shed(loop->backlog, group->id);

@@ -36,7 +36,8 @@ static bool may_fetch(const struct rk_files *files, const struct rk_backlog_want
     const struct rk_backlog *backlog = files->loop->backlog;
     if (want->is_blocking) return true;
     if (rk_backlog_is_behind(backlog) || rk_backlog_is_failing(backlog)) return false;
-    return want->is_live || rk_node_self(files->node)->levels[RK_ROOM_DISK] < RK_LEVEL_FULL;
+    return want->is_live ||
+           rk_node_usage(files->node)->levels[RK_ROOM_DISK] < RK_LEVEL_FULL;
 }
 
 /* Passes the next wanted segment to the fetcher. False: there is nothing to do for now. */

@@ -66,8 +66,8 @@ uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index, bool 
         const struct rk_raft_progress *progress = progress_of(&status, to);
         bool is_sending = group->sends[to->at].to != NULL;
         if (progress == NULL || is_too_much ||
-            (!is_sending &&
-             (progress->match >= wanted || to->is_paused || !rk_member_is_up(node, to)))) {
+            (!is_sending && (progress->match >= wanted || to->condition.is_paused ||
+                             !rk_member_is_up(node, to)))) {
             *hold = 0;
             continue;
         }
@@ -219,6 +219,16 @@ bool rk_files_send_start(struct rk_files_group *group, uint32_t at)
     return true;
 }
 
+/* An impaired member must not keep the disk space that consumers free for publishers. */
+static bool holds_needed_space(const struct rk_files_group *group,
+                               const struct rk_member *to)
+{
+    return rk_member_is_impaired(to) &&
+           rk_node_usage(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM &&
+           rk_backlog_pinned_bytes(group->loop->backlog, group->id, RK_PIN_PEER + to->at) !=
+               0;
+}
+
 void rk_files_sends_run(struct rk_files_group *group)
 {
     struct rk_loop *loop = group->loop;
@@ -227,7 +237,7 @@ void rk_files_sends_run(struct rk_files_group *group)
         struct rk_snapshot_send *send = &group->sends[at];
         if (send->to == NULL) continue;
         uint64_t idle = now - send->moved_ms;
-        if (idle > RK_FILES_GIVE_UP_MS ||
+        if (idle > RK_FILES_GIVE_UP_MS || holds_needed_space(group, send->to) ||
             (!send->is_requested && !rk_group_is_leader(group->of))) {
             send_end(group, send, false);
             continue;

@@ -41,6 +41,7 @@ struct rk_loop {
     uint64_t started_ms; /* boot time at which it began to take part */
     bool has_time;
     bool is_running;            /* born or adopted: its groups take part */
+    bool is_impaired;           /* see rk_member_is_impaired */
     bool is_dead;               /* fatal was reported */
     bool has_more;              /* the last flush left work */
     uint64_t flush_size;        /* bytes applied in this turn, and of large proposals */
@@ -51,6 +52,7 @@ struct rk_loop {
     struct rk_wal_batch *writing; /* NULL: none at the disk */
     uint64_t writing_bytes;       /* its size then; the disk thread changes the batch */
     uint64_t writing_ms;          /* boot time at which the disk got it */
+    uint64_t last_write_ms;       /* how long the batch before it took */
     bool is_urgent;               /* filling must be durable soon */
     bool is_log_over;             /* is_over of the last batch; see struct rk_wal_space */
     bool is_log_shrinking;        /* snapshots are about to free much of the log's space */

@@ -29,14 +29,6 @@ static bool is_stalled(const struct rk_node_group *group, const struct rk_member
     return group->id != 0 && (member->stalled_groups >> (group->id - 1) & 1) != 0;
 }
 
-/* As a leader, it would limit the cluster's writes. */
-static bool is_short_spare(const struct rk_member *member)
-{
-    return member->is_paused ||
-           (member->is_spare && (member->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
-                                 member->levels[RK_ROOM_MEMORY] != RK_LEVEL_CALM));
-}
-
 static bool may_keep(const struct rk_node_group *group, const struct rk_member *member)
 {
     return member->wish != RK_MEMBER_LEAVING && !member->is_damaged &&
@@ -62,7 +54,7 @@ static struct rk_member *in_line(const struct rk_node_group *group, uint32_t pla
 bool rk_node_can_lead(const struct rk_node_group *group, const struct rk_member *member)
 {
     return may_keep(group, member) && rk_member_is_up(group->node, member) &&
-           !is_stalled(group, member) && !is_short_spare(member) &&
+           !is_stalled(group, member) && !member->is_aside &&
            rk_node_is_clock_fit(group->node, member);
 }
 
@@ -106,7 +98,8 @@ static uint32_t place_of(const struct rk_node_group *group)
 }
 
 /* The voter that stays, this node excepted, that is up, keeps time and has most of the log;
- * one whose clock is off only where there is no other. A tie goes to the heir. */
+ * one that is impaired or whose clock is off only where there is no other. A tie goes to
+ * the heir. */
 static struct rk_member *successor(const struct rk_node_group *group,
                                    const struct rk_raft_status *status)
 {
@@ -121,7 +114,7 @@ static struct rk_member *successor(const struct rk_node_group *group,
             member->wish == RK_MEMBER_LEAVING || member->is_damaged ||
             is_stalled(group, member) || !rk_member_is_up(node, member))
             continue;
-        bool is_fit = rk_node_is_clock_fit(node, member);
+        bool is_fit = rk_node_is_clock_fit(node, member) && !rk_member_is_impaired(member);
         bool is_ahead = progress->match == best_match
                             ? member->number == node->self->placement.heir
                             : progress->match > best_match;
@@ -218,8 +211,8 @@ void rk_node_disk_check(struct rk_node *node)
 {
     struct rk_loop *loop = node->loop;
     uint64_t waited_ms = loop->writing != NULL ? rk_loop_now(loop) - loop->writing_ms : 0;
-    if (node->self->is_disk_hung != (waited_ms >= loop->election_timeout_ms)) {
-        node->self->is_disk_hung = !node->self->is_disk_hung;
+    if (node->self->condition.is_disk_hung != (waited_ms >= loop->election_timeout_ms)) {
+        node->self->condition.is_disk_hung = !node->self->condition.is_disk_hung;
         rk_node_tell(node);
     }
     if (loop->writing == NULL || waited_ms < loop->election_timeout_ms / 2) return;
@@ -337,8 +330,8 @@ void rk_node_transfer(struct rk_node *node, struct rk_call *call,
         moved(call);
         return;
     }
-    if (to->is_damaged || is_stalled(group, to) || !rk_member_is_up(node, to) ||
-        !hand_over(group, to)) {
+    if (to->is_damaged || rk_member_is_impaired(to) || is_stalled(group, to) ||
+        !rk_member_is_up(node, to) || !hand_over(group, to)) {
         rk_call_fail(call, RK_EUNAVAILABLE,
                      "node %s cannot lead group %u right now; check that it is up and "
                      "healthy, then retry",

@@ -454,12 +454,12 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_buf_varint(out, loop->machine_version);
     rk_buf_varint(out, rk_node_flags(node, to));
     rk_buf_varint(out, node->table_version);
-    rk_node_levels_put(node, out);
-    rk_node_figures_put(node, out);
+    rk_usage_encode(out, rk_node_usage(node), false);
     rk_placement_encode(node, out);
     rk_node_lags_encode(node, out);
     rk_buf_varint(out, node->self->stalled_groups);
     rk_health_encode(node, out);
+    rk_usage_encode(out, rk_node_usage(node), true);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -486,12 +486,12 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     from->is_told = true;
     from->table_version = table_version;
     rk_node_flags_receive(node, from, flags);
-    rk_member_levels_take(from, &in);
-    rk_member_figures_take(from, &in);
+    rk_usage_decode(&from->condition.usage, &in, false);
     rk_placement_receive(node, from, &in);
     rk_node_lags_receive(node, &in);
     from->stalled_groups = rk_reader_left(&in) > 0 ? rk_read_varint(&in) : 0;
     rk_health_receive(node, from, &in);
+    rk_usage_decode(&from->condition.usage, &in, true);
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

@@ -25,6 +25,10 @@ static const struct {
                              "check its disk", false},
     [RK_HEALTH_PAUSED] = {"paused", "has stopped replicating for lack of memory or disk",
                           "free space on it", false},
+    [RK_HEALTH_DISK_LOW] = {"disk_low", "is low on disk space", "free space on it", false},
+    [RK_HEALTH_DISK_SLOW] = {"disk_slow", "has a slow disk", "check its disk", false},
+    [RK_HEALTH_THROTTLED] = {"throttled", "keeps stalling", "check its CPU and swap",
+                             false},
     [RK_HEALTH_BEHIND] = {"behind", "is not up to date", "wait until it has caught up",
                           false},
     [RK_HEALTH_PARTITIONED] = {"partitioned", "cannot exchange messages with node ",
@@ -64,6 +68,11 @@ uint64_t rk_health_window_ms(const struct rk_node *node)
 static bool is_recent(const struct rk_node *node, uint64_t time_ms)
 {
     return time_ms != 0 && rk_loop_now(node->loop) - time_ms <= rk_health_window_ms(node);
+}
+
+bool rk_health_hears(const struct rk_node *node, const struct rk_member *member)
+{
+    return member == node->self || is_recent(node, member->heard_ms);
 }
 
 static bool is_empty(const struct rk_node *node, const struct rk_member *member)
@@ -154,7 +163,8 @@ static bool keeps_up(const struct rk_node_group *group, const struct rk_member *
     if (leader == node->self || leader->health.has_report)
         return group->health.term == rk_raft_term(rk_group_raft(group->of)) &&
                rk_numbers_have(&group->health.acking, member->number);
-    return rk_node_group_knows(group, member->number) && !member->is_catching_up &&
+    return rk_node_group_knows(group, member->number) &&
+           !member->condition.is_catching_up &&
            (rk_loop_now(node->loop) >= member->lag_until_ms || member->lag <= LAG_MAX);
 }
 
@@ -162,8 +172,8 @@ static bool keeps_up(const struct rk_node_group *group, const struct rk_member *
 bool rk_health_is_acking(const struct rk_node_group *group, const struct rk_member *member)
 {
     return rk_health_are_linked(group->node, group->node->self, member) &&
-           !member->is_paused && !member->is_disk_hung && !member->health.is_stopping &&
-           keeps_up(group, member);
+           !rk_member_is_impaired(member) && !member->condition.is_disk_hung &&
+           !member->health.is_stopping && keeps_up(group, member);
 }
 
 static bool lags(const struct rk_node *node, const struct rk_member *member)
@@ -280,10 +290,13 @@ enum rk_health rk_health_of(const struct rk_node *node, const struct rk_member *
         return is_still_heard(node, member) ? RK_HEALTH_ONE_WAY : RK_HEALTH_DOWN;
     if (member->is_damaged) return RK_HEALTH_CORRUPT;
     if (member->health.is_stopping) return RK_HEALTH_STOPPING;
-    if (member->is_disk_hung) return RK_HEALTH_DISK_HUNG;
-    if (member->is_paused) return RK_HEALTH_PAUSED;
+    if (member->condition.is_disk_hung) return RK_HEALTH_DISK_HUNG;
+    if (member->condition.is_paused) return RK_HEALTH_PAUSED;
+    if (member->condition.impairment == RK_SYMPTOM_DISK_LOW) return RK_HEALTH_DISK_LOW;
+    if (member->condition.impairment == RK_SYMPTOM_DISK_SLOW) return RK_HEALTH_DISK_SLOW;
+    if (member->condition.impairment == RK_SYMPTOM_THROTTLED) return RK_HEALTH_THROTTLED;
     /* Every member lags for a moment after an election. */
-    if (member->is_catching_up ||
+    if (member->condition.is_catching_up ||
         (behind_ms != 0 && rk_loop_now(loop) - behind_ms >= loop->election_timeout_ms))
         return RK_HEALTH_BEHIND;
     return unlinked_from(node, member) != NULL ? RK_HEALTH_PARTITIONED : RK_HEALTH_OK;

@@ -21,6 +21,9 @@ enum rk_health {
     RK_HEALTH_STOPPING,
     RK_HEALTH_DISK_HUNG,
     RK_HEALTH_PAUSED,
+    RK_HEALTH_DISK_LOW,
+    RK_HEALTH_DISK_SLOW,
+    RK_HEALTH_THROTTLED,
     RK_HEALTH_BEHIND,
     RK_HEALTH_PARTITIONED, /* from a third member, while this node reaches both */
 };
@@ -59,6 +62,7 @@ void rk_health_receive(struct rk_node *node, struct rk_member *from, struct rk_r
 
 /* The longest time that a member can be silent without counting as down. */
 uint64_t rk_health_window_ms(const struct rk_node *node);
+bool rk_health_hears(const struct rk_node *node, const struct rk_member *member);
 /* Whether messages pass in both directions between two members, as far as is known here. */
 bool rk_health_are_linked(const struct rk_node *node, const struct rk_member *one,
                           const struct rk_member *other);

@@ -8,6 +8,7 @@
 #include "host/loop/loop.h"
 #include "host/node/health.h"
 #include "host/node/placement.h"
+#include "policy/verdict.h"
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
 
@@ -91,18 +92,22 @@ struct rk_member {
     uint8_t wish;           /* enum rk_member_wish */
     bool is_told;           /* it told its addresses itself */
     bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
-    bool is_disk_hung;      /* it reports that a log write outlasts an election timeout */
-    bool is_catching_up;    /* this and the next two as it says; see shortage.c */
-    bool is_paused;         /* it drops log entries */
     bool supports_pause;
-    bool is_spare; /* its shortage does not limit writes, as of the last heartbeat */
-    uint8_t levels[RK_ROOM_COUNT]; /* enum rk_host_level, as it says */
-    uint64_t bounds[RK_ROOM_COUNT];
-    uint64_t figures[RK_FIGURE_COUNT]; /* likewise */
+    bool is_aside; /* see containment.c */
+    struct rk_condition condition;
     struct rk_placement_report placement;
     struct rk_member_health health;
     uint64_t
         stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */
 };
+
+/* The verdict. Such a member is not ready, does not lead, and counts toward no safety
+ * check.
+ */
+static inline bool rk_member_is_impaired(const struct rk_member *member)
+{
+    return member->condition.is_paused ||
+           (member->is_aside && member->condition.impairment != RK_SYMPTOM_NONE);
+}
 #endif

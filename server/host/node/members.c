@@ -79,7 +79,7 @@ static void renumber(struct rk_node *node, struct rk_member *member, uint64_t nu
     member->lag_until_ms = 0;
     member->health = (struct rk_member_health){0};
     if (member != node->self) member->placement = (struct rk_placement_report){0};
-    memset(member->levels, 0, sizeof(member->levels));
+    memset(member->condition.usage.levels, 0, sizeof(member->condition.usage.levels));
 }
 
 static bool evict(struct rk_node *node, struct rk_member *member)
@@ -188,7 +188,8 @@ enum rk_status rk_node_members_of_options(struct rk_node *node,
     status = member_make(&node->self, node, rk_slice_of_string(loop->name));
     if (status != RK_OK) return status == RK_ENOMEM ? status : RK_EINVAL;
     rk_placement_init(node, options);
-    memcpy(node->self->bounds, options->bounds, sizeof(node->self->bounds));
+    memcpy(node->self->condition.usage.bounds, options->bounds,
+           sizeof(node->self->condition.usage.bounds));
     if (!rk_member_addresses_take(node->self, text_of(options->self.peer),
                                   text_of(options->self.http), text_of(options->self.rpc)))
         return RK_EINVAL;

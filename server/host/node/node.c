@@ -51,7 +51,7 @@ enum rk_status rk_node_begin(struct rk_node *node, bool is_birth)
     enum rk_status status = rk_slot_map_lay(&node->slots, loop->group_count);
     if (status != RK_OK) return status;
     loop->is_running = true;
-    node->self->is_catching_up = true;
+    node->self->condition.is_catching_up = node->self->supports_pause = true;
     node->is_restoring = false;
     if (!is_birth) {
         rk_node_members_applied(node);
@@ -76,7 +76,7 @@ void rk_node_beat(struct rk_node *node)
     if (node->is_stopping) rk_node_stop_run(node);
     rk_node_disk_check(node);
     rk_node_stalls_check(node);
-    rk_node_shortage_beat(node);
+    rk_node_compact_for_paused(node);
     rk_health_beat(node);
     rk_node_reconcile(node);
     rk_placement_beat(node);

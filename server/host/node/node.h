@@ -78,8 +78,8 @@ bool rk_node_has_review(const struct rk_node *node); /* more are left */
 void rk_node_readiness_check(struct rk_node *node);
 /* The node has applied the backlog of its start, at the machine version of its cluster. */
 bool rk_node_is_caught_up(const struct rk_node *node);
-/* Decides whether this node is catching up, and whether it pauses. Each iteration. */
-void rk_node_shortage_check(struct rk_node *node);
+/* Decides whether this node is impaired, catching up or paused. Each iteration. */
+void rk_node_containment_check(struct rk_node *node);
 /* The node counts as catching up until it has applied what is committed now. */
 void rk_node_fell_behind(struct rk_node *node);
 /* Whether the cluster can do without this node if it lacks that resource. */
@@ -101,9 +101,7 @@ void rk_node_link_down(struct rk_node *node, const char *name, enum rk_host_link
                        bool is_refused);
 void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request *request);
 void rk_node_drop(struct rk_node *node, uint64_t number, bool is_cancelled);
-void rk_node_set_level(struct rk_node *node, enum rk_host_room room,
-                       enum rk_host_level level);
-void rk_node_set_figures(struct rk_node *node, const uint64_t figures[RK_FIGURE_COUNT]);
+void rk_node_set_usage(struct rk_node *node, const struct rk_usage *next);
 void rk_node_set_cpu(struct rk_node *node, struct rk_host_cpu cpu);
 void rk_node_stop(struct rk_node *node);
 
@@ -138,6 +136,10 @@ struct rk_outlook rk_node_outlook(const struct rk_node *node);
 uint32_t rk_node_member_count(const struct rk_node *node);
 struct rk_member *rk_node_member(const struct rk_node *node, uint32_t at); /* by name */
 struct rk_member *rk_node_self(const struct rk_node *node);
+static inline const struct rk_usage *rk_node_usage(const struct rk_node *node)
+{
+    return &rk_node_self(node)->condition.usage;
+}
 struct rk_member *rk_node_member_by_number(const struct rk_node *node, uint64_t number);
 struct rk_member *rk_node_leader(const struct rk_node *node, const struct rk_group *group);
 bool rk_member_is_up(const struct rk_node *node, const struct rk_member *member);

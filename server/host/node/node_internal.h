@@ -7,7 +7,7 @@
  * split over groups; forward.c calls on their way to and from other nodes; relay.c those
  * that a third one passes on; placement.c whether leaders are spread; balance.c leader
  * transfers; clocks.c whose clock is right; departure.c calls at a node that is being
- * removed; pressure.c bounds of memory and disk; shortage.c members that fall behind alone;
+ * removed; report.c a member's condition; containment.c members that are set aside;
  * version.c the machine version; readiness.c when the node accepts every operation;
  * sighting.c other clusters that claim this node; health.c round trips; majority.c whether
  * a group can do without a member; changes.c the approval of membership commands. */
@@ -46,9 +46,9 @@ struct rk_node_group {
     uint64_t hold_ms;        /* boot time until which balance leaves it alone */
     uint64_t transfer_ms;    /* boot time of the last transfer begun here */
     uint64_t balance_commit; /* when balance last looked; while it leads */
-    uint64_t start_round;    /* the read round that readiness waits for; 0: not begun */
-    uint64_t catch_up_round; /* likewise, for rk_node.is_behind */
-    uint64_t contact_ms;     /* boot time at which a majority was first heard; 0: never */
+    uint64_t catch_up_round; /* the read round of rk_node_has_applied; 0: not begun */
+    uint64_t applying_index, applying_ms; /* a commit index, and when it was seen */
+    uint64_t contact_ms; /* boot time at which a majority was first heard; 0: never */
 };
 
 struct rk_pace {
@@ -80,10 +80,13 @@ struct rk_node {
     bool is_stopping;
     bool is_behind; /* it needed a snapshot or paused, and has not caught up since */
     uint64_t oversize_until_ms; /* boot time; see rk_node_snapshot_is_oversize */
-    uint64_t withdraw_ms; /* boot time; 0 unless a minority with this node has full disks */
-    uint64_t compact_ms;  /* boot time of the next compaction for paused members */
-    uint32_t compact_at;  /* the group of the last one */
-    bool is_removed;      /* the table has this node's number no more */
+    struct rk_detector detector;
+    bool is_disk_low;
+    uint64_t observed_ms,
+        iteration_ms;    /* boot times of its last input and the last flush */
+    uint64_t compact_ms; /* boot time of the next compaction for paused members */
+    uint32_t compact_at; /* the group of the last one */
+    bool is_removed;     /* the table has this node's number no more */
     bool is_clock_off;
     bool is_caught_up;   /* see readiness.c */
     uint64_t applied_ms; /* boot time at which the backlog was applied; 0: not yet */
@@ -185,20 +188,18 @@ void rk_node_clock_check(struct rk_node *node);
 /* Its clock is near the median of those heard. True where there is none to compare with. */
 bool rk_node_is_clock_fit(const struct rk_node *node, const struct rk_member *member);
 
-/* pressure.c */
-void rk_node_levels_put(const struct rk_node *node, struct rk_buf *out); /* for others */
-/* in may be at its end: one that does not tell is calm. */
-void rk_member_levels_take(struct rk_member *member, struct rk_reader *in);
-/* Likewise the figures, after the levels. */
-void rk_node_figures_put(const struct rk_node *node, struct rk_buf *out);
-void rk_member_figures_take(struct rk_member *member, struct rk_reader *in);
+/* readiness.c */
+/* Whether all is applied that was committed at the start, or when the node fell behind. */
+bool rk_node_has_applied(struct rk_node *node);
 
-/* shortage.c */
-/* Whether leaders reject writes when this member is short of memory or disk. */
-bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member *member);
-/* Whether the member is at a higher level than this node, or paused. */
-bool rk_member_is_fuller(const struct rk_node *node, const struct rk_member *member);
-void rk_node_shortage_beat(struct rk_node *node);
+/* containment.c */
+void rk_node_judge_members(struct rk_node *node); /* updates is_aside */
+void rk_node_compact_for_paused(struct rk_node *node);
+
+/* report.c */
+/* The tail has the newer figures, and ends the NODE section. Absent fields count as 0. */
+void rk_usage_encode(struct rk_buf *out, const struct rk_usage *usage, bool is_tail);
+void rk_usage_decode(struct rk_usage *out, struct rk_reader *in, bool is_tail);
 /* The flags of the NODE section. */
 uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to);
 void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags);

@@ -10,11 +10,15 @@
  * that this node hears. Neither may keep a working node unready forever. */
 enum { SILENT_MEMBER_WAIT = 1, VERSION_WAIT = 10 };
 
-static bool has_applied_backlog(struct rk_node_group *group)
+bool rk_node_has_applied(struct rk_node *node)
 {
-    struct rk_shard *shard = group->node->shard;
-    if (group->start_round == 0) group->start_round = rk_shard_fresh_ask(shard, group->id);
-    return rk_shard_fresh_seen(shard, group->id) >= group->start_round;
+    bool has_applied = true;
+    for (uint32_t id = 0; id <= node->loop->group_count; id++) {
+        uint64_t *round = &node->groups[id].catch_up_round;
+        if (*round == 0) *round = rk_shard_fresh_ask(node->shard, id);
+        has_applied &= rk_shard_fresh_seen(node->shard, id) >= *round;
+    }
+    return has_applied;
 }
 
 static bool expects_version(const struct rk_node_group *group, uint64_t waited_ms)
@@ -31,10 +35,9 @@ void rk_node_readiness_check(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
     if (node->is_caught_up || node->is_removed) return;
-    bool has_applied = rk_machine_members(rk_group_machine(node->groups[0].of)).size != 0;
-    for (uint32_t id = 0; id <= loop->group_count; id++)
-        if (!has_applied_backlog(&node->groups[id])) has_applied = false;
-    if (!has_applied) return;
+    if (node->self->condition.is_paused || !rk_node_has_applied(node) ||
+        rk_machine_members(rk_group_machine(node->groups[0].of)).size == 0)
+        return;
     if (node->applied_ms == 0) node->applied_ms = rk_loop_now(loop);
     for (uint32_t id = 0; id <= loop->group_count; id++)
         if (expects_version(&node->groups[id], rk_loop_now(loop) - node->applied_ms))

@@ -117,6 +117,14 @@ uint64_t rk_node_predecessor(const struct rk_node_group *group,
     return 0;
 }
 
+static bool is_fuller(const struct rk_node *node, const struct rk_member *member)
+{
+    for (int room = 0; room < RK_ROOM_COUNT; room++)
+        if (member->condition.usage.levels[room] > rk_node_usage(node)->levels[room])
+            return true;
+    return rk_member_is_impaired(member);
+}
+
 static bool wish_promote(const struct rk_node_group *group, struct rk_member_table *table,
                          const struct rk_raft_status *status,
                          struct rk_raft_conf_change *change)
@@ -129,7 +137,7 @@ static bool wish_promote(const struct rk_node_group *group, struct rk_member_tab
             continue;
         /* As a voter, it would limit the cluster's writes. */
         const struct rk_member *member = rk_node_member_by_number(group->node, row->number);
-        if (member != NULL && rk_member_is_fuller(group->node, member)) continue;
+        if (member != NULL && is_fuller(group->node, member)) continue;
         change->count = 0;
         change_add(change, RK_RAFT_ADD_VOTER, row->number);
         uint64_t old = rk_node_predecessor(group, table, row);

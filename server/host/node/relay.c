@@ -162,13 +162,15 @@ void rk_node_pass_on(struct rk_node *node, struct rk_call *call)
     }
     /* A node of the first version gives every caller the right to fill, as any node can. */
     if (leader != NULL && leader->machine_version == 1) call->is_fill = false;
-    if (leader != NULL && rk_call_is_plain_read(call) &&
+    if (leader != NULL && rk_call_is_plain_read(call) && !node->loop->is_impaired &&
         leader->links[RK_LINK_BULK].is_up) {
         rk_call_read(call);
     } else if (leader != NULL && !call->can_forward) {
         not_leader(call, leader);
     } else if (leader != NULL && leader->links[RK_LINK_BULK].is_up) {
-        rk_node_forward(node, call, leader);
+        /* A node takes a read from another one only as a relay. */
+        (rk_call_is_plain_read(call) ? rk_node_forward_by : rk_node_forward)(node, call,
+                                                                             leader);
     } else if (call->can_forward) {
         struct rk_member *relay = rk_node_relay(group, call->forwards);
         if (relay != NULL) rk_node_forward_by(node, call, relay);

@@ -8,8 +8,8 @@
 
 enum { SURVEY_MS = 2 };
 
-static void add(struct rk_reservation *sum, const struct rk_reservation *part,
-                uint64_t sign)
+void rk_reservation_add(struct rk_reservation *sum, const struct rk_reservation *part,
+                        uint64_t sign)
 {
     sum->bytes += sign * part->bytes;
     sum->spillable_bytes += sign * part->spillable_bytes;
@@ -58,6 +58,7 @@ void rk_shard_survey(struct rk_shard *shard)
         if (group->waiters.has_any) rk_group_wake(group);
     }
     account->holdings.bytes[RK_HOLDS_SETTINGS] -= table_bytes;
+    RK_ASSERT(account->spillable_bytes <= account->hot_bytes);
     divide_records(account, shard->groups[0]->machine);
 }
 
@@ -69,7 +70,7 @@ struct rk_reservation rk_group_reserved(const struct rk_group *group)
     /* A stalled group must not hold up the others. */
     for (uint32_t id = 0; id <= shard->loop->group_count; id++)
         if (id != group->id && shard->groups[id]->suspension.is_stalled)
-            add(&sum, &shard->groups[id]->reserved, UINT64_MAX);
+            rk_reservation_add(&sum, &shard->groups[id]->reserved, UINT64_MAX);
     return sum;
 }
 
@@ -80,17 +81,19 @@ void rk_call_reserve(struct rk_call *call, struct rk_command *command)
     account->admitted = NULL;
     command->owner = account->admitted_owner;
     call->reservation = account->admitted_needs;
-    add(&account->reserved, &call->reservation, 1);
-    add(&call->group->reserved, &call->reservation, 1);
+    rk_reservation_add(&account->reserved, &call->reservation, 1);
+    rk_reservation_add(&call->group->reserved, &call->reservation, 1);
 }
 
 void rk_call_release(struct rk_call *call)
 {
     if (call->reservation.bytes == 0) return;
     struct rk_shard_account *account = &call->group->shard->account;
-    add(&account->reserved, &call->reservation, UINT64_MAX);
-    add(&call->group->reserved, &call->reservation, UINT64_MAX);
-    add(&account->applied, &call->reservation, 1);
+    RK_ASSERT(call->reservation.bytes <= call->group->reserved.bytes &&
+              call->group->reserved.bytes <= account->reserved.bytes);
+    rk_reservation_add(&account->reserved, &call->reservation, UINT64_MAX);
+    rk_reservation_add(&call->group->reserved, &call->reservation, UINT64_MAX);
+    rk_reservation_add(&account->applied, &call->reservation, 1);
     call->reservation = (struct rk_reservation){0};
     if (call->group->waiters.has_any) rk_group_wake(call->group);
 }
@@ -102,6 +105,14 @@ struct rk_slice rk_owner_make(uint8_t out[static RK_OWNER_SIZE_MAX], uint8_t let
     out[0] = letter;
     memcpy(out + 1, name.data, name.size);
     return rk_slice_of(out, name.size + 1);
+}
+
+struct rk_slice rk_prefix_owner(uint8_t out[static RK_OWNER_SIZE_MAX],
+                                const struct rk_group *group, struct rk_slice cache,
+                                struct rk_slice name)
+{
+    struct rk_slice prefix = rk_machine_quota_prefix(group->machine, cache, name);
+    return rk_owner_make(out, RK_OWNER_PREFIX, prefix);
 }
 
 struct rk_holdings rk_shard_owner_holdings(const struct rk_shard *shard,

@@ -1,6 +1,6 @@
 /* account.h - a node's account of memory and disk, and the admission of writes against it.
  *
- * The decisions are those of admission/admission.h; see docs/internals/admission.md. */
+ * The decisions are those of policy/admission.h; see docs/internals/admission.md. */
 #ifndef RK_HOST_SHARD_ACCOUNT_H
 #define RK_HOST_SHARD_ACCOUNT_H
 
@@ -11,11 +11,7 @@
 #include "state/quotas.h"
 #include "state/resources.h"
 
-enum {
-    RK_WAITING_NAMES_MAX = 32,
-    RK_LAST_REQUEST_DIVISOR =
-        16, /* of the memory limit: more cannot use the last reserve */
-};
+enum { RK_WAITING_NAMES_MAX = 32 };
 
 /* The topics and caches whose writes had to wait in this walk over a group's calls. Later
  * writes to them wait too, which keeps their order. */
@@ -31,8 +27,8 @@ struct rk_shard_account {
     struct rk_outlook outlook;
     struct rk_holdings holdings;
     uint64_t hot_bytes, spillable_bytes;
-    uint64_t evictable_bytes; /* in caches, at the last check for evictions */
-    uint64_t record_bytes;    /* job records are not included */
+    bool can_evict;        /* evicting from caches would make a difference */
+    uint64_t record_bytes; /* job records are not included */
     struct rk_record_share record_share;
     uint64_t jobs_floor; /* the job records that an owner keeps in the current eviction */
     uint64_t quotas_revision;
@@ -45,6 +41,7 @@ struct rk_shard_account {
     uint64_t spill_pace; /* spillable bytes above which publishes wait; 0: none */
     /* When something was last found that frees a resource; 0: never. */
     uint64_t spilling_ms, evicting_ms, expiring_ms, compacting_ms;
+    uint64_t requeued_ms; /* when a request last moved messages on a low disk */
 
     /* The call that was admitted last, until it is proposed. */
     const struct rk_call *admitted;
@@ -57,6 +54,8 @@ struct rk_shard_account {
 
 /* Measures again, unless the last survey is recent. */
 void rk_shard_survey(struct rk_shard *shard);
+void rk_reservation_add(struct rk_reservation *sum, const struct rk_reservation *part,
+                        uint64_t sign);
 /* All reservations that a call to this group has to respect. */
 struct rk_reservation rk_group_reserved(const struct rk_group *group);
 /* The call is proposed. Sets the command's owner, which is valid until the next admission.
@@ -67,13 +66,11 @@ void rk_call_release(struct rk_call *call);
 /* See command.h. The result is empty if the name is. */
 struct rk_slice rk_owner_make(uint8_t out[static RK_OWNER_SIZE_MAX], uint8_t letter,
                               struct rk_slice name);
+struct rk_slice rk_prefix_owner(uint8_t out[static RK_OWNER_SIZE_MAX],
+                                const struct rk_group *group, struct rk_slice cache,
+                                struct rk_slice name);
 struct rk_holdings rk_shard_owner_holdings(const struct rk_shard *shard,
                                            struct rk_slice owner);
-static inline uint64_t rk_account_percent(const struct rk_shard_account *account,
-                                          uint32_t percent)
-{
-    return account->outlook.limit_bytes / 100 * percent;
-}
 
 /* --- admission.c */
 
@@ -84,13 +81,12 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE]);
 bool rk_shard_admits_lock(struct rk_shard *shard, enum rk_op op,
                           char why[RK_HOST_WHY_SIZE]);
 
-/* --- rejections.c */
+/* --- rejections.c: each function names the limit and a remedy */
 
-/* Names the limit that rejects a claim, and a remedy. `kind` and `owner` are those of a
- * claim on records. */
-void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
-                          const struct rk_shard_account *account, enum rk_op op,
-                          const struct rk_claim *claim, enum rk_holding kind,
-                          struct rk_slice owner);
-
+void rk_explain_memory(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
+                       enum rk_op op, const struct rk_claim *claim);
+void rk_explain_records(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
+                        enum rk_op op, enum rk_holding kind, struct rk_slice owner);
+void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
+                     enum rk_op op);
 #endif

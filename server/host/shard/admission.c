@@ -6,18 +6,7 @@
 #include <stdio.h>
 
 enum {
-    /* Fractions of the memory limit. */
-    PROPOSED_DIVISOR = 32,
-    SMALL_REQUEST_DIVISOR = 4096,
-    LITTLE_DIVISOR = 256, /* for a topic that holds little */
-    LAST_DIVISOR = 32,    /* for all messages, if consuming those in memory frees nothing */
-
-    LAST_WAITING_DIVISOR = 8, /* for waiting messages that a consume disregards */
-
     LITTLE_SPILLABLE_MAX = 1 << 20,
-    LAST_REQUEST_PERCENT = 92, /* up to which a larger request may use the last reserve */
-    CACHE_PACE_PERCENT = 74,
-    RESULT_PACE_PERCENT = 90,
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
     FAN_OUT_MARGIN_FACTOR = 8, /* of a publish's copies, up to the disk's margin */
@@ -37,8 +26,9 @@ struct review {
     struct rk_shard_account *account;
     struct rk_request request;
     struct rk_growth growth;
-    struct rk_reservation needs, reserved;
-    uint64_t now;
+    struct rk_reservation needs, reserved, unmeasured; /* the last includes applied ones */
+    enum rk_standing standing;                         /* of its topic */
+    uint64_t now, in_flight;
     bool may_wait;
     enum rk_verdict verdict;
     char *why;
@@ -49,29 +39,19 @@ static bool is_recent(const struct review *review, uint64_t time_ms, uint64_t sp
     return review->may_wait && time_ms != 0 && review->now - time_ms <= span_ms;
 }
 
-static enum rk_verdict note(struct review *review, const struct rk_claim *claim,
-                            enum rk_holding kind, struct rk_slice owner)
+static void check(struct review *review, const struct rk_claim *claim)
 {
     enum rk_verdict verdict = rk_admit(claim);
     if (verdict == RK_REJECT && review->verdict != RK_REJECT)
-        rk_explain_rejection(review->why, review->account, review->request.op, claim, kind,
-                             owner);
+        rk_explain_memory(review->why, review->account, review->request.op, claim);
     if (verdict > review->verdict) review->verdict = verdict;
-    return verdict;
 }
 
-static enum rk_verdict check(struct review *review, const struct rk_claim *claim)
+static bool fits_last_reserve(const struct review *review, uint64_t bytes)
 {
-    return note(review, claim, RK_HOLDS_MESSAGES, RK_SLICE_EMPTY);
-}
-
-static uint64_t last_request_bytes(const struct review *review)
-{
-    const struct rk_shard_account *account = review->account;
-    uint64_t least = account->outlook.limit_bytes / RK_LAST_REQUEST_DIVISOR;
-    uint64_t end = rk_account_percent(account, LAST_REQUEST_PERCENT);
-    uint64_t used = account->outlook.used_bytes + review->reserved.bytes;
-    return end > used + least ? end - used : least;
+    const struct rk_outlook *outlook = &review->account->outlook;
+    return bytes <= outlook->limit_bytes / RK_LAST_REQUEST_DIVISOR ||
+           bytes <= rk_outlook_free(outlook, RK_PAST_FULL, review->reserved.bytes);
 }
 
 /* A destination without ready messages must get some, or its outboxes could never drain. */
@@ -79,47 +59,39 @@ static enum rk_standing topic_standing(const struct review *review)
 {
     const struct rk_shard_account *account = review->account;
     uint64_t limit = account->outlook.limit_bytes;
-    if (review->growth.topic_bytes > limit / LITTLE_DIVISOR && !review->growth.is_starved)
+    if (review->growth.topic_bytes > limit / RK_LITTLE_DIVISOR &&
+        !review->growth.is_starved)
         return RK_HOLDS_MUCH;
     bool delivers = review->growth.in_flight_bytes != 0;
     uint64_t bytes = delivers ? review->growth.bytes : review->needs.bytes;
-    if (bytes > last_request_bytes(review)) return RK_HOLDS_LITTLE;
+    if (!fits_last_reserve(review, bytes)) return RK_HOLDS_LITTLE;
     /* A consumer cannot take the waiting messages of other topics instead. */
-    uint64_t others = delivers && account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
-                          ? account->spillable_bytes
-                          : 0;
-    return account->hot_bytes - others + account->applied.in_flight_bytes <=
-                   limit / LAST_DIVISOR
-               ? RK_HOLDS_LAST
-               : RK_HOLDS_LITTLE;
+    uint64_t hot = account->hot_bytes + account->applied.in_flight_bytes;
+    if (delivers && account->spillable_bytes <= limit / RK_SPILL_DIVISOR)
+        hot -= account->spillable_bytes;
+    return hot <= limit / RK_LAST_DIVISOR ? RK_HOLDS_LAST : RK_HOLDS_LITTLE;
 }
 
-/* The copies of a fan-out share their memory but not their disk space, so one publish can
- * take more than the margin that is left when the disk counts as low. A large one must not
- * even reach that margin, because the writes of all other teams would then be rejected. */
-static enum rk_disk_use disk_use_after(const struct review *review)
+/* The step of disk use that the request must expect, where measurements come too late. */
+static enum rk_disk_use expected_disk_use(const struct review *review)
 {
-    const struct rk_shard_account *account = review->account;
-    if (review->growth.shared_bytes == 0 || review->growth.spillable_bytes == 0 ||
-        account->outlook.disk != RK_DISK_FREE)
-        return account->outlook.disk;
-    uint64_t bytes = review->growth.spillable_bytes + review->reserved.spillable_bytes +
-                     account->applied.spillable_bytes + account->spillable_bytes;
-    uint64_t margin = FAN_OUT_MARGIN_FACTOR * review->growth.spillable_bytes;
-    if (margin > account->outlook.disk_margin) margin = account->outlook.disk_margin;
-    return DISK_COPIES * bytes + margin > account->outlook.disk_bytes ? RK_DISK_LOW
-                                                                      : RK_DISK_FREE;
-}
-
-/* A snapshot must hold the messages in flight, and they are written again if they time out.
- */
-static bool outgrows_disk(const struct review *review)
-{
-    const struct rk_shard_account *account = review->account;
-    uint64_t in_flight =
-        account->hot_bytes - account->spillable_bytes + review->reserved.in_flight_bytes;
-    return account->outlook.disk == RK_DISK_LOW && review->growth.thawed_bytes != 0 &&
-           DISK_COPIES * in_flight > account->outlook.disk_bytes;
+    const struct rk_growth *growth = &review->growth;
+    const struct rk_outlook *outlook = &review->account->outlook;
+    /* A snapshot holds the messages in flight, and they spill again if they time out. */
+    if (outlook->disk == RK_DISK_LOW && growth->thawed_bytes != 0 &&
+        DISK_COPIES * (review->in_flight + review->reserved.in_flight_bytes) >
+            outlook->disk_bytes)
+        return RK_DISK_TIGHT;
+    if (outlook->disk != RK_DISK_FREE || growth->shared_bytes == 0 ||
+        growth->spillable_bytes == 0)
+        return outlook->disk;
+    /* The copies of a fan-out share their memory but not their disk space. A large one must
+     * not reach the margin, because the writes of all other teams would be rejected. */
+    uint64_t bytes = growth->spillable_bytes + review->unmeasured.spillable_bytes +
+                     review->account->spillable_bytes;
+    uint64_t margin = FAN_OUT_MARGIN_FACTOR * growth->spillable_bytes;
+    if (margin > outlook->disk_margin) margin = outlook->disk_margin;
+    return DISK_COPIES * bytes + margin > outlook->disk_bytes ? RK_DISK_LOW : RK_DISK_FREE;
 }
 
 /* The log and dead segments of other teams can make a disk low although all quotas fit. A
@@ -145,113 +117,93 @@ static void claim_disk(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
     const struct rk_loop *loop = review->call->group->loop;
-    struct rk_claim claim = {.resource = RK_RESOURCE_DISK,
-                             .purpose = growth->purpose,
-                             .amount = 1,
-                             .limit = 100,
-                             .used = outgrows_disk(review) ? RK_DISK_TIGHT
-                                                           : disk_use_after(review)};
-    if (claim.used == RK_DISK_FREE) return;
+    const struct rk_outlook *outlook = &review->account->outlook;
+    enum rk_disk_use use = expected_disk_use(review);
+    if (use == RK_DISK_FREE || review->verdict == RK_REJECT) return;
     if (growth->purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
-    claim.standing =
-        growth->purpose == RK_FOR_STORING ? team_standing(review) : topic_standing(review);
-    check(review, &claim);
-    if (growth->thawed_bytes == 0 && growth->result_bytes <= SMALL_RESULT_SIZE &&
-        review->call->request.size <= SMALL_REQUEST_SIZE)
-        return;
+    enum rk_standing standing =
+        growth->purpose == RK_FOR_STORING ? team_standing(review) : review->standing;
     /* These take disk space before the old copies are gone, so they must not outrun the
-     * compactions and snapshots. */
-    check(review, &(struct rk_claim){
-                      .resource = RK_RESOURCE_DISK,
-                      .amount = 1,
-                      .used = review->account->outlook.disk,
-                      .pace = RK_DISK_LOW,
-                      .is_being_freed =
-                          is_recent(review, review->account->compacting_ms, SETTLE_MS) ||
-                          (review->may_wait && loop->is_log_shrinking)});
+     * compactions and snapshots. Consumes do so only if their messages come back. */
+    if (review->request.op == RK_OP_QUEUE_NACK ||
+        review->request.op == RK_OP_QUEUE_REDRIVE || growth->purpose == RK_FOR_MOVING)
+        review->account->requeued_ms = review->now;
+    bool is_large = (growth->thawed_bytes != 0 &&
+                     is_recent(review, review->account->requeued_ms, SETTLE_MS)) ||
+                    growth->result_bytes > SMALL_RESULT_SIZE ||
+                    review->call->request.size > SMALL_REQUEST_SIZE;
+    bool is_being_freed = is_recent(review, review->account->compacting_ms, EVICTING_MS) ||
+                          (review->may_wait && loop->is_log_shrinking);
+    if (!rk_disk_admits(use, growth->purpose, standing)) {
+        rk_explain_disk(review->why, outlook, review->request.op);
+        review->verdict = RK_REJECT;
+    } else if (is_large && is_being_freed && outlook->disk > RK_DISK_LOW) {
+        review->verdict = RK_WAIT;
+    }
 }
 
-static void claim_memory(struct review *review, enum rk_purpose purpose)
+static struct rk_claim claim_on(const struct review *review, enum rk_resource resource,
+                                uint64_t amount, uint64_t used)
+{
+    uint64_t limit = resource == RK_RESOURCE_RECORDS ? review->account->record_share.bytes
+                                                     : review->account->outlook.limit_bytes;
+    return (struct rk_claim){
+        resource, review->growth.purpose, review->standing, amount, limit, .used = used};
+}
+
+static void claim_memory(struct review *review)
 {
     struct rk_shard_account *account = review->account;
     const struct rk_growth *growth = &review->growth;
     uint64_t settle_ms = growth->is_evictable ? CACHE_SETTLE_MS : SETTLE_MS;
-    bool is_result = purpose == RK_FOR_RESULTS;
-    /* These writes must not outrun the evictions that make up for them. */
-    bool is_paced = ((growth->is_evictable && purpose != RK_FOR_FREEING) || is_result) &&
-                    is_recent(review, account->evicting_ms, EVICTING_MS);
-    uint32_t pace_percent = is_result ? RESULT_PACE_PERCENT : CACHE_PACE_PERCENT;
+    bool is_result = growth->purpose == RK_FOR_RESULTS;
+    struct rk_claim claim = claim_on(review, RK_RESOURCE_MEMORY, review->needs.bytes,
+                                     account->outlook.used_bytes);
     /* Delivering a message that is in memory already adds only its job record. */
-    if (purpose == RK_FOR_DRAINING && growth->thawed_bytes + growth->job_bytes == 0) return;
-    const struct rk_claim claim = {
-        .resource = RK_RESOURCE_MEMORY,
-        .purpose = purpose,
-        .standing =
-            growth->is_evictable || is_result ? RK_HOLDS_MUCH : topic_standing(review),
-        .amount = purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0
-                      ? growth->job_bytes
-                      : review->needs.bytes,
-        .limit = account->outlook.limit_bytes,
-        .used = account->outlook.used_bytes,
-        .reserved = review->reserved.bytes + account->applied.bytes,
-        .pace = is_paced ? rk_account_percent(account, pace_percent) : 0,
-        .is_being_freed =
-            is_recent(review, account->evicting_ms, settle_ms) ||
-            is_recent(review, account->spilling_ms, settle_ms) ||
-            (review->may_wait && rk_shard_can_evict(review->call->group->shard))};
-    if (check(review, &claim) == RK_PROCEED) return;
-    uint64_t ceiling = rk_claim_ceiling(&claim), total = claim.used + claim.amount;
-    if (claim.amount < ceiling && total > ceiling &&
-        total - ceiling > account->wanted_bytes)
-        account->wanted_bytes = total - ceiling;
+    if (claim.purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0)
+        claim.amount = growth->job_bytes;
+    if (claim.amount == 0 || claim.purpose == RK_FOR_FREEING) return;
+    /* These writes must not outrun the evictions that make up for them. */
+    if (growth->is_evictable || is_result) {
+        claim.standing = RK_HOLDS_MUCH;
+        if (is_recent(review, account->evicting_ms, EVICTING_MS))
+            claim.pace = rk_percent(claim.limit, is_result ? RK_FULL : RK_PAST_EVICTING);
+    }
+    claim.reserved = review->unmeasured.bytes;
+    claim.is_being_freed = is_recent(review, account->evicting_ms, settle_ms) ||
+                           is_recent(review, account->spilling_ms, settle_ms) ||
+                           (review->may_wait && account->can_evict);
+    check(review, &claim);
+    uint64_t ceiling = rk_claim_ceiling(&claim);
+    uint64_t lacking = rk_excess(account->outlook.settled_bytes + claim.amount, ceiling);
+    if (claim.amount < ceiling && lacking > account->wanted_bytes)
+        account->wanted_bytes = lacking;
 }
 
-static void claim_messages(struct review *review, enum rk_purpose purpose)
+static void claim_messages(struct review *review)
 {
     const struct rk_shard_account *account = review->account;
     const struct rk_growth *growth = &review->growth;
-    uint64_t limit = account->outlook.limit_bytes, pace = account->spill_pace;
-    if (growth->in_flight_bytes != 0)
-        check(review,
-              &(struct rk_claim){.resource = RK_RESOURCE_IN_FLIGHT,
-                                 .purpose = purpose,
-                                 .standing = topic_standing(review),
-                                 .amount = growth->in_flight_bytes,
-                                 .limit = limit,
-                                 .used = account->hot_bytes - account->spillable_bytes,
-                                 .reserved = review->reserved.in_flight_bytes +
-                                             account->applied.in_flight_bytes});
-    if (pace == 0 || purpose == RK_FOR_FREEING) return;
-    /* Moving messages on goes before publishing new ones. */
-    if (purpose != RK_FOR_STORING) pace += pace / 4;
-    bool is_little = topic_standing(review) != RK_HOLDS_MUCH;
-    /* Many small topics together can outrun the spills too. They wait, but are not
-     * rejected. */
-    bool is_paced = !is_little || growth->topic_bytes > LITTLE_SPILLABLE_MAX ||
-                    account->spillable_bytes > pace + pace / 2 ||
-                    account->outlook.disk != RK_DISK_FREE;
-    check(
-        review,
-        &(struct rk_claim){
-            .resource = RK_RESOURCE_SPILLABLE,
-            .purpose = purpose,
-            .standing = is_paced ? RK_HOLDS_MUCH : RK_HOLDS_LITTLE,
-            .amount = growth->spillable_bytes != 0 ? growth->spillable_bytes
-                                                   : growth->thawed_bytes,
-            .limit = is_little ? 0 : limit,
-            .used = account->spillable_bytes,
-            .reserved = review->reserved.spillable_bytes + account->applied.spillable_bytes,
-            .pace = pace,
-            .is_being_freed = is_recent(review, account->spilling_ms, SETTLE_MS)});
-}
+    struct rk_claim claim =
+        claim_on(review, RK_RESOURCE_IN_FLIGHT, growth->in_flight_bytes, review->in_flight);
+    claim.reserved = review->unmeasured.in_flight_bytes;
+    check(review, &claim);
+    if (account->spill_pace == 0 || claim.purpose == RK_FOR_FREEING) return;
 
-static struct rk_slice prefix_owner(const struct review *review,
-                                    uint8_t out[static RK_OWNER_SIZE_MAX])
-{
-    return rk_owner_make(out, RK_OWNER_PREFIX,
-                         rk_machine_quota_prefix(review->call->group->machine,
-                                                 review->growth.cache,
-                                                 review->growth.name));
+    claim = claim_on(review, RK_RESOURCE_SPILLABLE, growth->spillable_bytes,
+                     account->spillable_bytes);
+    if (claim.amount == 0) claim.amount = growth->thawed_bytes;
+    claim.reserved = review->unmeasured.spillable_bytes;
+    claim.is_being_freed = is_recent(review, account->spilling_ms, SETTLE_MS);
+    /* Moving messages on goes before publishing new ones. */
+    claim.pace = account->spill_pace;
+    if (claim.purpose != RK_FOR_STORING) claim.pace += claim.pace / 4;
+    /* Many small topics can outrun the spills too. They wait, but are not rejected. */
+    if (claim.standing != RK_HOLDS_MUCH) claim.limit = 0;
+    if (growth->topic_bytes > LITTLE_SPILLABLE_MAX ||
+        claim.used > claim.pace + claim.pace / 2 || account->outlook.disk != RK_DISK_FREE)
+        claim.standing = RK_HOLDS_MUCH;
+    check(review, &claim);
 }
 
 /* A keyed response belongs to one request, and so to its name. A client's other responses
@@ -263,112 +215,84 @@ static struct rk_slice command_owner(const struct review *review)
     struct rk_slice token = rk_slice_of(call->caller, call->caller_size);
     if (rk_machine_version(call->group->machine) < RK_RESOURCES_VERSION)
         return RK_SLICE_EMPTY;
-    struct rk_slice owner =
-        call->is_kept || token.size == 0 ? prefix_owner(review, out) : RK_SLICE_EMPTY;
+    struct rk_slice owner = RK_SLICE_EMPTY;
+    if (call->is_kept || token.size == 0)
+        owner =
+            rk_prefix_owner(out, call->group, review->growth.cache, review->growth.name);
     return owner.size != 0 ? owner : rk_owner_make(out, RK_OWNER_TOKEN, token);
 }
 
-/* All that has no owner is judged by kind, so that one kind of use does not stop the
- * others. So are stored responses, because their owner may have no way to delete them. */
-static uint64_t held_by(const struct review *review, struct rk_slice owner,
-                        enum rk_holding kind)
+/* An owner with less than `little` gets the reserve, and needs none for job records. All
+ * that has no owner is judged by kind, so that one kind of use does not stop the others. So
+ * are stored responses, because their owner may have no way to delete them. */
+static void check_owned(struct review *review, struct rk_claim claim, enum rk_holding kind,
+                        uint64_t little)
 {
-    const struct rk_holdings held =
-        rk_shard_owner_holdings(review->call->group->shard, owner);
-    if (owner.size == 0 || kind >= RK_HOLDS_KEYED_RESPONSES) return held.bytes[kind];
-    return rk_holdings_sum(&held, RK_HOLDS_FIRST_RECORD, RK_HOLDS_KEYED_RESPONSES) -
-           held.bytes[RK_HOLDS_JOBS];
-}
-
-static void claim_records(struct review *review, enum rk_holding kind, uint64_t amount)
-{
-    const struct rk_shard_account *account = review->account;
+    const struct rk_group *group = review->call->group;
     uint8_t bytes[RK_OWNER_SIZE_MAX];
-    struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
-                             .purpose = review->growth.purpose,
-                             .amount = amount,
-                             .limit = account->record_share.bytes,
-                             .used = account->record_bytes,
-                             .is_being_freed =
-                                 is_recent(review, account->expiring_ms, SETTLE_MS)};
-    if (rk_admit(&claim) == RK_PROCEED) return;
+    claim.standing = RK_HOLDS_MUCH;
+    if (rk_admit(&claim) == RK_PROCEED || review->verdict == RK_REJECT) return;
     struct rk_slice owner =
-        kind >= RK_HOLDS_FIRST_OWNED ? command_owner(review) : prefix_owner(review, bytes);
-    if (held_by(review, owner, kind) < account->record_share.guarantee)
-        claim.standing = RK_HOLDS_LITTLE;
-    note(review, &claim, kind, owner);
+        kind >= RK_HOLDS_FIRST_OWNED
+            ? command_owner(review)
+            : rk_prefix_owner(bytes, group, review->growth.cache, review->growth.name);
+    const struct rk_holdings all = rk_shard_owner_holdings(group->shard, owner);
+    uint64_t held = all.bytes[kind];
+    if (owner.size != 0 && kind < RK_HOLDS_KEYED_RESPONSES && kind != RK_HOLDS_JOBS)
+        held = rk_holdings_sum(&all, RK_HOLDS_FIRST_RECORD, RK_HOLDS_KEYED_RESPONSES) -
+               all.bytes[RK_HOLDS_JOBS];
+    if (held < little) claim.standing = RK_HOLDS_LITTLE;
+    if (held >= little || kind != RK_HOLDS_JOBS) check(review, &claim);
+    if (review->verdict == RK_REJECT)
+        rk_explain_records(review->why, review->account, review->request.op, kind, owner);
 }
 
-/* The records of jobs in flight cannot be evicted, so their texts count toward the share.
- */
-static void claim_job_texts(struct review *review)
+static void claim_records(struct review *review)
 {
     const struct rk_shard_account *account = review->account;
-    uint8_t bytes[RK_OWNER_SIZE_MAX];
-    const struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
-                                   .purpose = RK_FOR_STORING,
-                                   .amount = review->growth.result_bytes,
-                                   .limit = account->record_share.bytes,
-                                   .used = account->record_bytes +
-                                           account->holdings.bytes[RK_HOLDS_JOBS]};
-    if (review->growth.ends_jobs || rk_admit(&claim) == RK_PROCEED) return;
-    struct rk_slice owner = prefix_owner(review, bytes);
-    const struct rk_holdings held =
-        rk_shard_owner_holdings(review->call->group->shard, owner);
-    if (held.bytes[RK_HOLDS_JOBS] >= account->record_share.guarantee)
-        note(review, &claim, RK_HOLDS_JOBS, owner);
-}
-
-/* The share of records is no use if other data has taken that memory. */
-static void claim_response_memory(struct review *review, enum rk_holding kind)
-{
-    const struct rk_outlook *outlook = &review->account->outlook;
-    struct rk_claim claim = {.resource = RK_RESOURCE_MEMORY,
-                             .purpose = RK_FOR_RETRIES,
-                             .amount = review->growth.response_bytes,
-                             .limit = outlook->limit_bytes,
-                             .used = outlook->used_bytes};
-    if (rk_admit(&claim) == RK_PROCEED) return;
-    struct rk_slice owner = command_owner(review);
-    if (held_by(review, owner, kind) < outlook->limit_bytes / LITTLE_DIVISOR)
-        claim.standing = RK_HOLDS_LITTLE;
-    note(review, &claim, kind, owner);
-}
-
-static void claim_all_records(struct review *review)
-{
     const struct rk_growth *growth = &review->growth;
-    const struct rk_call *call = review->call;
+    uint64_t guarantee = account->record_share.guarantee;
+    struct rk_claim claim =
+        claim_on(review, RK_RESOURCE_RECORDS, growth->record_bytes, account->record_bytes);
+    claim.is_being_freed = is_recent(review, account->expiring_ms, SETTLE_MS);
     for (unsigned kind = RK_HOLDS_FIRST_RECORD; growth->record_kinds >> kind != 0; kind++)
         if ((growth->record_kinds >> kind & 1) != 0)
-            claim_records(review, (enum rk_holding)kind, growth->record_bytes);
-    if (growth->response_bytes == 0 || call->has_node_id) return;
-    enum rk_holding kind = call->is_kept ? RK_HOLDS_KEYED_RESPONSES : RK_HOLDS_RESPONSES;
-    claim_records(review, kind, growth->response_bytes);
-    claim_response_memory(review, kind);
+            check_owned(review, claim, (enum rk_holding)kind, guarantee);
+
+    enum rk_holding kind =
+        review->call->is_kept ? RK_HOLDS_KEYED_RESPONSES : RK_HOLDS_RESPONSES;
+    claim.amount = review->call->has_node_id ? 0 : growth->response_bytes;
+    check_owned(review, claim, kind, guarantee);
+    /* The share of records is no use if other data has taken that memory. */
+    claim = claim_on(review, RK_RESOURCE_MEMORY, claim.amount, account->outlook.used_bytes);
+    claim.purpose = RK_FOR_RETRIES;
+    check_owned(review, claim, kind, claim.limit / RK_LITTLE_DIVISOR);
+
+    /* The records of jobs in flight cannot be evicted, so their texts use the share. */
+    claim = claim_on(review, RK_RESOURCE_RECORDS, growth->result_bytes,
+                     account->record_bytes + account->holdings.bytes[RK_HOLDS_JOBS]);
+    claim.purpose = RK_FOR_STORING;
+    if (!growth->ends_jobs) check_owned(review, claim, RK_HOLDS_JOBS, guarantee);
 }
 
 /* The number of copies of a message is known only when earlier route changes are applied.
  */
 static void claim_log(struct review *review)
 {
-    uint64_t limit = review->account->outlook.limit_bytes;
-    bool is_small = review->needs.bytes <= limit / SMALL_REQUEST_DIVISOR;
+    struct rk_claim claim = claim_on(review, RK_RESOURCE_PROPOSED, 1, 0);
+    bool is_small = review->needs.bytes <= claim.limit / RK_SMALL_REQUEST_DIVISOR;
+    claim.standing = is_small ? RK_HOLDS_LITTLE : RK_HOLDS_MUCH;
+    claim.limit /= RK_PROPOSED_DIVISOR;
     /* Followers can commit entries while the leader's own disk falls behind. */
-    uint64_t pending = rk_shard_unwritten_bytes(review->call->group->shard);
-    if (pending < review->reserved.bytes) pending = review->reserved.bytes;
-    check(review, &(struct rk_claim){.resource = RK_RESOURCE_PROPOSED,
-                                     .purpose = review->growth.purpose,
-                                     .standing = is_small ? RK_HOLDS_LITTLE : RK_HOLDS_MUCH,
-                                     .amount = 1,
-                                     .limit = limit / PROPOSED_DIVISOR,
-                                     .reserved = pending});
+    claim.reserved = rk_shard_unwritten_bytes(review->call->group->shard);
+    if (claim.reserved < review->reserved.bytes) claim.reserved = review->reserved.bytes;
+    check(review, &claim);
     if (review->call->group->reserved.route_changes != 0 &&
         review->growth.spillable_bytes != 0 && review->verdict == RK_PROCEED)
         review->verdict = RK_WAIT;
 }
 
-static void measure(struct review *review)
+static void judge(struct review *review)
 {
     struct rk_call *call = review->call;
     struct rk_command command;
@@ -382,19 +306,15 @@ static void measure(struct review *review)
                                 .spillable_bytes = growth->spillable_bytes,
                                 .in_flight_bytes = growth->in_flight_bytes,
                                 .route_changes = growth->changes_routes};
-}
-
-static void claim_all(struct review *review)
-{
+    review->standing = topic_standing(review);
     review->verdict = RK_PROCEED;
-    claim_memory(review, review->growth.purpose);
-    claim_messages(review, review->growth.purpose);
+    claim_memory(review);
+    claim_messages(review);
     if (review->verdict != RK_PROCEED &&
         rk_machine_is_neutral(review->call->group->machine, &review->request))
         review->verdict = RK_PROCEED;
     claim_disk(review);
-    claim_all_records(review);
-    if (review->growth.result_bytes != 0) claim_job_texts(review);
+    claim_records(review);
     claim_log(review);
 }
 
@@ -408,7 +328,7 @@ static bool ask_for_less(struct review *review)
         RK_UNSET(&review->request, REASON);
         review->request.reason = RK_SLICE_EMPTY;
     } else if (review->growth.in_flight_bytes != 0 && review->request.max > 1 &&
-               review->growth.bytes > last_request_bytes(review)) {
+               !fits_last_reserve(review, review->growth.bytes)) {
         review->request.max = 1;
     } else {
         return false;
@@ -445,8 +365,7 @@ static void start_waiting(struct review *review)
 {
     struct rk_call *call = review->call;
     struct rk_waiters *waiters = &call->group->waiters;
-    uint64_t half_ms =
-        call->deadline_ms > review->now ? (call->deadline_ms - review->now) / 2 : 0;
+    uint64_t half_ms = rk_excess(call->deadline_ms, review->now) / 2;
     if (call->memory_ms == 0)
         call->memory_ms = review->now + (half_ms < WAIT_MAX_MS ? half_ms : WAIT_MAX_MS);
     call->name_hash = name_hash_of(review);
@@ -465,7 +384,9 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     rk_shard_survey(group->shard);
     review.call = call;
     review.account = account;
-    review.reserved = rk_group_reserved(group);
+    review.unmeasured = review.reserved = rk_group_reserved(group);
+    rk_reservation_add(&review.unmeasured, &account->applied, 1);
+    review.in_flight = account->hot_bytes - account->spillable_bytes;
     review.now = rk_loop_now(group->loop);
     review.may_wait = call->memory_ms == 0 || review.now < call->memory_ms;
     review.why = why;
@@ -480,10 +401,9 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
         start_waiting(&review);
         return RK_WAIT;
     }
-    do {
-        measure(&review);
-        claim_all(&review);
-    } while (review.verdict == RK_REJECT && ask_for_less(&review));
+    do
+        judge(&review);
+    while (review.verdict == RK_REJECT && ask_for_less(&review));
 
     /* A request that was applied before gets its stored response, and adds nothing. */
     if (review.verdict != RK_PROCEED && rk_call_is_repeated(call, group->machine))
@@ -501,23 +421,17 @@ bool rk_shard_admits_lock(struct rk_shard *shard, enum rk_op op, char why[RK_HOS
 {
     const struct rk_shard_account *account = &shard->account;
     rk_shard_survey(shard);
-    const struct rk_claim claims[] = {
-        {.resource = RK_RESOURCE_DISK,
-         .purpose = RK_FOR_LOCKING,
-         .amount = 1,
-         .limit = 100,
-         .used = account->outlook.disk},
-        {.resource = RK_RESOURCE_MEMORY,
-         .purpose = RK_FOR_LOCKING,
-         .amount = 1024,
-         .limit = account->outlook.limit_bytes,
-         .used = account->outlook.used_bytes},
-    };
-    for (size_t i = 0; rk_op_info(op)->grows && i < sizeof(claims) / sizeof(claims[0]);
-         i++) {
-        if (rk_admit(&claims[i]) == RK_PROCEED) continue;
-        rk_explain_rejection(why, account, op, &claims[i], RK_HOLDS_LOCKS, RK_SLICE_EMPTY);
-        return false;
-    }
-    return true;
+    const struct rk_claim claim = {.resource = RK_RESOURCE_MEMORY,
+                                   .purpose = RK_FOR_LOCKING,
+                                   .amount = 1024,
+                                   .limit = account->outlook.limit_bytes,
+                                   .used = account->outlook.used_bytes};
+    if (!rk_op_info(op)->grows) return true;
+    if (!rk_disk_admits(account->outlook.disk, RK_FOR_LOCKING, RK_HOLDS_MUCH))
+        rk_explain_disk(why, &account->outlook, op);
+    else if (rk_admit(&claim) != RK_PROCEED)
+        rk_explain_memory(why, account, op, &claim);
+    else
+        return true;
+    return false;
 }

@@ -16,9 +16,6 @@ enum {
     /* The least part of a segment that must be dead, normally and if the disk is low. */
     DEAD_DIVISOR = 3,
     LOW_DEAD_DIVISOR = 8,
-    /* The memory use up to which a compaction may load messages, in the same cases. */
-    MEMORY_PERCENT = 76,
-    LOW_MEMORY_PERCENT = 86,
 };
 
 /* Each group may keep two segments, such as the two ends of a queue that is being drained.
@@ -86,18 +83,19 @@ static void propose(struct rk_group *group, const struct rk_segment_info *segmen
     rk_group_own(group, &loop->scratch);
     compaction->index = RK_INDEX_UNKNOWN;
     /* These messages do not count as drained. */
-    compaction->cold_count -= segment->message_count < compaction->cold_count
-                                  ? segment->message_count
-                                  : compaction->cold_count;
+    compaction->cold_count = rk_excess(compaction->cold_count, segment->message_count);
     loop->metrics.compactions++;
 }
 
+/* Compactions wait for spills. If the disk takes none, they wait until their old files are
+ * deleted, because each one makes the snapshot larger that is needed for that. */
 static bool is_busy(struct rk_shard *shard)
 {
     const struct rk_shard_account *account = &shard->account;
-    bool has_work = account->spill_pace != 0 &&
-                    account->spillable_bytes > account->spill_pace &&
-                    account->outlook.disk < RK_DISK_FULL;
+    bool has_work =
+        account->spill_pace != 0 && account->spillable_bytes > account->spill_pace &&
+        (account->outlook.disk < RK_DISK_EXHAUSTED ||
+         shard->loop->metrics.backlog_dead_bytes > account->spillable_bytes / 2);
     for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
         if (rk_group_has_applied(group, &group->compaction.index))
@@ -109,14 +107,6 @@ static bool is_busy(struct rk_shard *shard)
     return has_work;
 }
 
-static bool fits(const struct rk_shard_account *account,
-                 const struct rk_segment_info *segment)
-{
-    bool is_low = account->outlook.disk != RK_DISK_FREE;
-    return account->outlook.used_bytes + account->reserved.bytes + segment->live_size <=
-           rk_account_percent(account, is_low ? LOW_MEMORY_PERCENT : MEMORY_PERCENT);
-}
-
 void rk_shard_compact(struct rk_shard *shard)
 {
     struct rk_spill_policy *policy = &shard->spill_policy;
@@ -124,11 +114,14 @@ void rk_shard_compact(struct rk_shard *shard)
     uint64_t now = rk_loop_now(loop);
     if (now < policy->compact_ms || is_busy(shard)) return;
     policy->compact_ms = now + SEARCH_MS;
+    const struct rk_outlook *outlook = &shard->account.outlook;
+    uint64_t end = outlook->disk != RK_DISK_FREE ? RK_NEAR_FULL : RK_NEAR_HIGH;
+    uint64_t free_bytes = rk_outlook_free(outlook, end, shard->account.reserved.bytes);
     for (uint32_t i = 0; i < loop->group_count; i++) {
         struct rk_segment_info segment;
         policy->compact_group = policy->compact_group % loop->group_count + 1;
         struct rk_group *group = shard->groups[policy->compact_group];
-        if (!find(group, &segment) || !fits(&shard->account, &segment)) continue;
+        if (!find(group, &segment) || segment.live_size > free_bytes) continue;
         shard->account.compacting_ms = now;
         propose(group, &segment);
         policy->compact_ms = now + PAUSE_MS + segment.live_size / BYTES_PER_MS;

@@ -8,15 +8,9 @@
 enum {
     CHECK_MS = 100,
     URGENT_CHECK_MS = 10,
-    EVICT_PERCENT = 72, /* of the memory limit; low enough to end a level that began */
-    URGENT_PERCENT = 74,
-    CRITICAL_PERCENT = 84, /* from here on, no job records are guaranteed */
     FLOOR_STEP = 4,        /* by which the job records that an owner keeps are divided */
     PARTS = 4,             /* one round evicts a part of the excess: the measurement lags */
-    CACHES_KEEP_DIVISOR = 64,
-    RECORDS_KEEP_DIVISOR = 256,
-    JOBS_DISK_DIVISOR = 4,      /* of the free space of a low disk */
-    RECORDS_EVICT_PERCENT = 90, /* of their share */
+    JOBS_DISK_DIVISOR = 4, /* of the free space of a low disk */
 };
 
 typedef bool eviction(struct rk_group *group, uint64_t bytes, struct rk_buf *out);
@@ -28,23 +22,22 @@ static uint64_t group_share(const struct rk_group *group, uint64_t divisor)
 
 static bool evict_caches(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
 {
-    return rk_machine_evict_caches(group->machine, group_share(group, CACHES_KEEP_DIVISOR),
-                                   bytes, out);
+    return rk_machine_evict_caches(group->machine,
+                                   group_share(group, RK_CACHES_KEEP_DIVISOR), bytes, out);
 }
 
 static bool evict_records(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
 {
     return rk_machine_evict_records(group->machine, rk_group_time(group),
-                                    group_share(group, RECORDS_KEEP_DIVISOR), bytes, out);
+                                    group_share(group, RK_LITTLE_DIVISOR), bytes, out);
 }
 
 static bool has_many_jobs(void *context, struct rk_slice topic)
 {
     const struct rk_group *group = context;
     uint8_t bytes[RK_OWNER_SIZE_MAX];
-    struct rk_slice prefix = rk_machine_quota_prefix(group->machine, RK_SLICE_EMPTY, topic);
-    struct rk_holdings held = rk_shard_owner_holdings(
-        group->shard, rk_owner_make(bytes, RK_OWNER_PREFIX, prefix));
+    struct rk_slice owner = rk_prefix_owner(bytes, group, RK_SLICE_EMPTY, topic);
+    struct rk_holdings held = rk_shard_owner_holdings(group->shard, owner);
     return held.bytes[RK_HOLDS_JOBS] > group->shard->account.jobs_floor;
 }
 
@@ -79,9 +72,8 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
 {
     struct rk_shard_account *account = &shard->account;
     uint64_t total = account->holdings.bytes[RK_HOLDS_JOBS];
-    bool is_critical =
-        account->outlook.used_bytes >= rk_account_percent(account, CRITICAL_PERCENT) &&
-        total > account->outlook.limit_bytes / RECORDS_KEEP_DIVISOR;
+    bool is_critical = rk_outlook_reaches(&account->outlook, RK_NEAR_FULL) &&
+                       total > account->outlook.limit_bytes / RK_LITTLE_DIVISOR;
     account->jobs_floor = account->record_share.guarantee;
     while (!evict_all(shard, evict_jobs, bytes)) {
         if (account->jobs_floor == 0 ||
@@ -92,23 +84,12 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
     return true;
 }
 
-static uint64_t excess(uint64_t used, uint64_t limit)
-{
-    return used > limit ? used - limit : 0;
-}
-
-bool rk_shard_can_evict(const struct rk_shard *shard)
-{
-    return shard->account.evictable_bytes >
-           2 * (shard->account.outlook.limit_bytes / CACHES_KEEP_DIVISOR);
-}
-
 /* Only snapshots free disk space, and the disk must have room for the next ones. */
 static void evict_for_disk(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;
-    uint64_t bytes = excess(account->holdings.bytes[RK_HOLDS_JOBS],
-                            account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
+    uint64_t bytes = rk_excess(account->holdings.bytes[RK_HOLDS_JOBS],
+                               account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
     if (account->outlook.disk != RK_DISK_FREE && bytes != 0 &&
         evict_all_jobs(shard, bytes * shard->loop->group_count))
         account->compacting_ms = rk_loop_now(shard->loop);
@@ -117,20 +98,21 @@ static void evict_for_disk(struct rk_shard *shard)
 void rk_shard_evict(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;
-    uint64_t now = rk_loop_now(shard->loop), used = account->outlook.used_bytes;
+    uint64_t now = rk_loop_now(shard->loop), used = account->outlook.settled_bytes;
     bool is_urgent = account->outlook.disk != RK_DISK_FREE || account->wanted_bytes != 0 ||
-                     used >= rk_account_percent(account, URGENT_PERCENT);
+                     rk_outlook_reaches(&account->outlook, RK_PAST_EVICTING);
     if (now - shard->eviction_ms < (is_urgent ? URGENT_CHECK_MS : CHECK_MS)) return;
     shard->eviction_ms = now;
-    account->evictable_bytes = 0;
+    uint64_t evictable = 0, limit = account->outlook.limit_bytes;
     for (uint32_t id = 1; id <= shard->loop->group_count; id++)
         if (rk_machine_version(shard->groups[id]->machine) >= 4)
-            account->evictable_bytes +=
-                rk_machine_evictable_bytes(shard->groups[id]->machine);
+            evictable += rk_machine_evictable_bytes(shard->groups[id]->machine);
+    account->can_evict = evictable > 2 * (limit / RK_CACHES_KEEP_DIVISOR);
 
-    uint64_t bytes = excess(used, rk_account_percent(account, EVICT_PERCENT));
-    uint64_t records = excess(account->record_bytes,
-                              account->record_share.bytes / 100 * RECORDS_EVICT_PERCENT);
+    uint64_t bytes = rk_excess(used, rk_percent(limit, RK_EVICTING));
+    uint64_t records =
+        rk_excess(account->record_bytes,
+                  rk_percent(account->record_share.bytes, RK_RECORDS_EVICT_PERCENT));
     bool is_short = bytes != 0;
     evict_for_disk(shard);
     if (bytes < account->wanted_bytes) bytes = account->wanted_bytes;
@@ -139,7 +121,7 @@ void rk_shard_evict(struct rk_shard *shard)
         account->expiring_ms = now;
     if (bytes != 0 && evict_all(shard, evict_caches, bytes)) account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */
-    if (!is_short || rk_shard_can_evict(shard)) return;
+    if (!is_short || account->can_evict) return;
     if (evict_all(shard, evict_records, bytes) || evict_all_jobs(shard, bytes))
         account->evicting_ms = now;
 }

@@ -66,7 +66,8 @@ bool rk_group_read_now(struct rk_group *group, uint64_t number,
     uint64_t applied = rk_machine_index(group->machine);
     if (request->consistency != RK_CONSISTENCY_LOCAL) {
         uint64_t index = position_index(group, request);
-        if (index == 0 || (index > applied && !RK_MUTANT(read_ignores_position)))
+        if (index == 0 || loop->is_impaired ||
+            (index > applied && !RK_MUTANT(read_ignores_position)))
             return false;
     }
     if (!query(group, query_id(number, NULL), request, &reply)) return false;
@@ -110,6 +111,11 @@ void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
     call->want_index = position_index(group, request);
+    /* An impaired replica may never reach the read index, so the leader serves the read. */
+    if (group->loop->is_impaired && request->consistency != RK_CONSISTENCY_LOCAL) {
+        rk_call_route(call);
+        return;
+    }
     rk_call_read(call);
     if (request->consistency != RK_CONSISTENCY_LOCAL &&
         (call->want_index == 0 || call->want_index > rk_machine_index(group->machine)))

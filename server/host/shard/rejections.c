@@ -46,48 +46,58 @@ static const char *memory_remedy(const struct rk_shard_account *account, enum rk
                : "retry when idempotency records have expired";
 }
 
-void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
-                          const struct rk_shard_account *account, enum rk_op op,
-                          const struct rk_claim *claim, enum rk_holding kind,
-                          struct rk_slice owner)
+static const char *request_name(enum rk_op op)
 {
-    bool is_disk = claim->resource == RK_RESOURCE_DISK;
-    const struct rk_fullest *fullest =
-        is_disk ? &account->outlook.by_disk : &account->outlook.by_memory;
-    const char *what = op == RK_OP_QUEUE_CONSUME   ? "consume"
-                       : op == RK_OP_QUEUE_REDRIVE ? "redrive"
-                                                   : "write";
-    char value[32] = "", of[OWNER_SHOWN_MAX + 16] = "";
-    if (fullest->setting != 0)
-        (void)snprintf(value, sizeof(value), "=%" PRIu64, fullest->setting);
+    return op == RK_OP_QUEUE_CONSUME   ? "consume"
+           : op == RK_OP_QUEUE_REDRIVE ? "redrive"
+                                       : "write";
+}
+
+void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
+                     enum rk_op op)
+{
+    const struct rk_fullest *fullest = &outlook->by_disk;
+    const char *lacking = fullest->lacks_inodes ? "inodes" : "disk space";
+    bool is_consume = op == RK_OP_QUEUE_CONSUME;
+    if (!is_consume && outlook->disk == RK_DISK_FREE)
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "write rejected: node %s lacks the %s for a copy for each subscriber; "
+            "send less in one request, consume or purge messages, or add %s",
+            fullest->node, lacking, lacking);
+    else
+        (void)snprintf(why, RK_HOST_WHY_SIZE,
+                       "%s rejected: node %s is low on %s (--disk-reserve-bytes=%" PRIu64
+                       "); %s, or add %s",
+                       request_name(op), fullest->node, lacking, fullest->setting,
+                       is_consume ? "ack the messages in flight"
+                                  : "consume or purge messages",
+                       lacking);
+}
+
+void rk_explain_memory(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
+                       enum rk_op op, const struct rk_claim *claim)
+{
+    const struct rk_fullest *fullest = &account->outlook.by_memory;
+    (void)snprintf(why, RK_HOST_WHY_SIZE,
+                   "%s rejected: node %s is near its memory limit (--memory-bytes=%" PRIu64
+                   "); %s; quota.list shows what uses the memory",
+                   request_name(op), fullest->node, fullest->setting,
+                   memory_remedy(account, op, claim));
+}
+
+void rk_explain_records(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
+                        enum rk_op op, enum rk_holding kind, struct rk_slice owner)
+{
+    char of[OWNER_SHOWN_MAX + 16] = "";
     if (owner.size > 1 && owner.size - 1 <= OWNER_SHOWN_MAX)
         (void)snprintf(of, sizeof(of), " of %s \"%.*s\"",
                        owner.data[0] == RK_OWNER_PREFIX ? "prefix" : "token",
                        (int)owner.size - 1, (const char *)owner.data + 1);
-    if (is_disk && op != RK_OP_QUEUE_CONSUME && account->outlook.disk == RK_DISK_FREE)
-        (void)snprintf(
-            why, RK_HOST_WHY_SIZE,
-            "write rejected: node %s lacks the disk space for a copy for each "
-            "subscriber; send less in one request, consume or purge messages, or "
-            "add disk space",
-            fullest->node);
-    else if (is_disk)
-        (void)snprintf(
-            why, RK_HOST_WHY_SIZE,
-            "%s rejected: node %s is low on disk space (--disk-reserve-bytes%s); "
-            "%s, or add disk space",
-            what, fullest->node, value,
-            op == RK_OP_QUEUE_CONSUME ? "ack the messages in flight"
-                                      : "consume or purge messages");
-    else if (claim->resource == RK_RESOURCE_RECORDS || claim->purpose == RK_FOR_RETRIES)
-        (void)snprintf(
-            why, RK_HOST_WHY_SIZE,
-            "%s rejected: the %s%s exceed their share of memory (--memory-bytes%s); %s",
-            what, kinds[kind].name, of, value, kinds[kind].remedy);
-    else
-        (void)snprintf(
-            why, RK_HOST_WHY_SIZE,
-            "%s rejected: node %s is near its memory limit (--memory-bytes%s); %s; "
-            "quota.list shows what uses the memory",
-            what, fullest->node, value, memory_remedy(account, op, claim));
+    (void)snprintf(
+        why, RK_HOST_WHY_SIZE,
+        "%s rejected: the %s%s exceed their share of memory (--memory-bytes=%" PRIu64
+        "); %s",
+        request_name(op), kinds[kind].name, of, account->outlook.by_memory.setting,
+        kinds[kind].remedy);
 }

@@ -7,7 +7,7 @@
 #ifndef RK_HOST_SHARD_SHARD_H
 #define RK_HOST_SHARD_SHARD_H
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "host/loop/loop.h"
 #include "state/backlog.h"
 #include "host/shard/call.h"
@@ -27,25 +27,6 @@ enum {
 };
 
 struct rk_keeper;
-
-/* A member that is closest to a limit. */
-struct rk_fullest {
-    const char *node;
-    uint64_t setting; /* its --memory-bytes or --disk-reserve-bytes; 0: unknown */
-};
-
-/* The memory and disks of the members that limit writes. */
-struct rk_outlook {
-    uint64_t limit_bytes; /* the lowest memory limit; a very high one if none is known */
-    /* The highest memory use, scaled to that limit. A level that has not ended counts as
-     * the percentage at which it begins. */
-    uint64_t used_bytes;
-    enum rk_disk_use disk;
-    /* The least that is free beyond the reserve. UINT64_MAX: unknown. */
-    uint64_t disk_bytes;
-    uint64_t disk_margin; /* the part of that which is left when the disk becomes low */
-    struct rk_fullest by_memory, by_disk;
-};
 
 /* Effects and questions; called within a turn. None calls back into the shard but for what
  * it says, and none keeps what is borrowed. */

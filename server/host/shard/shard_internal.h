@@ -396,8 +396,6 @@ bool rk_call_awaits_locks(struct rk_call *call);
 bool rk_shard_lock_rounds_run(struct rk_shard *shard);
 
 /* eviction.c */
-/* Whether caches hold enough that evicting from them makes a difference. */
-bool rk_shard_can_evict(const struct rk_shard *shard);
 void rk_shard_evict(struct rk_shard *shard); /* in each event loop iteration */
 
 /* parked.c */

@@ -13,18 +13,13 @@ enum {
     CHECK_MS = 2,
     SEGMENT_BYTES = 2 << 20,
     BUDGET_MAX = 64 << 20,
-    BUDGET_DIVISOR = 8,   /* of the memory limit */
     RUN_BYTES = 32 << 10, /* a topic should be able to fill a page before it spills */
     WIDE_FACTOR = 3,      /* the budget for many topics, relative to the normal one */
-    ROOMY_PERCENT = 50,   /* memory use below which that budget applies */
-    HALF_PERCENT = 62,    /* memory use from which the budget is halved */
-    SHORT_PERCENT = 70,   /* memory use from which it is divided by SHORT_DIVISOR */
     SHORT_DIVISOR = 8,
 };
 
 /* One check of all data groups. */
 struct survey {
-    const struct rk_shard_account *account;
     uint64_t left[RK_HOST_GROUPS_MAX + 1]; /* spillable bytes that no spill is to take */
     uint64_t left_bytes;                   /* their sum */
     uint64_t spillable_bytes;
@@ -37,10 +32,8 @@ void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options 
 {
     struct rk_spill_policy *policy = &shard->spill_policy;
     policy->hot_bytes = options->hot_bytes;
-    policy->segment_bytes =
-        options->spill_bytes != 0 ? options->spill_bytes : SEGMENT_BYTES;
-    if (policy->segment_bytes > RK_SPILL_BYTES_MAX)
-        policy->segment_bytes = RK_SPILL_BYTES_MAX;
+    uint64_t bytes = options->spill_bytes != 0 ? options->spill_bytes : SEGMENT_BYTES;
+    policy->segment_bytes = rk_smaller(bytes, RK_SPILL_BYTES_MAX);
     policy->slack_bytes = options->slack_bytes;
 }
 
@@ -81,45 +74,6 @@ static void survey_group(struct survey *survey, struct rk_group *group)
     /* A stalled group must not use up the spills of the others. */
     if (!rk_group_is_stalled(group)) survey->pending_count += group->spills.count;
     if (rk_machine_version(group->machine) >= RK_BACKLOG_VERSION) survey->can_spill = true;
-}
-
-static uint64_t normal_budget(const struct rk_spill_policy *policy,
-                              const struct survey *survey)
-{
-    uint64_t share = survey->account->outlook.limit_bytes / BUDGET_DIVISOR;
-    if (policy->hot_bytes != 0) return policy->hot_bytes;
-    return share < BUDGET_MAX ? share : BUDGET_MAX;
-}
-
-/* Short runs cost more index and more page reads per message. */
-static uint64_t wide_budget(const struct rk_spill_policy *policy,
-                            const struct survey *survey)
-{
-    uint64_t normal = normal_budget(policy, survey);
-    uint64_t wanted = survey->topic_count * RUN_BYTES;
-    if (policy->hot_bytes != 0 || wanted < normal) return normal;
-    return wanted < WIDE_FACTOR * normal ? wanted : WIDE_FACTOR * normal;
-}
-
-static uint64_t budget(const struct rk_spill_policy *policy, const struct survey *survey)
-{
-    const struct rk_outlook *outlook = &survey->account->outlook;
-    uint64_t percent = outlook->used_bytes / (outlook->limit_bytes / 100 + 1);
-    /* Snapshots free the disk, and they are small if few messages are in memory. */
-    if (outlook->disk != RK_DISK_FREE) return normal_budget(policy, survey) / SHORT_DIVISOR;
-    if (percent < ROOMY_PERCENT) return wide_budget(policy, survey);
-    if (percent < HALF_PERCENT) return normal_budget(policy, survey);
-    return normal_budget(policy, survey) / (percent < SHORT_PERCENT ? 2 : SHORT_DIVISOR);
-}
-
-/* The disk reserve is for the log. Spills may use half of it, but only if memory is short
- * too.
- */
-static bool may_use_disk(const struct rk_shard_account *account)
-{
-    return account->outlook.disk < RK_DISK_FULL ||
-           (account->outlook.disk < RK_DISK_EXHAUSTED &&
-            account->outlook.used_bytes >= rk_account_percent(account, SHORT_PERCENT));
 }
 
 /* What the topics that a spill request names have to spill. */
@@ -167,8 +121,7 @@ static void spill_excess(struct rk_shard *shard, struct survey *survey,
         uint64_t left = survey->left[largest];
         if (left <= budget_bytes / group_count) return;
         /* The last quarter stays, and with it the topics whose consumers keep up. */
-        uint64_t bytes = left - left / 4;
-        if (bytes > policy->segment_bytes) bytes = policy->segment_bytes;
+        uint64_t bytes = rk_smaller(left - left / 4, policy->segment_bytes);
         if (propose(shard->groups[largest], bytes)) {
             survey->pending_count++;
         } else {
@@ -181,19 +134,28 @@ static void spill_excess(struct rk_shard *shard, struct survey *survey,
     }
 }
 
-/* The pace follows the spillable bytes down. A backlog that was in memory before spilling
- * became possible, as after an upgrade, therefore delays no publish. */
-static uint64_t next_pace(const struct rk_spill_policy *policy, const struct survey *survey)
+/* Returns the budget of spillable bytes, and sets the pace above which publishes wait. */
+static uint64_t plan(struct rk_shard *shard, const struct survey *survey)
 {
+    const struct rk_spill_policy *policy = &shard->spill_policy;
+    const struct rk_outlook *outlook = &shard->account.outlook;
+    uint64_t *pace = &shard->account.spill_pace;
+    uint64_t normal = rk_smaller(outlook->limit_bytes / RK_SPILL_DIVISOR, BUDGET_MAX);
+    /* Short runs cost more index and more page reads per message. */
+    uint64_t wide = rk_smaller(survey->topic_count * RUN_BYTES, WIDE_FACTOR * normal);
+    if (policy->hot_bytes != 0) wide = normal = policy->hot_bytes;
+    if (wide < normal) wide = normal;
+    /* The pace follows the spillable bytes down, so a backlog that was in memory before
+     * spilling became possible, as after an upgrade, delays no publish. */
+    uint64_t margin = normal + RK_HOST_SPILLS_PENDING * policy->segment_bytes;
+    *pace = rk_smaller(*pace != 0 ? *pace : UINT64_MAX, survey->spillable_bytes + margin);
+    if (*pace < wide + margin) *pace = wide + margin;
     /* Only a snapshot frees disk space, and the state must stay small enough for one. */
-    if (survey->account->outlook.disk != RK_DISK_FREE) return 2 * budget(policy, survey);
-    uint64_t margin =
-        normal_budget(policy, survey) + RK_HOST_SPILLS_PENDING * policy->segment_bytes;
-    uint64_t lowest = wide_budget(policy, survey) + margin;
-    uint64_t pace = survey->account->spill_pace;
-    if (pace == 0 || survey->spillable_bytes + margin < pace)
-        pace = survey->spillable_bytes + margin;
-    return pace > lowest ? pace : lowest;
+    if (outlook->disk != RK_DISK_FREE) *pace = 2 * (normal / SHORT_DIVISOR);
+    if (!survey->can_spill) *pace = 0;
+    if (outlook->disk != RK_DISK_FREE || rk_outlook_reaches(outlook, RK_NEAR_EVICTING))
+        return normal / SHORT_DIVISOR;
+    return rk_outlook_reaches(outlook, RK_BUSY) ? normal / 2 : wide;
 }
 
 /* Outbox entries from before machine version 11 can spill only after their conversion. */
@@ -224,13 +186,13 @@ void rk_shard_spill(struct rk_shard *shard)
     struct rk_loop *loop = shard->loop;
     if (rk_loop_now(loop) - policy->checked_ms < CHECK_MS) return;
     policy->checked_ms = rk_loop_now(loop);
-    struct survey survey = {.account = account};
+    struct survey survey = {0};
     for (uint32_t id = 1; id <= loop->group_count; id++)
         survey_group(&survey, shard->groups[id]);
 
-    bool can_spill = survey.can_spill && may_use_disk(account);
-    uint64_t budget_bytes = budget(policy, &survey);
-    account->spill_pace = survey.can_spill ? next_pace(policy, &survey) : 0;
+    /* The second half of the disk reserve is for the log and for snapshots. */
+    bool can_spill = survey.can_spill && account->outlook.disk < RK_DISK_EXHAUSTED;
+    uint64_t budget_bytes = plan(shard, &survey);
     bool is_converting = survey.left_bytes <= budget_bytes + policy->segment_bytes &&
                          convert_outboxes(shard);
     if (can_spill && (is_converting || survey.spillable_bytes > budget_bytes))

@@ -146,7 +146,8 @@ static void note(struct rk_store *store)
 static void serve_wanted(struct rk_noting *noting, bool is_wanted)
 {
     if (rk_list_is_empty(&noting->wanted)) return;
-    if (is_wanted && !rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX) return;
+    if (is_wanted && !rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX)
+        return;
     noting->rounds = 0;
     while (!rk_list_is_empty(&noting->wanted)) {
         struct rk_list *link = noting->wanted.next;

@@ -1,6 +1,6 @@
 #include "rukund/rpc/rpc_internal.h"
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "base/alloc.h"
 
 #include <sys/socket.h>

@@ -55,11 +55,13 @@ static void print_figures(struct rk_buf *out, const struct rk_host_node_status *
         [RK_FIGURE_DISK_FREE] = "disk_free",
         [RK_FIGURE_DISK_SIZE] = "disk_size",
     };
-    for (int i = 0; i < RK_FIGURE_COUNT; i++) {
+    for (int i = 0; i <= RK_FIGURE_DISK_SIZE; i++) {
         /* Nothing is left on a full disk, which is to be said. */
         int known_by = i == RK_FIGURE_DISK_FREE ? RK_FIGURE_DISK_SIZE : i;
         if (node->figures[known_by] != 0) number_field(out, names[i], node->figures[i]);
     }
+    if (node->figures[RK_FIGURE_DISK_LACKS_INODES] != 0)
+        bool_field(out, "inodes_low", true);
     if (node->bounds[RK_ROOM_DISK] != 0)
         number_field(out, "disk_bound", node->bounds[RK_ROOM_DISK]);
     if (node->behind != UINT64_MAX) number_field(out, "behind", node->behind);
@@ -75,6 +77,7 @@ static void print_health(struct rk_buf *out, const struct rk_host *host,
     text_field(out, "health", status->nodes[at].health);
     rk_host_node_problem(text, host, at);
     if (text[0] != '\0') text_field(out, "problem", text);
+    if (status->nodes[at].is_impaired) bool_field(out, "impaired", true);
     bool can_stop = rk_host_can_stop(host, at, text);
     bool_field(out, "can_stop", can_stop);
     if (!can_stop) text_field(out, "stop_risk", text);
@@ -297,8 +300,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
                   (unsigned long long)pressure->memory->bound);
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
-    rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"",
-                  level_names[rk_pressure_disk_level(pressure)]);
+    rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"", level_names[status.disk_level]);
     if (space.total_bytes != 0)
         rk_buf_printf(out, ",\"free\":%llu,\"size\":%llu",
                       (unsigned long long)space.free_bytes,
@@ -310,6 +312,11 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
     const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";
+    char problem[RK_HOST_PROBLEM_SIZE] = "";
+    for (uint32_t i = 0; i < status.node_count; i++)
+        if (status.nodes[i].is_impaired && status.nodes[i].number == status.number)
+            rk_host_node_problem(problem, services->host, i);
+    if (reason[0] == '\0' && status.has_quorum) reason = problem;
     if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
         reason = "the node is catching up with the cluster";
     if (reason[0] != '\0') text_field(out, "reason", reason);

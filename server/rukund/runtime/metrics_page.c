@@ -47,8 +47,6 @@ static void print_pressure(struct rk_buf *out, const struct rk_pressure *pressur
 {
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
-    rk_metrics_print_one(out, "rukun_disk_full",
-                         rk_pressure_disk_level(pressure) != RK_LEVEL_CALM);
     rk_metrics_print_one(out, "rukun_disk_bound_bytes", pressure->disk_bound);
     if (space.total_bytes != 0) { /* 0 until the first measurement */
         rk_metrics_print_one(out, "rukun_disk_free_bytes", space.free_bytes);
@@ -103,6 +101,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     rk_buf_printf(out, "rukun_build_info{version=\"%s\",engine=\"%s\"} 1\n", RK_VERSION,
                   engine->ops->name);
     rk_metrics_print_one(out, "rukun_quorum", status.has_quorum);
+    rk_metrics_print_one(out, "rukun_disk_full", status.disk_level != RK_LEVEL_CALM);
     print_pressure(out, services->pressure);
     rk_metrics_print_one(out, "rukun_answers_held_bytes", services->answers->left_size);
     rk_metrics_print_one(out, "rukun_slow_readers_cut_total",

@@ -1,11 +1,9 @@
 #include "rukund/runtime/pressure.h"
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "base/alloc.h"
 
 enum {
-    BUFFERS_PERCENT =
-        70,             /* of the memory limit, so that buffers never evict cache entries */
     BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
     BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
     VALUE_SHARE = 128,  /* of the memory limit, for which the reserves are sized */
@@ -13,6 +11,21 @@ enum {
     DECODE_ALWAYS_SIZE = 3 << 19,
     LOG_INTERVAL_US = 10000000,
 };
+
+/* The host shares these numbers with the other nodes, for /cluster. */
+static void report_usage(struct rk_pressure *pressure)
+{
+    struct rk_fs_space space;
+    rk_disk_space(pressure->disk, &space);
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = pressure->memory->used,
+        [RK_FIGURE_MEMORY_BOUND] = pressure->memory->bound,
+        [RK_FIGURE_DISK_FREE] = space.free_bytes,
+        [RK_FIGURE_DISK_SIZE] = space.total_bytes,
+        [RK_FIGURE_DISK_LACKS_INODES] = space.lacks_inodes,
+    };
+    rk_host_set_figures(pressure->host, figures);
+}
 
 static void check_disk(struct rk_pressure *pressure)
 {
@@ -26,20 +39,11 @@ static void check_disk(struct rk_pressure *pressure)
                      ? "disk is full; rejecting writes that add data until space is freed"
                      : "disk space is available again; accepting all writes",
                  RK_LOG_NUMBER("free", space.free_bytes),
-                 RK_LOG_NUMBER("bound", pressure->disk_bound));
+                 RK_LOG_NUMBER("bound", pressure->disk_bound),
+                 RK_LOG_TEXT("limited_by", space.lacks_inodes ? "inodes" : "bytes"));
+    report_usage(pressure);
     rk_host_set_level(pressure->host, RK_ROOM_DISK,
                       is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
-}
-
-enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure)
-{
-    struct rk_host_status status;
-    if (pressure->is_disk_full) return RK_LEVEL_FULL;
-    rk_host_status(pressure->host, &status);
-    for (uint32_t i = 0; i < status.node_count; i++)
-        if (strcmp(status.nodes[i].name, status.name) == 0)
-            return status.nodes[i].levels[RK_ROOM_DISK];
-    return RK_LEVEL_CALM;
 }
 
 void rk_pressure_check_value_size(const struct rk_pressure *pressure)
@@ -79,11 +83,9 @@ static void limit_buffers(struct rk_pressure *pressure)
     uint64_t spare = memory->bound > others ? (memory->bound - others) / 2 : 0;
     if (least > spare) least = spare > one ? spare : one;
     if (least < memory->bound / BUFFERS_SHARE) least = memory->bound / BUFFERS_SHARE;
-    uint64_t end = memory->bound / 100 * BUFFERS_PERCENT;
+    uint64_t end = rk_percent(memory->bound, RK_NEAR_EVICTING);
     buffers->limit = end > others + least ? end - others : least;
-    uint64_t count = buffers->limit / one;
-    buffers->readers_max =
-        count < RK_BUFFERS_READERS ? (uint32_t)count : RK_BUFFERS_READERS;
+    buffers->readers_max = (uint32_t)rk_smaller(buffers->limit / one, RK_BUFFERS_READERS);
 }
 
 static void check_buffers(struct rk_pressure *pressure, uint64_t now_us)
@@ -152,34 +154,15 @@ static void check_replay(struct rk_pressure *pressure, int64_t live)
                  RK_LOG_TEXT("advice", advice));
 }
 
-/* The host shares these numbers with the other nodes, for /cluster. */
-static void report_usage(struct rk_pressure *pressure)
-{
-    struct rk_fs_space space;
-    rk_disk_space(pressure->disk, &space);
-    const uint64_t figures[RK_FIGURE_COUNT] = {
-        [RK_FIGURE_MEMORY_USED] = pressure->memory->used,
-        [RK_FIGURE_MEMORY_BOUND] = pressure->memory->bound,
-        [RK_FIGURE_DISK_FREE] = space.free_bytes,
-        [RK_FIGURE_DISK_SIZE] = space.total_bytes,
-    };
-    rk_host_set_figures(pressure->host, figures);
-}
-
-static void report_cpu(struct rk_pressure *pressure, uint64_t now_us)
-{
-    struct rk_cpu_meter *cpu = &pressure->cpu;
-    if (rk_cpu_meter_sample(cpu, now_us))
-        rk_host_set_cpu(pressure->host,
-                        (struct rk_host_cpu){cpu->used_permille, cpu->wait_permille});
-}
-
 void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live)
 {
     check_disk(pressure);
     check_memory(pressure, now_us, live);
     check_replay(pressure, live);
     check_buffers(pressure, now_us);
-    report_usage(pressure);
-    report_cpu(pressure, now_us);
+    if (pressure->memory->looked_us == now_us) report_usage(pressure);
+    struct rk_cpu_meter *cpu = &pressure->cpu;
+    if (rk_cpu_meter_sample(cpu, now_us))
+        rk_host_set_cpu(pressure->host,
+                        (struct rk_host_cpu){cpu->used_permille, cpu->wait_permille});
 }

@@ -42,6 +42,4 @@ void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t li
 /* Writes which memory limit lets the node replay its log. False: it has done that. */
 bool rk_pressure_replay_advice(const struct rk_pressure *pressure,
                                char out[RK_HOST_ADVICE_SIZE]);
-/* Includes the earlier limit at which a node with a backlog rejects messages. */
-enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure);
 #endif

@@ -37,7 +37,7 @@ struct rk_disk {
     struct rk_storage_error reserve_error;
     /* The loop's. */
     bool is_under_way;
-    atomic_bool is_full;
+    atomic_bool is_full, lacks_inodes;
     _Atomic int64_t live;
     _Atomic uint64_t total_bytes, free_bytes;
     /* The thread's. */
@@ -119,6 +119,7 @@ static void measure_space(struct rk_disk *disk, uint64_t now_ms)
         return;
     atomic_store(&disk->total_bytes, space.total_bytes);
     atomic_store(&disk->free_bytes, space.free_bytes);
+    atomic_store(&disk->lacks_inodes, space.lacks_inodes);
 }
 
 static void poll_reserve(struct rk_disk *disk)
@@ -319,6 +320,7 @@ void rk_disk_space(const struct rk_disk *disk, struct rk_fs_space *out)
 {
     out->total_bytes = atomic_load(&disk->total_bytes);
     out->free_bytes = atomic_load(&disk->free_bytes);
+    out->lacks_inodes = atomic_load(&disk->lacks_inodes);
 }
 
 bool rk_disk_is_full(const struct rk_disk *disk)

@@ -1,6 +1,6 @@
 #include "rukund/sys/memory.h"
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "base/alloc.h"
 #include "rukund/sys/heap.h"
 #include "rukund/sys/memory_limit.h"
@@ -20,14 +20,9 @@ enum {
     SHORT_US = 1000000,
     THREADS = 5,
     STACK_SIZE = 2 << 20,
-    CREDIT_SHARE = 8,   /* of the limit: the most free heap that counts as available */
-    PURGE_PERCENT = 66, /* of the limit: from here on, free pages are returned at once, */
-    KEEP_SHARE = 64,    /* except for this share */
+    CREDIT_SHARE = 8, /* of the limit: the most free heap that counts as available */
+    KEEP_SHARE = 64,  /* of the limit: free pages that are kept near it */
     KEEP_MAX = 16 << 20,
-    KEEP_END_PERCENT = 88, /* from here on, none are kept */
-    /* From here on, free heap does not count as available. The rest is for the buffers of
-     * snapshots, and of the requests that a full node still accepts. */
-    CREDIT_END_PERCENT = 92,
     RESERVE_SHARE = 32,
     RESERVE_MIN = 4 << 20,
     RESERVE_MAX = 64 << 20,
@@ -117,11 +112,6 @@ void rk_memory_close(struct rk_memory *memory)
     memory->statm = -1;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Free blocks on resident pages serve only allocations of their size. They count as
  * available, so that deleting data lifts a rejection even if it empties no page. That
  * credit shrinks to nothing as resident memory approaches the limit. */
@@ -131,9 +121,9 @@ uint64_t rk_memory_used(enum rk_memory_kind kind, uint64_t held, uint64_t needed
     uint64_t credit = held > needed ? (held - needed) / 4 * 3 : 0;
     if (kind != RK_MEMORY_RESIDENT) return held - credit;
     uint64_t headroom = limit > held ? limit - held : 0;
-    uint64_t end = limit / 100 * CREDIT_END_PERCENT;
-    credit = smaller(credit, end > held ? end - held : 0);
-    return held - smaller(credit, smaller(limit / CREDIT_SHARE, headroom / 2));
+    uint64_t end = rk_percent(limit, RK_PAST_FULL);
+    credit = rk_smaller(credit, end > held ? end - held : 0);
+    return held - rk_smaller(credit, rk_smaller(limit / CREDIT_SHARE, headroom / 2));
 }
 
 /* The level by one limit; the nearest one is kept for who asks. */
@@ -143,7 +133,7 @@ static enum rk_host_level weigh(struct rk_memory *memory, enum rk_memory_kind ki
     uint64_t limit = memory->limits[kind];
 #ifdef RK_SANITIZED
     /* Shadow memory and quarantined blocks are resident, but are not the node's data. */
-    if (kind == RK_MEMORY_RESIDENT) held = smaller(held, memory->bases[kind] + live);
+    if (kind == RK_MEMORY_RESIDENT) held = rk_smaller(held, memory->bases[kind] + live);
 #endif
     uint64_t used = rk_memory_used(kind, held, memory->bases[kind] + live, limit);
     if (limit == UINT64_MAX) return RK_LEVEL_CALM;
@@ -160,10 +150,10 @@ static void return_free_pages(const struct rk_memory *memory, uint64_t now_us,
 {
     bool is_near = false;
     for (int kind = 0; kind < RK_MEMORY_KINDS; kind++)
-        is_near |= held[kind] >= memory->limits[kind] / 100 * PURGE_PERCENT;
-    uint64_t keep_size = smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX);
-    if (held[RK_MEMORY_RESIDENT] / KEEP_END_PERCENT >=
-        memory->limits[RK_MEMORY_RESIDENT] / 100)
+        is_near |= held[kind] >= rk_percent(memory->limits[kind], RK_NEAR_EVICTING);
+    uint64_t keep_size = rk_smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX);
+    if (held[RK_MEMORY_RESIDENT] >=
+        rk_percent(memory->limits[RK_MEMORY_RESIDENT], RK_NEAR_FULL))
         keep_size = 0;
     if (is_near) rk_heap_purge(now_us, keep_size);
     rk_heap_decay(now_us);

@@ -2,7 +2,7 @@
  * the outcome, and leave a rejection to their role. */
 #include "overload.h"
 
-#include "admission/admission.h"
+#include "policy/admission.h"
 #include "api/request_parts.h"
 #include "api/table.h"
 #include "base/assert.h"

@@ -7,6 +7,11 @@
 struct sim;
 struct sim_node;
 
+/* What clients saw in a run with --impaired. */
+struct harm {
+    uint64_t served, rejected, cache_bytes_min;
+};
+
 /* Counts the memory of each node from now on. Call it before the first allocation. */
 void overload_meter_enable(void);
 /* Charges further allocations to a node, or with NULL to nobody. Returns the last one. */

@@ -3,7 +3,7 @@
  * plan.c picks a seed's limits and teams, and run.c has its phases and faults. meter.c and
  * sites.c measure memory. client.c sends requests, which come from teams.c (the heavy
  * teams), light.c (the light team), draw.c (the operations table) and admin.c. checks.c
- * inspects the nodes. */
+ * inspects the nodes. impaired.c has the plan and the phases of --impaired. */
 #ifndef RK_TEST_SIM_OVERLOAD_H
 #define RK_TEST_SIM_OVERLOAD_H
 
@@ -72,6 +72,16 @@ enum minority_fault {
     MINORITY_FAULT_COUNT
 };
 
+enum impairment {
+    IMPAIRED_SLOW_DISK,
+    IMPAIRED_HUNG_DISK,
+    IMPAIRED_THROTTLED,
+    IMPAIRED_SLOW_LINK,
+    IMPAIRED_SHORT_OF_DISK,
+    IMPAIRED_SLOW_BACKUP,
+    IMPAIRMENT_COUNT
+};
+
 enum remedy { REMEDY_CONSUME, REMEDY_PURGE, REMEDY_DROP };
 
 struct plan {
@@ -80,6 +90,7 @@ struct plan {
     bool quotas_fit;      /* so the light team must not notice the others */
     bool has_news;        /* the first team subscribes to the light one, and falls behind */
     bool has_tokens;      /* each team has one, named like its prefix */
+    bool is_spread;       /* the leaders */
     uint64_t load_us, fault_us;
     uint64_t load_bytes; /* producers stop when so much was accepted */
     enum minority_fault fault;
@@ -151,6 +162,10 @@ struct sim_overload {
 
 /* plan.c */
 void plan_print(const struct sim *sim);
+
+/* impaired.c */
+void impaired_plan(struct sim *sim);
+void impaired_run(struct sim *sim);
 
 /* meter.c */
 /* The disk's own allocations are not memory of the node. */

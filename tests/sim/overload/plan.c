@@ -135,6 +135,7 @@ void overload_plan(struct sim *sim, uint64_t memory_mib)
     plan->quotas_fit = sim_chance(sim, 50);
     plan->disk_bytes = plan->memory_bytes * (plan->quotas_fit ? 4 : PICK(sim, 2, 2, 3));
     plan->has_news = sim_chance(sim, 20);
+    plan->is_spread = sim->seed % 2 != 0;
     plan->has_tokens = sim->seed % 4 != 0;
     plan->load_us = SECOND_US * sim_between(sim, 3, 6);
     plan->fault_us = sim_below(sim, plan->load_us);
@@ -149,6 +150,7 @@ void overload_plan(struct sim *sim, uint64_t memory_mib)
         pick_team(sim, plan, &plan->teams[i]);
     }
     if (sim->seed % JAM_EVERY == 2) plan_jam(sim, plan);
+    if (sim->config.is_impaired) impaired_plan(sim);
     plan->teams[LIGHT_TEAM] = (struct team){.prefix = "light/",
                                             .bytes_max = plan->memory_bytes / 64,
                                             .body_size = plan->memory_bytes / 8192,
@@ -178,7 +180,8 @@ void overload_node_options(struct sim_node *node, struct rk_host_options *option
     options->spill_bytes = memory / 64;
     options->page_cache_bytes = memory / 16;
     options->backlog_slack_bytes = memory / 2;
-    options->placement = node->sim->seed % 2 ? RK_PLACEMENT_SPREAD : RK_PLACEMENT_TOGETHER;
+    options->placement =
+        node->sim->overload->plan.is_spread ? RK_PLACEMENT_SPREAD : RK_PLACEMENT_TOGETHER;
 }
 
 static void team_print(const struct sim *sim, const struct team *team)

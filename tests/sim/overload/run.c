@@ -199,6 +199,10 @@ static void await_clients(struct sim *sim)
 void overload_run(struct sim *sim)
 {
     set_up(sim);
+    if (sim->config.is_impaired) {
+        impaired_run(sim);
+        return;
+    }
     overload(sim);
     recover(sim);
     sim_say(sim, "phase: cleanup");

@@ -1,4 +1,5 @@
 #include "cluster.h"
+#include "host/driver/host_internal.h"
 
 #include "base/alloc.h"
 
@@ -422,6 +423,13 @@ static void connect_new(struct cluster *cluster, uint32_t at)
             links_set(cluster, at, i, true, false);
 }
 
+/* As rukund does. The host adds the current size of its state. */
+static void repeat_measurement(struct rk_host *host)
+{
+    const uint64_t *figures = rk_node_usage(host->node)->figures;
+    if (figures[RK_FIGURE_MEMORY_BOUND] != 0) rk_host_set_figures(host, figures);
+}
+
 void cluster_step(struct cluster *cluster)
 {
     cluster->now_ms++;
@@ -433,6 +441,7 @@ void cluster_step(struct cluster *cluster)
         if (cluster->nodes[i].host != NULL) {
             turn_enter(&cluster->nodes[i]);
             rk_host_tick(cluster->nodes[i].host, time_of(&cluster->nodes[i]));
+            repeat_measurement(cluster->nodes[i].host);
             turn_leave(&cluster->nodes[i]);
         }
     while (packets != NULL) {

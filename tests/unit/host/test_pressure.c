@@ -282,6 +282,7 @@ static void test_a_large_write_displaces_cache_entries(void **state)
     fill_caches();
     uint64_t before = stats_of_caches().bytes;
     report_use(4000000, 70);
+    cluster_run(cluster, 100); /* until the next check for evictions */
     snprintf(text, sizeof(text), "{\"topic\":\"t\",\"data\":\"%0*d\"}", SIZE, 0);
     uint64_t call = cluster_call(cluster, 0, RK_OP_QUEUE_PUBLISH, text);
     cluster_run(cluster, 200);
@@ -369,7 +370,7 @@ static void test_a_nack_loses_its_reason_rather_than_fail(void **state)
     (void)state;
     cluster_run(cluster, 3000); /* the newest machine version */
     fill_topic("other", 40);
-    for (uint32_t percent = 85; percent <= 86; percent++) {
+    for (uint32_t percent = RK_NEAR_FULL - 1; percent <= RK_NEAR_FULL; percent++) {
         set_percent(1, 50);
         assert_int_equal(publish(0, 0)->status, RK_OK);
         set_percent(1, percent);

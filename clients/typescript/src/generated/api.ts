@@ -704,10 +704,14 @@ export interface ClusterNode {
   /** Clock offset from the responding node, in milliseconds. */
   clock_ms: number;
   /**
-   * `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or
-   * `partitioned`.
+   * `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
+   * `disk_slow`, `throttled`, `behind` or `partitioned`.
    */
   health?: string;
+  /** True while the node is set aside and not ready. `health` has the reason. */
+  impaired?: boolean;
+  /** True if its disk has few free inodes. `disk_free` then counts 1 MiB for each. */
+  inodes_low?: boolean;
   /** Its health as text for people. Absent if that is `ok`. */
   problem?: string;
   /** Whether every group keeps a majority if it stops now. */

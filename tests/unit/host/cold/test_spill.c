@@ -143,7 +143,7 @@ static void set_disks(enum rk_host_level level)
         rk_host_set_level(traffic.cluster->nodes[node].host, RK_ROOM_DISK, level);
 }
 
-static void test_a_full_disk_takes_spills_only_in_a_shortage(void **state)
+static void test_spills_leave_half_of_the_disk_reserve(void **state)
 {
     (void)state;
     enum { LIMIT = 8 * MIB };
@@ -154,12 +154,7 @@ static void test_a_full_disk_takes_spills_only_in_a_shortage(void **state)
     traffic.other_bytes = LIMIT / 100 * 75;
     traffic_run(1200);
     assert_int_equal(traffic_metrics().spills, 0);
-    traffic.other_bytes = LIMIT / 100 * 62;
-    traffic_run(1200);
     traffic.disk_free_bytes = MIB;
-    traffic_run(1200);
-    assert_int_equal(traffic_metrics().spills, 0);
-    traffic.other_bytes = LIMIT / 100 * 75;
     traffic_run(200);
     assert_true(traffic_metrics().spills > 0);
     traffic_drain("t", 0, 150);
@@ -257,7 +252,7 @@ static void test_compaction_needs_memory_but_no_disk_space(void **state)
     enum { LIMIT = 16 * MIB };
     publish_cold(LIMIT);
     set_disks(RK_LEVEL_FULL);
-    traffic.other_bytes = LIMIT / 100 * 86;
+    traffic.other_bytes = LIMIT / 100 * RK_NEAR_FULL;
     traffic_run(50);
     delete_most();
     traffic_run(2000);
@@ -324,7 +319,7 @@ int main(void)
         TEST(test_publishers_wait_for_a_slow_disk),
         TEST(test_a_backlog_spills_after_an_upgrade),
         TEST(test_the_budget_follows_memory_use),
-        TEST(test_a_full_disk_takes_spills_only_in_a_shortage),
+        TEST(test_spills_leave_half_of_the_disk_reserve),
         TEST(test_the_page_cache_shrinks_while_memory_is_short),
         TEST(test_an_idle_group_is_compacted),
         TEST(test_compaction_needs_memory_but_no_disk_space),

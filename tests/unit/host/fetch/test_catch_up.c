@@ -99,6 +99,28 @@ static void test_a_dead_receiver_does_not_pin_segments(void **state)
     cluster_free(cluster);
 }
 
+static void test_an_impaired_receiver_does_not_pin_segments_on_a_low_disk(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    cluster->snapshot_ms = 4000;
+    for (int is_cut = 1; is_cut >= 0; is_cut--) {
+        cluster_cut(cluster, 2, 0, is_cut);
+        cluster_cut(cluster, 2, 1, is_cut);
+        if (is_cut) publish(&queue, 200);
+    }
+    struct segments all = live_segments(cluster, 0);
+    RUN_UNTIL(cluster, strstr(cluster->nodes[2].warning, "set aside") != NULL, 10000);
+    consume(&queue, 0, 400);
+    RUN_UNTIL(cluster, valid_count(cluster, 1, &all) == 0, 8000);
+    cluster_run(cluster, 500);
+    assert_true(valid_count(cluster, 0, &all) >= 15);
+    rk_host_set_level(cluster->nodes[0].host, RK_ROOM_DISK, RK_LEVEL_HIGH);
+    RUN_UNTIL(cluster, valid_count(cluster, 0, &all) == 0, 500);
+    cluster_free(cluster);
+}
+
 static enum rk_status (*disk_open)(struct rk_fs *, struct rk_file **, const char *,
                                    unsigned);
 static uint32_t full_count;
@@ -342,6 +364,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_catch_up_completes_under_load),
         cmocka_unit_test(test_a_new_leader_continues_a_catch_up),
         cmocka_unit_test(test_a_dead_receiver_does_not_pin_segments),
+        cmocka_unit_test(test_an_impaired_receiver_does_not_pin_segments_on_a_low_disk),
         cmocka_unit_test(test_a_receiver_with_a_full_disk_waits),
         cmocka_unit_test(test_the_marked_snapshot_stays_until_an_install_is_durable),
         cmocka_unit_test(test_abandoned_catch_ups_leave_no_snapshot_files),

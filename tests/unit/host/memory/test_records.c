@@ -102,10 +102,10 @@ static void test_results_lose_their_guarantee_when_memory_is_critical(void **sta
                         ->status == RK_OK);
     }
     uint64_t before = held_bytes(RK_HOLDS_JOBS);
-    report_use(LIMIT, 83);
+    report_use(LIMIT, RK_NEAR_FULL - 1);
     cluster_run(cluster, 1000);
     assert_int_equal(held_bytes(RK_HOLDS_JOBS), before);
-    report_use(LIMIT, 85);
+    report_use(LIMIT, RK_NEAR_FULL + 1);
     cluster_run(cluster, 1000);
     assert_in_range(held_bytes(RK_HOLDS_JOBS), 0, LIMIT / 256);
 }

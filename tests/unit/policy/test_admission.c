@@ -1,5 +1,5 @@
 /* The admission policy, as properties of its table. */
-#include "admission/admission.h"
+#include "policy/admission.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,13 +40,16 @@ static void test_recovery_has_reserves(void **state)
         else
             assert_true(last == UINT64_MAX);
     }
-    const enum rk_resource shared[] = {RK_RESOURCE_MEMORY, RK_RESOURCE_DISK};
-    for (size_t i = 0; i < 2; i++) {
-        uint64_t storing = ceiling(shared[i], RK_FOR_STORING, RK_HOLDS_LAST);
-        assert_true(ceiling(shared[i], RK_FOR_LOCKING, RK_HOLDS_MUCH) > storing);
-        assert_true(ceiling(shared[i], RK_FOR_MOVING, RK_HOLDS_LITTLE) > storing);
-        assert_true(ceiling(shared[i], RK_FOR_DRAINING, RK_HOLDS_LITTLE) > storing);
-    }
+    uint64_t storing = ceiling(RK_RESOURCE_MEMORY, RK_FOR_STORING, RK_HOLDS_LAST);
+    assert_true(ceiling(RK_RESOURCE_MEMORY, RK_FOR_LOCKING, RK_HOLDS_MUCH) > storing);
+    assert_true(ceiling(RK_RESOURCE_MEMORY, RK_FOR_MOVING, RK_HOLDS_LITTLE) > storing);
+    assert_true(ceiling(RK_RESOURCE_MEMORY, RK_FOR_DRAINING, RK_HOLDS_LITTLE) > storing);
+
+    assert_false(rk_disk_admits(RK_DISK_TIGHT, RK_FOR_STORING, RK_HOLDS_LAST));
+    assert_true(rk_disk_admits(RK_DISK_FULL, RK_FOR_LOCKING, RK_HOLDS_MUCH));
+    assert_true(rk_disk_admits(RK_DISK_EXHAUSTED, RK_FOR_MOVING, RK_HOLDS_LITTLE));
+    assert_true(rk_disk_admits(RK_DISK_EXHAUSTED, RK_FOR_DRAINING, RK_HOLDS_LITTLE));
+    assert_true(rk_disk_admits(RK_DISK_EXHAUSTED, RK_FOR_FREEING, RK_HOLDS_MUCH));
 }
 
 static void test_verdicts(void **state)

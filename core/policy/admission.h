@@ -7,8 +7,7 @@
 #ifndef RK_ADMISSION_ADMISSION_H
 #define RK_ADMISSION_ADMISSION_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "policy/pressure.h"
 
 enum rk_purpose {
     RK_FOR_FREEING,  /* acks, releases, deletes, purges, and writes that add nothing net */
@@ -29,19 +28,9 @@ enum rk_resource {
     RK_RESOURCE_IN_FLIGHT, /* delivered messages; the same limit */
     RK_RESOURCE_RECORDS,   /* retained records; the limit is their share of memory */
     RK_RESOURCE_PROPOSED,  /* the growth of entries that are not applied yet */
-    RK_RESOURCE_DISK,      /* enum rk_disk_use; the limit is 100 */
     RK_RESOURCE_QUOTA,     /* bytes or objects under a prefix */
     RK_RESOURCE_WAITING,   /* the same for copies that wait in outboxes */
     RK_RESOURCE_COUNT
-};
-
-/* The state of a disk, as a percentage that the ceilings can refer to. */
-enum rk_disk_use {
-    RK_DISK_FREE = 0,
-    RK_DISK_LOW = 80,       /* the remaining space is needed to drain the backlog */
-    RK_DISK_TIGHT = 85,     /* half of that space is gone */
-    RK_DISK_FULL = 90,      /* only the reserve is left */
-    RK_DISK_EXHAUSTED = 95, /* half of the reserve is gone too */
 };
 
 /* Those who hold little may use a reserve that the others cannot take. */
@@ -69,6 +58,8 @@ struct rk_claim {
 enum rk_verdict { RK_PROCEED, RK_WAIT, RK_REJECT }; /* the later one prevails */
 
 enum rk_verdict rk_admit(const struct rk_claim *claim);
+bool rk_disk_admits(enum rk_disk_use use, enum rk_purpose purpose,
+                    enum rk_standing standing);
 
 /* The most that `used` may be after the request; UINT64_MAX: there is no such limit. */
 uint64_t rk_claim_ceiling(const struct rk_claim *claim);

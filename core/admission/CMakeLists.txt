@@ -1,1 +1,0 @@
-rk_library(rk_admission SOURCES admission.c DEPENDS rk_base)

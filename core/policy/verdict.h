@@ -1,0 +1,52 @@
+/* verdict.h - whether a member is impaired, and whether the others can do without it.
+ *
+ * Each member judges itself, because one that is set aside must also protect its own memory
+ * and disk. See docs/internals/decisions/24-impaired-members.md. */
+#ifndef RK_POLICY_VERDICT_H
+#define RK_POLICY_VERDICT_H
+
+#include "policy/pressure.h"
+
+/* The numbers are part of the peer protocol. */
+enum rk_symptom {
+    RK_SYMPTOM_NONE,
+    RK_SYMPTOM_DISK_LOW,
+    RK_SYMPTOM_DISK_SLOW,
+    RK_SYMPTOM_THROTTLED,
+    RK_SYMPTOM_LAG, /* also stands for the symptoms of later versions */
+};
+
+/* What a member reports about itself. */
+struct rk_condition {
+    struct rk_usage usage;
+    enum rk_symptom impairment;
+    bool is_slow;      /* it has had a symptom other than a low disk for a while */
+    bool is_disk_hung; /* a log write has outlasted an election timeout */
+    bool
+        is_catching_up; /* after a start, a snapshot or a pause, and while it is impaired */
+    bool is_paused;     /* it drops log entries */
+};
+
+/* Whether `other` counts toward a majority that does without `member`. */
+typedef bool rk_stand_in(const struct rk_condition *other,
+                         const struct rk_condition *member);
+rk_stand_in rk_is_working, rk_is_faster, rk_has_more_disk, rk_has_free_disk,
+    rk_has_free_memory;
+
+/* Filters a member's symptoms over time. */
+struct rk_detector {
+    uint64_t score_ms;    /* rises during a symptom, and falls otherwise */
+    uint64_t recovery_ms; /* the highest score of the current or last impairment */
+    uint64_t healthy_ms;  /* since that has ended */
+};
+
+struct rk_observation {
+    enum rk_symptom symptom;
+    bool is_shared; /* no majority is free of symptoms */
+    uint64_t elapsed_ms, unit_ms;
+};
+
+/* Updates own->impairment and own->is_slow. */
+void rk_detect(struct rk_detector *detector, struct rk_condition *own,
+               const struct rk_observation *seen);
+#endif

@@ -1,0 +1,92 @@
+/* report.c - a member's condition in the node status section of the peer protocol. */
+#include "host/node/node_internal.h"
+
+enum {
+    FLAG_DAMAGED = 1,
+    FLAG_CATCHING_UP = 2,
+    FLAG_PAUSED = 4,
+    FLAG_SUPPORTS_PAUSE = 8,
+    FLAG_DISK_HUNG = 16,
+    FLAG_UNHEARD = 32,
+    FLAG_SLOW = 64,
+    IMPAIRMENT_SHIFT = 7,
+    IMPAIRMENT_MASK = 15,
+    LEVEL_BITS = 2,
+    LEVEL_MASK = (1 << LEVEL_BITS) - 1,
+};
+
+uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
+{
+    const struct rk_condition *own = &node->self->condition;
+    return FLAG_SUPPORTS_PAUSE | (node->self->is_damaged ? FLAG_DAMAGED : 0) |
+           (own->is_catching_up || !node->loop->is_running ? FLAG_CATCHING_UP : 0) |
+           (own->is_paused ? FLAG_PAUSED : 0) | (own->is_disk_hung ? FLAG_DISK_HUNG : 0) |
+           (rk_member_is_up(node, to) ? 0 : FLAG_UNHEARD) | (own->is_slow ? FLAG_SLOW : 0) |
+           (uint64_t)own->impairment << IMPAIRMENT_SHIFT;
+}
+
+void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags)
+{
+    struct rk_condition *condition = &from->condition;
+    uint64_t symptom = flags >> IMPAIRMENT_SHIFT & IMPAIRMENT_MASK;
+    from->is_damaged = (flags & FLAG_DAMAGED) != 0;
+    from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
+    condition->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
+    condition->is_paused = (flags & FLAG_PAUSED) != 0;
+    condition->is_disk_hung = (flags & FLAG_DISK_HUNG) != 0;
+    condition->is_slow = (flags & FLAG_SLOW) != 0;
+    condition->impairment =
+        symptom < RK_SYMPTOM_LAG ? (enum rk_symptom)symptom : RK_SYMPTOM_LAG;
+    rk_member_report_hearing(node, from, (flags & FLAG_UNHEARD) == 0);
+    rk_node_judge_members(node);
+}
+
+void rk_usage_encode(struct rk_buf *out, const struct rk_usage *usage, bool is_tail)
+{
+    const enum rk_host_level *levels = usage->levels;
+    if (!is_tail) rk_buf_varint(out, levels[0] | levels[1] << LEVEL_BITS);
+    for (int room = 0; room < RK_ROOM_COUNT && !is_tail; room++)
+        rk_buf_varint(out, usage->bounds[room]);
+    for (int i = 0; i < RK_FIGURE_COUNT; i++)
+        if (is_tail == (i > RK_FIGURE_DISK_SIZE)) rk_buf_varint(out, usage->figures[i]);
+}
+
+static uint64_t read_optional(struct rk_reader *in)
+{
+    return rk_reader_left(in) > 0 ? rk_read_varint(in) : 0;
+}
+
+void rk_usage_decode(struct rk_usage *out, struct rk_reader *in, bool is_tail)
+{
+    uint64_t code = is_tail ? 0 : read_optional(in);
+    for (int room = 0; room < RK_ROOM_COUNT && !is_tail; room++) {
+        uint64_t level = code >> (LEVEL_BITS * room) & LEVEL_MASK;
+        out->levels[room] =
+            level < RK_LEVEL_FULL ? (enum rk_host_level)level : RK_LEVEL_FULL;
+        out->bounds[room] = read_optional(in);
+    }
+    for (int i = 0; i < RK_FIGURE_COUNT; i++)
+        if (is_tail == (i > RK_FIGURE_DISK_SIZE)) out->figures[i] = read_optional(in);
+}
+
+static uint64_t percent_of(const struct rk_usage *usage, enum rk_host_figure figure)
+{
+    uint64_t hundredth = usage->figures[RK_FIGURE_MEMORY_BOUND] / 100;
+    bool is_busy = usage->figures[RK_FIGURE_MEMORY_USED] >= RK_BUSY * hundredth;
+    return hundredth != 0 && is_busy ? usage->figures[figure] / hundredth : 0;
+}
+
+/* Leaders must know at once, because what they admit until then has to fit too. */
+void rk_node_set_usage(struct rk_node *node, const struct rk_usage *next)
+{
+    struct rk_usage *own = &node->self->condition.usage;
+    if (memcmp(own, next, sizeof(*own)) == 0) return;
+    bool is_news =
+        memcmp(own->levels, next->levels, sizeof(own->levels)) != 0 ||
+        rk_disk_use_of(own) != rk_disk_use_of(next) ||
+        percent_of(own, RK_FIGURE_MEMORY_USED) != percent_of(next, RK_FIGURE_MEMORY_USED) ||
+        percent_of(own, RK_FIGURE_STATE_BYTES) != percent_of(next, RK_FIGURE_STATE_BYTES);
+    *own = *next;
+    if (is_news && node->loop->is_running && !node->loop->is_dead && !node->is_removed)
+        rk_node_tell(node);
+}

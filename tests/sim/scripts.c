@@ -1,0 +1,140 @@
+/* Causes the situation of --expect on a healthy cluster, before the seed's own faults. */
+#include "client.h"
+
+#include "host/driver/host_internal.h"
+
+enum { STEP_US = 200, ATTEMPTS = 100, WAIT_US = 10000000 };
+
+#define RUN_UNTIL(sim, condition)                                                          \
+    for (uint64_t end_us = (sim)->now_us + WAIT_US;                                        \
+         !(condition) && (sim)->now_us < end_us;)                                          \
+    sim_run_until(sim, (sim)->now_us + STEP_US)
+
+static bool has_occurred(const struct sim *sim)
+{
+    return sim->counts.situations[sim->expected] != 0;
+}
+
+static void run_timeouts(struct sim *sim, uint64_t count)
+{
+    sim_run_until(sim, sim->now_us + count * 1000 * sim->config.election_ms);
+}
+
+static struct sim_node *leader_of(struct sim *sim, uint32_t group)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (sim_node_is_up(&sim->nodes[i]) && rk_host_leads(sim->nodes[i].host, group))
+            return &sim->nodes[i];
+    sim_fail(sim, "the script finds no leader of group %u", group);
+}
+
+/* One of the nodes that lead neither group 0 nor group 1. */
+static struct sim_node *follower(struct sim *sim, uint32_t skip_count)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        if (node != leader_of(sim, 0) && node != leader_of(sim, 1) && skip_count-- == 0)
+            return node;
+    }
+    sim_fail(sim, "the script needs --nodes 5");
+}
+
+static void start_removal(struct sim *sim, const struct sim_node *node)
+{
+    uint64_t version = sim->members.version;
+    op_send(sim_operator_op(&sim->clients[sim->config.clients], RK_OP_CLUSTER_REMOVE,
+                            node->at));
+    RUN_UNTIL(sim, sim->members.version > version);
+}
+
+static void resend_after_pause(struct sim *sim)
+{
+    struct sim_node *leader = leader_of(sim, 1);
+    for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
+        sim_node_pause(leader);
+        sim_run_until(sim, sim->now_us + 300 * (uint64_t)sim->config.election_ms);
+        sim_probes_reset(sim);
+        (void)sim_probes_have_written(sim);
+        sim_run_until(sim, sim->now_us + sim_below(sim, sim->config.net_max_us));
+        sim_node_resume(leader);
+        RUN_UNTIL(sim, sim_probes_have_written(sim));
+    }
+}
+
+/* Hung disks stop the removal halfway, and make the leaders step down. */
+static void relay_is_leaving(struct sim *sim)
+{
+    enum { TIMEOUTS = SIM_STUCK_LEADER_TIMEOUTS + 2 };
+    start_removal(sim, follower(sim, 0));
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        sim->nodes[i].disk_stuck_until_us =
+            sim->now_us + (uint64_t)sim->config.election_ms * TIMEOUTS * 1000;
+    run_timeouts(sim, TIMEOUTS);
+}
+
+static void leader_has_old_table(struct sim *sim)
+{
+    struct sim_node *outdated = follower(sim, 0), *removed = follower(sim, 1);
+    uint64_t bit = UINT64_C(1) << removed->number;
+    outdated->misses_tables = true;
+    start_removal(sim, removed);
+    RUN_UNTIL(sim, (sim_conf_last(sim, 1)->voters & bit) == 0);
+    for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
+        struct rk_group *group = rk_shard_group(leader_of(sim, 1)->host->shard, 1);
+        (void)!rk_raft_transfer(rk_group_raft(group), outdated->number);
+        run_timeouts(sim, 2);
+    }
+    outdated->misses_tables = false;
+}
+
+static bool awaits_segments(const struct sim_node *node)
+{
+    for (uint32_t id = 1; sim_node_is_up(node) && id <= node->sim->config.groups; id++)
+        if (rk_backlog_awaited(node->host->loop.backlog, id) > 0) return true;
+    return false;
+}
+
+/* A node returns to a backlog that it cannot fetch, and then another one stops. */
+static void quorum_needs_refetch(struct sim *sim)
+{
+    struct sim_node *late = &sim->nodes[0], *other = &sim->nodes[1];
+    late->misses_segments = true;
+    for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
+        sim_node_kill(late, RK_MEMFS_CRASH_KEEP_ALL, false);
+        run_timeouts(sim, 8);
+        sim_node_start(late);
+        RUN_UNTIL(sim, awaits_segments(late));
+        if (!awaits_segments(late)) continue;
+        sim_node_pause(other);
+        RUN_UNTIL(sim, has_occurred(sim));
+        sim_node_resume(other);
+    }
+    late->misses_segments = false;
+}
+
+bool sim_script_drops(struct sim_node *to, const struct sim_section *section)
+{
+    struct rk_raft_message message;
+    uint32_t group;
+    if (section->kind == RK_SECTION_SEGMENT_CHUNK) return to->misses_segments;
+    return to->misses_tables &&
+           (section->kind == RK_SECTION_TABLE ||
+            (section->kind == RK_SECTION_RAFT &&
+             sim_section_message(to->sim, section, &group, &message) && group == 0));
+}
+
+void sim_script_run(struct sim *sim)
+{
+    static void (*const scripts[SIM_SITUATIONS + 1])(struct sim *) = {
+        [SIM_RESEND_AFTER_PAUSE] = resend_after_pause,
+        [SIM_RELAY_IS_LEAVING] = relay_is_leaving,
+        [SIM_LEADER_HAS_OLD_TABLE] = leader_has_old_table,
+        [SIM_QUORUM_NEEDS_REFETCH] = quorum_needs_refetch,
+    };
+    if (scripts[sim->expected] == NULL) return;
+    sim->is_operator_away = true;
+    sim_run_until(sim, sim->now_us + WAIT_US / 2);
+    RUN_UNTIL(sim, sim_probes_have_written(sim));
+    scripts[sim->expected](sim);
+    sim->is_operator_away = false;
+}
