@@ -4,6 +4,7 @@ import itertools
 import re
 import runpy
 import subprocess
+from typing import Any, Callable
 
 import pytest
 import yaml
@@ -121,6 +122,14 @@ def test_the_chart_and_rukund_accept_the_same_numbers(template, name):
         assert (done.returncode == 0) == is_valid, (text, done.stderr)
 
 
+def test_the_redis_url_can_come_from_a_secret(template: Callable[[str], Any]) -> None:
+    done = template("{redisUrlSecret: store, settings: {engine: redis}}")
+    assert done.returncode == 0, done.stderr
+    variables = container(filter(None, yaml.safe_load_all(done.stdout)))["env"]
+    assert [line.get("valueFrom") for line in variables if line["name"] == "RUKUND_REDIS_URL"] == [
+        {"secretKeyRef": {"name": "store", "key": "url"}}]
+
+
 @pytest.mark.parametrize("url", [
     "redis://fd00::1:6379", "redis://u:p@fd00::1/0", "redis+cluster://a:1,fd00::1:1,b:1",
     "redis://[fd00::1]:6379", "redis://u:p@r:6379/0?prefix=a:b:",
@@ -172,6 +181,8 @@ def test_every_combination_of_security_values(template):
     ("settings: {sqs: ':7700'}", "sqs.enabled"),
     (f"{{{SECURED}, sqs: {{enabled: true}}}}", "sqs.keySecret"),
     ("settings: {engine: redis}", "redis-url"),
+    ("redisUrlSecret: r", "engine"),
+    ("{redisUrlSecret: r, settings: {engine: redis, redis-url: 'redis://r'}}", "remove one"),
     ("settings: {redis-url: 'redis://r'}", "engine"),
     ("{settings: {engine: redis, redis-url: 'redis://r'}, backup: {enabled: true}}", "backup"),
     (f"{{{SECURED}, settings: {{tls-crl: /revoked.pem}}}}", "tls-crl"),

@@ -94,6 +94,10 @@ tls:
 # A secret with an admin token (NAME.SECRET) under the key `token`. Required for using tokens.
 adminTokenSecret: ""
 
+# A secret with the Redis URL under the key `url`. It replaces settings.redis-url, which anyone
+# who can read the StatefulSet can see. Needs settings: {engine: redis}.
+redisUrlSecret: ""
+
 # The Amazon SQS and SNS protocols, on port 7700 of the Service.
 sqs:
   enabled: false

@@ -50,8 +50,14 @@
   {{- fail "settings.public-metrics (or open-metrics): off would reject the scrapes of serviceMonitor, which sends no token" }}
 {{- end }}
 
-{{- if and $isRedis (not (regexMatch "^(?i)rediss?(\\+sentinel|\\+cluster)?://." (get $settings "redis-url"))) }}
-  {{- fail "settings.engine: redis needs settings.redis-url, such as redis://host:6379" }}
+{{- if and .Values.redisUrlSecret (hasKey $settings "redis-url") }}
+  {{- fail "redisUrlSecret and settings.redis-url both set the URL; remove one of them" }}
+{{- end }}
+{{- if and .Values.redisUrlSecret (not $isRedis) }}
+  {{- fail "redisUrlSecret: needs settings.engine: redis" }}
+{{- end }}
+{{- if and $isRedis (not .Values.redisUrlSecret) (not (regexMatch "^(?i)rediss?(\\+sentinel|\\+cluster)?://." (get $settings "redis-url"))) }}
+  {{- fail "settings.engine: redis needs redisUrlSecret or settings.redis-url, such as redis://host:6379" }}
 {{- end }}
 {{- if regexMatch "://([^/?]*@)?([^/?@]*,)?[^/?@,[]*:[^/?@,[]*:[^/?@]*($|[/?])" (get $settings "redis-url") }}
   {{- fail "settings.redis-url: an IPv6 address needs brackets, as in redis://[fd00::1]:6379" }}

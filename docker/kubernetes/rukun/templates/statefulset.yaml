@@ -58,6 +58,10 @@ spec:
             - name: RUKUN_TOKEN_FILE
               value: /etc/rukun/token/token
             {{- end }}
+            {{- with .Values.redisUrlSecret }}
+            - name: RUKUND_REDIS_URL
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: url}}
+            {{- end }}
             {{- range $name, $text := include "rukun.settings" . | fromYaml }}
             - name: RUKUND_{{ $name | upper | replace "-" "_" }}
               value: {{ $text | quote }}
