@@ -317,7 +317,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
 static bool is_ready(const struct rk_cache_call *call)
 {
     enum rk_op op = call->request.op;
-    if (call->caches->history == 0) return false;
+    if (!call->caches->is_verified) return false;
     return call->caches->has_settings || (op != RK_OP_CACHE_PUT && op != RK_OP_CACHE_ADD);
 }
 
@@ -398,8 +398,9 @@ void rk_redis_caches_drop(struct rk_redis_caches *caches, uint64_t number)
 
 void rk_redis_caches_history(struct rk_redis_caches *caches, uint64_t history)
 {
-    if (history == caches->history) return;
-    caches->history = history;
+    if (history == (caches->is_verified ? caches->history : 0)) return;
+    caches->is_verified = history != 0;
+    if (caches->is_verified) caches->history = history;
     rk_redis_caches_reset(caches);
     rk_caches_start_ready(caches);
 }

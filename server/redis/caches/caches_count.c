@@ -242,7 +242,7 @@ void rk_cache_counting_run(struct rk_redis_caches *caches, uint64_t now_ms)
 {
     struct rk_cache_counting *counting = &caches->counting;
     if (counting->id != 0 || counting->open != 0 || now_ms < counting->next_ms) return;
-    bool may_go_on = caches->history != 0 && caches->has_settings &&
+    bool may_go_on = caches->is_verified && caches->has_settings &&
                      rk_redis_is_up(caches->redis) && caches->io.leads(caches->io.context);
     counting->next_ms = now_ms + (may_go_on ? PAGE_MS : REST_MS);
     if (counting->node == 0) {

@@ -159,7 +159,8 @@ struct rk_redis_caches {
     char *prefix;
     uint32_t wait;
     uint64_t get_bytes;
-    uint64_t history;
+    uint64_t history; /* stays while is_verified is false, for the calls in flight */
+    bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting;
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;

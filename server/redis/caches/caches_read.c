@@ -68,7 +68,7 @@ static bool may_copy(const struct rk_redis_caches *caches, const struct rk_reque
 {
     const struct rk_position *position = &request->position;
     *after_us = 0;
-    if (!caches->is_live || caches->history == 0) return false;
+    if (!caches->is_live || !caches->is_verified) return false;
     if (request->consistency == RK_CONSISTENCY_LOCAL) return true;
     if (request->consistency == RK_CONSISTENCY_LINEARIZABLE) return false;
     if (position->history != caches->history) return false;

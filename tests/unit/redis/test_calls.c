@@ -32,6 +32,7 @@ struct node {
     uint64_t asked;             /* number of the last call */
     uint64_t answered;
     enum rk_status status;
+    uint64_t history; /* of the position */
     uint8_t outcome;
     char text[256];
 };
@@ -112,6 +113,7 @@ static void on_reply(void *context, uint64_t number, const struct rk_reply *repl
     node->answered = number;
     node->status = reply->status;
     node->outcome = reply->outcome;
+    node->history = reply->position_history;
     (void)snprintf(node->text, sizeof(node->text), "%s", reply->text);
 }
 
@@ -371,12 +373,27 @@ static void test_a_call_that_waits(void **state)
     node_fini(&node);
 }
 
+static void test_a_reconnect_keeps_the_position_of_a_read_in_flight(void **state)
+{
+    static struct node node;
+    (void)state;
+    node_init(&node, "");
+    rk_redis_caches_history(node.caches, HISTORY);
+    begin(&node, RK_OP_CACHE_GET, "{\"key\":\"k\"}", NULL);
+    rk_redis_caches_history(node.caches, 0);
+    end(&node);
+    assert_int_equal(node.status, RK_OK);
+    assert_int_equal(node.history, HISTORY);
+    node_fini(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_who_has_it_is_not_known),
         cmocka_unit_test(test_a_script_that_fails),
         cmocka_unit_test(test_a_call_that_waits),
+        cmocka_unit_test(test_a_reconnect_keeps_the_position_of_a_read_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
