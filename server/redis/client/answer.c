@@ -167,6 +167,9 @@ static void answer_error(struct rk_redis_link *link, struct rk_redis_call *call,
     size_t size = text.size < sizeof(copy) - 1 ? text.size : sizeof(copy) - 1;
     if (size > 0) memcpy(copy, text.data, size);
     copy[size] = '\0';
+    /* Some proxies put ERR before the code. */
+    if (strncmp(copy, "CROSSSLOT", 9) == 0 || strncmp(copy, "ERR CROSSSLOT", 13) == 0)
+        (void)rk_redis_use_slots(redis);
     switch (rk_redis_judge(text, &status)) {
     case RK_REDIS_ANSWER: finish_text(redis, call, status, copy); return;
     case RK_REDIS_MOVED: redirect(link, call, text, RK_REDIS_MOVED); return;
@@ -219,9 +222,8 @@ void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
 }
 
 void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          const struct redisReply *reply)
+                          int32_t replicas)
 {
-    int32_t replicas = reply->type == REDIS_REPLY_INTEGER ? (int32_t)reply->integer : -1;
     uint64_t number = wait->sent_number;
     while (!rk_list_is_empty(&link->held)) {
         struct rk_redis_call *call =

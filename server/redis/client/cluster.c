@@ -100,13 +100,7 @@ static bool read_range(const struct redisReply *range, const struct redisReply *
 /* [name, value, ...] behind host, port and id: there since Redis 7.0. */
 static struct rk_slice address_of(const struct redisReply *master)
 {
-    const struct redisReply *more = master->elements > 3 ? master->element[3] : NULL;
-    if (more == NULL || more->type != REDIS_REPLY_ARRAY) return RK_SLICE_EMPTY;
-    for (size_t i = 0; i + 1 < more->elements; i += 2)
-        if (rk_redis_is_text(more->element[i]) && rk_redis_is_text(more->element[i + 1]) &&
-            rk_slice_is_equal(rk_redis_text(more->element[i]), RK_SLICE_LITERAL("ip")))
-            return rk_redis_text(more->element[i + 1]);
-    return RK_SLICE_EMPTY;
+    return master->elements > 3 ? rk_redis_field(master->element[3], "ip") : RK_SLICE_EMPTY;
 }
 
 static void take_range(struct rk_redis_link *guide, const struct redisReply *master,

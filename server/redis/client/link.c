@@ -296,26 +296,17 @@ bool rk_redis_link_send(struct rk_redis_link *link, struct rk_redis_call *call)
     call->batch_count = 0;
     if (!rk_redis_batch_join(link, call) && !start_command(link, call)) return false;
     if (call->wait_replicas > link->wait_most) link->wait_most = call->wait_replicas;
+    if (call->wait_replicas != 0) link->wait_slot = call->slot;
     note_sent(link, call);
     touch(link);
     return true;
-}
-
-/* One WAIT for all that left before it in this turn. */
-static void say_wait(struct rk_redis_link *link)
-{
-    char count[16], ms[16];
-    (void)snprintf(count, sizeof(count), "%u", link->wait_most);
-    (void)snprintf(ms, sizeof(ms), "%u", link->redis->url->wait_ms);
-    if (rk_redis_link_say(link, CALL_WAIT, 3, (const char *const[]){"WAIT", count, ms}))
-        link->wait_most = 0;
 }
 
 void rk_redis_link_flush(struct rk_redis_link *link)
 {
     if (link->bev == NULL) return;
     rk_redis_batch_close(link);
-    if (link->wait_most > 0) say_wait(link);
+    if (link->wait_most > 0) rk_redis_wait_send(link);
     if (link->wait_most > 0) touch(link); /* no memory for it: in the next turn */
     size_t at = 0;
     size_t size = link->out.size;
@@ -372,8 +363,10 @@ static void take_answer(struct rk_redis_link *link, const struct redisReply *rep
         rk_redis_answer(link, call, reply);
         return;
     }
-    if (call->kind == CALL_WAIT)
-        rk_redis_answer_wait(link, call, reply);
+    if (call->kind == CALL_MARKER || call->kind == CALL_WAIT)
+        rk_redis_wait_read(link, call, reply);
+    else if (call->kind == CALL_SENTINELS)
+        rk_redis_sentinels_read(redis, reply);
     else if (call->kind == CALL_GUIDE)
         link->role->reply(link, reply);
     else if (call->kind != CALL_USER && call->kind != CALL_SKIP)

@@ -286,7 +286,7 @@ static uint64_t launch(struct rk_redis *redis, struct rk_redis_call *call,
                        struct rk_slice key)
 {
     call->slot =
-        rk_redis_is_cluster(redis) && key.size > 0 ? rk_redis_slot(key) : CALL_ANY_SLOT;
+        rk_redis_has_slots(redis) && key.size > 0 ? rk_redis_slot(key) : CALL_ANY_SLOT;
     redis->stats.commands++;
     redis->stats.pending++;
     redis->pending_bytes += call->bytes.size;
@@ -364,7 +364,7 @@ static enum rk_status make_links(struct rk_redis *redis)
     if (redis->pubsub == NULL) return RK_ENOMEM;
     if (kind == RK_REDIS_CLUSTER) {
         redis->slots = rk_calloc(RK_REDIS_SLOTS, sizeof(struct rk_redis_link *));
-        if (redis->slots == NULL) return RK_ENOMEM;
+        if (redis->slots == NULL || !rk_redis_use_slots(redis)) return RK_ENOMEM;
     } else {
         redis->nodes[0] = rk_redis_link_new(redis, &rk_redis_master_role);
         if (redis->nodes[0] == NULL) return RK_ENOMEM;
@@ -453,6 +453,7 @@ void rk_redis_free(struct rk_redis *redis)
     if (redis->timer_event != NULL) event_free(redis->timer_event);
     rk_trust_free(redis->trust);
     rk_free(redis->slots);
+    rk_free(redis->tags);
     rk_free(redis->client_name);
     rk_free(redis);
 }

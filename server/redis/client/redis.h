@@ -27,6 +27,7 @@ enum {
     RK_REDIS_NODES_MAX = 256, /* masters of a Cluster */
     RK_REDIS_SLOTS = 16384,
     RK_REDIS_TEXT_MAX = 256, /* of errors, with NUL */
+    RK_REDIS_OWN_KEY_SIZE = RK_REDIS_PREFIX_MAX + 48,
 };
 
 enum rk_redis_level { RK_REDIS_INFO, RK_REDIS_WARN, RK_REDIS_ERROR };
@@ -236,6 +237,9 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server);
 bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
+/* Whether the keys of a command must share a slot: in a Cluster, and once a server has
+ * returned CROSSSLOT, as a proxy for several shards does. */
+bool rk_redis_has_slots(const struct rk_redis *redis);
 /* Masters known: 1 unless a Cluster; 0 before its map is known. The numbering for
  * rk_redis_ask.node holds until the map changes. */
 uint32_t rk_redis_node_count(const struct rk_redis *redis);
@@ -248,6 +252,9 @@ const struct rk_redis_server *rk_redis_master(const struct rk_redis *redis,
  * a cursor of SCAN, what it had acknowledged. */
 uint64_t rk_redis_masters_seen(const struct rk_redis *redis);
 void rk_redis_stats(const struct rk_redis *redis, struct rk_redis_stats *out);
+
+/* The value in a reply of alternating names and values; empty if it has none. */
+struct rk_slice rk_redis_field(const struct redisReply *pairs, const char *name);
 
 /* The slot of a key in a Cluster: CRC16 (XMODEM) of what stands in the first {...} that is
  * not empty, or of all of it. */

@@ -48,9 +48,11 @@ enum call_kind {
     CALL_MEMORY, /* INFO memory, for headroom.c */
     CALL_FSYNC,
     CALL_ROLE,
-    CALL_NAME, /* the last of the greeting */
+    CALL_NAME,   /* the last of the greeting */
+    CALL_MARKER, /* the write before WAIT */
     CALL_WAIT,
     CALL_GUIDE,
+    CALL_SENTINELS,
 };
 
 enum call_place {
@@ -106,6 +108,8 @@ enum link_state {
     LINK_GREETING,
     LINK_UP,
 };
+
+enum marker_result { MARKER_WRITTEN, MARKER_REDIRECTED, MARKER_REJECTED };
 
 struct link_role {
     const char *name;      /* for logs */
@@ -184,7 +188,9 @@ struct rk_redis_link {
     uint64_t pinged_us; /* while pushing: when PING left, 0: answered */
     uint64_t facts_us;  /* when its configuration is read again */
     struct rk_redis_headroom headroom;
-    uint32_t wait_most; /* asked for by commands since the last flush */
+    uint32_t wait_most;        /* asked for by commands since the last flush */
+    uint32_t wait_slot;        /* of the last of them */
+    enum marker_result marker; /* for the WAIT whose response is next */
     struct {
         const struct rk_redis_script *script;
         uint64_t number; /* of the EVAL that brought its text */
@@ -197,6 +203,13 @@ struct rk_redis_link {
     char reason[RK_REDIS_TEXT_MAX];
     char logged[RK_REDIS_TEXT_MAX];
     uint64_t logged_us;
+};
+
+/* A Sentinel that the URL does not list. */
+struct rk_redis_sentinel {
+    char host[RK_REDIS_HOST_MAX + 1];
+    uint16_t port;
+    bool has_failed; /* the last connection to it */
 };
 
 struct rk_redis {
@@ -233,6 +246,10 @@ struct rk_redis {
     uint32_t guide_at;           /* which address is next */
     uint64_t guided_us;          /* the last answer */
     uint64_t guide_due_us;       /* when it asks again; 0: when told to */
+    struct rk_redis_sentinel sentinels[RK_REDIS_ADDRESSES_MAX];
+    uint32_t sentinel_count;
+    uint32_t guide_failures; /* since a Sentinel last named the master */
+    uint32_t *tags;          /* by slot, if rk_redis_has_slots; see rk_redis_slot_key */
 
     struct rk_list subscriptions;
     uint32_t subscription_count;
@@ -291,9 +308,9 @@ void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call);
 /* The reply to a user's call, which is out of link->sent. */
 void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
                      const struct redisReply *reply);
-/* The reply to WAIT: completes what was held for it. */
+/* Completes the calls that were held for that WAIT. */
 void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          const struct redisReply *reply);
+                          int32_t replicas);
 /* The connection on which it was sent is gone. */
 void rk_redis_lose(struct rk_redis *redis, struct rk_redis_call *call, const char *reason);
 /* Its timer: the end of a pause, or its deadline. */
@@ -324,6 +341,21 @@ bool rk_redis_link_shout(struct rk_redis_link *link, uint32_t arg_count,
                          const char *const args[]);
 /* "host:port" into out. */
 void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *link);
+
+/* wait.c */
+/* Sends one WAIT for all earlier commands. Without memory, link->wait_most stays set. */
+void rk_redis_wait_send(struct rk_redis_link *link);
+/* Takes the reply to CALL_MARKER or CALL_WAIT. */
+void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *call,
+                        const struct redisReply *reply);
+
+/* slot.c */
+/* Computes the tags. Returns false without memory. */
+bool rk_redis_use_slots(struct rk_redis *redis);
+/* "<prefix>rukun:{<tag>}:<name>", with the lowest number that hashes to the slot. */
+struct rk_slice rk_redis_slot_key(char out[RK_REDIS_OWN_KEY_SIZE],
+                                  const struct rk_redis *redis, uint32_t slot,
+                                  const char *name);
 
 /* lanes.c */
 /* Sends the call, or lets it wait here. */
@@ -391,6 +423,8 @@ void rk_redis_pubsub_move(struct rk_redis *redis, const char *reason);
 /* sentinel.c, cluster.c */
 extern const struct link_role rk_redis_sentinel_role;
 extern const struct link_role rk_redis_cluster_role;
+/* Takes the reply to CALL_SENTINELS. */
+void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply);
 /* Asks anew, soon: what is known seems to be wrong. Nothing for a single server. */
 void rk_redis_ask_guide(struct rk_redis *redis);
 /* The slot is on that server now; its link, NULL without memory or room. */

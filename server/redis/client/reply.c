@@ -391,3 +391,13 @@ void rk_redis_read_info(struct rk_redis_server *server, struct rk_slice info,
     *is_replica =
         rk_slice_is_equal(rk_redis_info_field(info, "role"), RK_SLICE_LITERAL("slave"));
 }
+
+struct rk_slice rk_redis_field(const struct redisReply *pairs, const char *name)
+{
+    for (size_t i = 0; pairs->type == REDIS_REPLY_ARRAY && i + 1 < pairs->elements; i += 2)
+        if (rk_redis_is_text(pairs->element[i]) &&
+            rk_redis_is_text(pairs->element[i + 1]) &&
+            rk_slice_is_equal(rk_redis_text(pairs->element[i]), rk_slice_of_string(name)))
+            return rk_redis_text(pairs->element[i + 1]);
+    return RK_SLICE_EMPTY;
+}

@@ -9,18 +9,83 @@
 
 enum { ASK_AGAIN_US = 250000 };
 
+static bool is_address(const char *host, uint16_t port,
+                       const struct rk_redis_sentinel *sentinel)
+{
+    return port == sentinel->port && strcmp(host, sentinel->host) == 0;
+}
+
+/* Returns 0 if the two texts are not a usable address. */
+static uint16_t port_of(struct rk_slice host, struct rk_slice port_text)
+{
+    char digits[8] = "";
+    if (port_text.size < sizeof(digits) && port_text.size > 0)
+        memcpy(digits, port_text.data, port_text.size);
+    unsigned long port = strtoul(digits, NULL, 10);
+    if (host.size == 0 || host.size > RK_REDIS_HOST_MAX || port > UINT16_MAX ||
+        memchr(host.data, '\0', host.size) != NULL)
+        return 0;
+    return (uint16_t)port;
+}
+
+/* In a full table, it replaces a Sentinel that has failed, or else a random one. */
+static void discover(struct rk_redis *redis, struct rk_slice host, struct rk_slice port)
+{
+    const struct rk_redis_url *url = redis->url;
+    struct rk_redis_sentinel found = {.port = port_of(host, port)};
+    uint64_t at = rk_random_below(&redis->random, RK_REDIS_ADDRESSES_MAX);
+    if (found.port == 0) return;
+    memcpy(found.host, host.data, host.size);
+    for (uint32_t i = 0; i < url->address_count; i++)
+        if (is_address(url->addresses[i].host, url->addresses[i].port, &found)) return;
+    for (uint32_t i = 0; i < redis->sentinel_count; i++) {
+        if (is_address(found.host, found.port, &redis->sentinels[i])) return;
+        if (redis->sentinels[i].has_failed) at = i;
+    }
+    if (redis->sentinel_count < RK_REDIS_ADDRESSES_MAX) at = redis->sentinel_count++;
+    redis->sentinels[at] = found;
+}
+
+/* An error is ignored, because the Sentinel user may lack this permission. */
+void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply)
+{
+    for (size_t i = 0; reply->type == REDIS_REPLY_ARRAY && i < reply->elements; i++)
+        discover(redis, rk_redis_field(reply->element[i], "ip"),
+                 rk_redis_field(reply->element[i], "port"));
+}
+
+/* Returns whether the link leads to a discovered Sentinel. */
+static bool note_result(struct rk_redis_link *link, bool has_failed)
+{
+    struct rk_redis *redis = link->redis;
+    redis->guide_failures = has_failed ? redis->guide_failures + 1 : 0;
+    for (uint32_t i = 0; i < redis->sentinel_count; i++) {
+        if (!is_address(link->host, link->port, &redis->sentinels[i])) continue;
+        redis->sentinels[i].has_failed = has_failed;
+        return true;
+    }
+    return false;
+}
+
+/* An announced address may be unusable from here, because of NAT or its certificate. After
+ * a failure, it is therefore skipped while other Sentinels respond. */
 static bool aim(struct rk_redis_link *link)
 {
     struct rk_redis *redis = link->redis;
-    const struct rk_redis_url *url = redis->url;
-    const struct rk_redis_address *address =
-        &url->addresses[redis->guide_at++ % url->address_count];
-    (void)snprintf(link->host, sizeof(link->host), "%s", address->host);
-    link->port = address->port;
+    uint32_t listed = redis->url->address_count, at;
+    do {
+        at = redis->guide_at++ % (listed + redis->sentinel_count);
+    } while (at >= listed && redis->sentinels[at - listed].has_failed &&
+             redis->guide_failures < listed);
+    (void)snprintf(link->host, sizeof(link->host), "%s",
+                   at < listed ? redis->url->addresses[at].host
+                               : redis->sentinels[at - listed].host);
+    link->port =
+        at < listed ? redis->url->addresses[at].port : redis->sentinels[at - listed].port;
     return true;
 }
 
-/* Both in one write, so that no switch falls between the answer and the subscription. */
+/* All in one write, so that no switch falls between the answer and the subscription. */
 static void up(struct rk_redis_link *link)
 {
     const char *master = link->redis->url->master;
@@ -28,14 +93,18 @@ static void up(struct rk_redis_link *link)
     if (!rk_redis_link_say(
             link, CALL_GUIDE, 3,
             (const char *const[]){"SENTINEL", "get-master-addr-by-name", master}) ||
-        !rk_redis_link_shout(link, 2, (const char *const[]){"SUBSCRIBE", "+switch-master"}))
+        !rk_redis_link_say(link, CALL_SENTINELS, 3,
+                           (const char *const[]){"SENTINEL", "sentinels", master}) ||
+        !rk_redis_link_shout(link, 2,
+                             (const char *const[]){"SUBSCRIBE", "+switch-master"}) ||
+        !rk_redis_link_shout(link, 2, (const char *const[]){"SUBSCRIBE", "+sentinel"}))
         rk_redis_link_fail(link, "out of memory");
 }
 
 static void down(struct rk_redis_link *link, bool was_up)
 {
-    (void)link; /* the next attempt goes to the next Sentinel */
-    (void)was_up;
+    (void)was_up; /* the next attempt goes to the next Sentinel */
+    if (note_result(link, true)) rk_redis_link_start(link, ASK_AGAIN_US);
 }
 
 static void take_master(struct rk_redis_link *guide, struct rk_slice host,
@@ -43,16 +112,13 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
 {
     struct rk_redis *redis = guide->redis;
     struct rk_redis_link *master = redis->nodes[0];
-    char digits[8] = "";
-    if (port_text.size < sizeof(digits) && port_text.size > 0)
-        memcpy(digits, port_text.data, port_text.size);
-    unsigned long port = strtoul(digits, NULL, 10);
-    if (host.size == 0 || host.size > RK_REDIS_HOST_MAX || port == 0 || port > UINT16_MAX ||
-        memchr(host.data, '\0', host.size) != NULL) {
+    unsigned long port = port_of(host, port_text);
+    if (port == 0) {
         rk_redis_link_fail(guide, "Sentinel returned no usable master address");
         return;
     }
     redis->guided_us = rk_redis_now();
+    (void)note_result(guide, false);
     bool is_same = strlen(master->host) == host.size && master->port == port &&
                    memcmp(master->host, host.data, host.size) == 0;
     if (is_same) {
@@ -89,10 +155,11 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
                     rk_redis_text(answer->element[1]));
 }
 
-/* "name old-host old-port host port" */
+/* +switch-master is "name old-host old-port host port", and +sentinel is
+ * "sentinel id host port @ name ...". Only the first subscription is required. */
 static void push(struct rk_redis_link *link, const struct redisReply *answer)
 {
-    if (answer->type == REDIS_REPLY_ERROR) {
+    if (link->confirmed++ == 0 && answer->type == REDIS_REPLY_ERROR) {
         rk_redis_link_fail(link, "%.200s", answer->str);
         return;
     }
@@ -101,15 +168,17 @@ static void push(struct rk_redis_link *link, const struct redisReply *answer)
         !rk_slice_is_equal(rk_redis_text(answer->element[0]), RK_SLICE_LITERAL("message")))
         return;
     struct rk_slice text = rk_redis_text(answer->element[2]);
-    struct rk_slice words[5] = {{0}};
+    struct rk_slice words[6] = {{0}};
     size_t count = 0;
-    for (size_t at = 0, from = 0; at <= text.size && count < 5; at++) {
+    for (size_t at = 0, from = 0; at <= text.size && count < 6; at++) {
         if (at < text.size && text.data[at] != ' ') continue;
         words[count++] = rk_slice_of(text.data + from, at - from);
         from = at + 1;
     }
-    if (count == 5 &&
-        rk_slice_is_equal(words[0], rk_slice_of_string(link->redis->url->master)))
+    struct rk_slice name = rk_slice_of_string(link->redis->url->master);
+    if (count == 6 && rk_slice_is_equal(words[5], name))
+        discover(link->redis, words[2], words[3]);
+    if (count == 5 && rk_slice_is_equal(words[0], name))
         take_master(link, words[3], words[4]);
 }
 

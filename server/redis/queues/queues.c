@@ -113,7 +113,7 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
         return;
     }
     if (other != NULL) keys[count++] = other->key;
-    if (call->listed != 0 && !rk_redis_is_cluster(call->store->redis)) {
+    if (call->listed != 0 && !rk_redis_has_slots(call->store->redis)) {
         keys[count++] = call->store->queues->topics_keys[0];
         keys[count++] = rk_buf_slice(&call->store->meta_key);
     }

@@ -1,4 +1,4 @@
-#include "redis/queues/store_internal.h"
+#include "redis/queues/queues_internal.h"
 
 #include "base/random.h"
 
@@ -188,13 +188,15 @@ static void meta_ask(struct rk_store *store)
     (void)snprintf(format, sizeof(format), "%" PRIu64, format_wanted(store));
     /* Below 2^63, as those of clusters; never 0. */
     (void)snprintf(history, sizeof(history), "%" PRIu64, rk_random_next(&random) >> 1 | 1);
-    struct rk_slice key = rk_buf_slice(&store->meta_key);
+    /* The second key is in another slot, which reveals a proxy for several shards. */
+    const struct rk_slice keys[] = {rk_buf_slice(&store->meta_key),
+                                    store->queues->topics_keys[0]};
     struct rk_slice args[] = {rk_slice_of_string(format), rk_slice_of_string(cluster),
                               rk_slice_of_string(history)};
     struct rk_redis_eval eval = {
         .script = &store->scripts[RK_SCRIPT_META],
-        .keys = &key,
-        .key_count = 1,
+        .keys = keys,
+        .key_count = rk_redis_has_slots(store->redis) ? 1 : 2,
         .args = args,
         .arg_count = 3,
         .ask = {.done = meta_heard,

@@ -365,7 +365,7 @@ static void test_scripts(void **state)
 static void answer_batches(struct fake_link *link, const char *text)
 {
     struct world *world = link->fake->context;
-    if (strncmp(text, "WAIT ", 5) == 0) {
+    if (strncmp(text, "WAIT ", 5) == 0 || strstr(text, ":wait") != NULL) {
         fake_write(link, ":1\r\n");
         return;
     }
@@ -410,10 +410,13 @@ static void test_batches(void **state)
 static void answer_waits(struct fake_link *link, const char *text)
 {
     struct world *world = link->fake->context;
-    note_seen(world, text);
-    if (strncmp(text, "WAIT", 4) != 0)
+    bool is_marker = strstr(text, "rukun:{0}:wait") != NULL;
+    note_seen(world, is_marker ? "marker" : text);
+    if (is_marker)
+        fake_write(link, world->step == 2 ? "-NOREPLICAS\r\n" : ":1\r\n");
+    else if (strncmp(text, "WAIT", 4) != 0)
         fake_write(link, "+OK\r\n");
-    else if (world->step == 0)
+    else if (world->step != 1)
         fake_write(link, ":1\r\n");
     else
         fake_hang_up(link);
@@ -430,11 +433,16 @@ static void test_waits(void **state)
     ask.wait_replicas = 2;
     struct end *two = send_words(&world, "C", NULL, ask, NULL);
     finish(&world);
-    assert_string_equal(world.seen, "A\nB\nC\nWAIT 2 70\n");
+    assert_string_equal(world.seen, "A\nB\nC\nmarker\nWAIT 2 70\n");
     assert_int_equal(plain->replicas, -1);
     assert_int_equal(one->replicas, 1);
     assert_int_equal(two->replicas, 1);
     assert_string_equal(two->text, "OK");
+    /* Without the marker write, the count that WAIT returns proves nothing. */
+    world.step = 2;
+    struct end *unmarked = send_words(&world, "R", NULL, ask, NULL);
+    finish(&world);
+    assert_int_equal(unmarked->replicas, 0);
     /* It was done, and how many have it is not known. */
     world.step = 1;
     struct end *lost = send_words(&world, "D", NULL, ask, NULL);
