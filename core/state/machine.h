@@ -129,6 +129,11 @@ uint64_t rk_machine_object_count(const struct rk_machine *machine);
  * visibility) begins again at `now`, as it is written down: of long ones a leader
  * notes now and then how much is over (RK_OP_ELAPSED). Absolute times stay. */
 void rk_machine_lead(struct rk_machine *machine, uint64_t now);
+/* The shortest duration of which a leader records the elapsed part. */
+enum { RK_ELAPSED_FROM_MS = 120000 };
+/* Holders could not renew for `by_ms`, so sessions and leases expire that much later, but
+ * no later than after a renewal at `now`. Visits every timer. */
+void rk_machine_postpone_leases(struct rk_machine *machine, uint64_t now, uint64_t by_ms);
 /* When rk_machine_due may have something to say; UINT64_MAX if never. */
 uint64_t rk_machine_next_due(const struct rk_machine *machine);
 /* Appends to out one encoded request with up to max timers and returns how many: RK_OP_DUE

@@ -214,6 +214,10 @@ void rk_object_count(struct rk_machine *machine, struct rk_object *object, uint3
 void rk_timer_start(struct rk_machine *machine, struct rk_object *object, uint64_t now,
                     uint64_t duration_ms);
 void rk_timer_start_at(struct rk_machine *machine, struct rk_object *object, uint64_t at);
+/* Moves the end of a duration on the leader, at most to latest_ms. The heap keeps its
+ * order. */
+void rk_timer_postpone(const struct rk_machine *machine, struct rk_object *object,
+                       uint64_t by_ms, uint64_t latest_ms);
 /* Expires at a calendar time, also if the calendar is corrected meanwhile. */
 void rk_timer_start_calendar(struct rk_machine *machine, struct rk_object *object,
                              uint64_t calendar_ms);

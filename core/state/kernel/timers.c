@@ -11,7 +11,7 @@
 
 enum {
     PROPOSE_AGAIN_MS = 2000, /* a proposal that was lost (refused before append) */
-    STEP_MS = 60000,
+    STEP_MS = RK_ELAPSED_FROM_MS / 2,
     STEPS = 16,
     LOOKS_MAX = 4096, /* timers of an earlier leadership corrected in one call */
 };
@@ -184,6 +184,18 @@ bool rk_timer_prolong(struct rk_machine *machine, struct rk_object *object, uint
         look_at(machine, object, next_look(object));
     }
     return true;
+}
+
+void rk_timer_postpone(const struct rk_machine *machine, struct rk_object *object,
+                       uint64_t by_ms, uint64_t latest_ms)
+{
+    struct rk_timer *timer = &object->timer;
+    uint64_t deadline = led_deadline(machine, timer);
+    if (timer->is_absolute || deadline >= latest_ms) return;
+    if (by_ms > latest_ms - deadline) by_ms = latest_ms - deadline;
+    timer->deadline_ms = deadline + by_ms;
+    if (timer->counted_ms < machine->lead_ms) timer->counted_ms = machine->lead_ms;
+    timer->counted_ms += by_ms;
 }
 
 void rk_machine_lead(struct rk_machine *machine, uint64_t now)

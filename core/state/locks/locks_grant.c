@@ -81,6 +81,22 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+void rk_machine_postpone_leases(struct rk_machine *machine, uint64_t now, uint64_t by_ms)
+{
+    for (size_t i = 0; i < machine->timers.count; i++) {
+        struct rk_object *object =
+            RK_CONTAINER(rk_heap_at(&machine->timers, i), struct rk_object, timer.node);
+        if (object->kind != RK_OBJECT_GRANT && object->kind != RK_OBJECT_SESSION) continue;
+        uint64_t latest_ms = now + object->timer.duration_ms;
+        if (object->kind == RK_OBJECT_GRANT) {
+            const struct rk_grant *grant = RK_CONTAINER(object, struct rk_grant, object);
+            if (grant->terms.max_hold_ms != 0)
+                latest_ms = least(latest_ms, grant->granted_ms + grant->terms.max_hold_ms);
+        }
+        rk_timer_postpone(machine, object, by_ms, latest_ms);
+    }
+}
+
 /* The timer of a grant: its lease, cut by what is left of max_hold. */
 static uint64_t start_lease(struct rk_machine *machine, struct rk_grant *grant,
                             uint64_t now)

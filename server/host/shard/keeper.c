@@ -348,6 +348,7 @@ static enum rk_status take_over(struct rk_keeper *keeper)
     if (rk_machine_time(machine) > keeper->base_ms)
         keeper->base_ms = rk_machine_time(machine);
     rk_machine_lead(machine, keeper->base_ms);
+    keeper->idle_ms = keeper->base_ms;
     uint64_t history = rk_machine_history(machine);
     if (loss != NULL) {
         rk_loop_log(loop, RK_LOG_ERROR, "locks: the lock store may have lost grants: %s",
@@ -409,6 +410,7 @@ void rk_shard_store_loaded(struct rk_shard *shard,
     if (loop->is_dead || !is_awaited(keeper, answer->number) ||
         keeper->state != RK_KEEPER_LOADING)
         return;
+    keeper->is_sharded = answer->is_sharded;
     keeper->is_asked = false;
     if (answer->status != RK_OK) {
         if (answer->status == RK_EFENCE)

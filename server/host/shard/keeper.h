@@ -2,7 +2,8 @@
  *
  * While this node leads group 0 the keeper has the machine of sessions and locks. Calls are
  * applied to it only while no batch is out, so that between batches it is what the store
- * has; their answers leave once the store has what they say. Reads wait likewise. */
+ * has; their answers leave once the store has what they say. Reads wait likewise, except
+ * for keepalives. */
 #ifndef RK_HOST_KEEPER_H
 #define RK_HOST_KEEPER_H
 
@@ -17,6 +18,7 @@ enum {
     RK_KEEPER_SILENCE_MS = 60000, /* of the store: then it is asked again */
     RK_KEEPER_CHECK_MS = 1000,    /* between looks at an idle store */
     RK_KEEPER_IDENTITY_MAX = 128,
+    RK_KEEPER_STALL_MS = 250,  /* leases pause while a batch takes longer */
     RK_KEEPER_MARGIN_MS = 200, /* forwarded calls are refused so much early */
 };
 
@@ -56,6 +58,7 @@ struct rk_keeper {
     bool is_asked;   /* and it is not answered */
     bool is_up;
     bool is_full;      /* as of its last answer */
+    bool is_sharded;   /* likewise */
     uint64_t asked_ms; /* boot times */
     uint64_t again_ms; /* nothing is asked before */
     uint32_t pause_ms;
@@ -66,6 +69,7 @@ struct rk_keeper {
     uint64_t lead_ms;               /* boot time since which it serves */
     uint64_t hold_ms; /* boot time until which grants are held back; 0: they are not */
     uint64_t hold_span_ms;
+    uint64_t idle_ms; /* time of the machine at which it could last apply a renewal */
     uint64_t lead_fence, doubted;
     struct rk_keeper_mark mark; /* what the log is to know, and whether it does */
     bool is_marked;

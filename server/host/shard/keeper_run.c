@@ -75,6 +75,25 @@ static void read_answer(struct rk_keeper *keeper, struct rk_call *call)
         rk_call_answer(call, &reply);
 }
 
+/* A keepalive need not wait for the store, because a later leader restarts the TTL anyway.
+ * That does not hold for a long TTL, whose elapsed part is stored. An error also waits,
+ * because the end of the session may never be stored. */
+static bool keepalive_answer(struct rk_keeper *keeper, struct rk_call *call)
+{
+    struct rk_request request;
+    struct rk_reply reply;
+    if (call->op != RK_OP_SESSION_KEEPALIVE || keeper->state != RK_KEEPER_SERVING)
+        return false;
+    rk_host_reply_init(&reply, RK_OP_SESSION_KEEPALIVE);
+    reply.ok = rk_request_decode(&request, rk_buf_slice(&call->request),
+                                 &keeper->loop->arena) == RK_OK &&
+               rk_machine_keepalive(keeper->machine, request.session,
+                                    rk_keeper_time(keeper), &reply.ttl_ms) == RK_OK;
+    if (!reply.ok || reply.ttl_ms >= RK_ELAPSED_FROM_MS) return false;
+    rk_call_answer(call, &reply);
+    return true;
+}
+
 void rk_keeper_read(struct rk_call *call)
 {
     struct rk_keeper *keeper = call->group->shard->keeper;
@@ -82,7 +101,7 @@ void rk_keeper_read(struct rk_call *call)
         rk_call_route(call);
     } else if (is_idle(keeper)) {
         read_answer(keeper, call);
-    } else {
+    } else if (!keepalive_answer(keeper, call)) {
         rk_list_remove(&call->link);
         rk_list_push_back(&keeper->reads, &call->link);
     }
@@ -187,11 +206,11 @@ static void version_follow(struct rk_keeper *keeper)
     (void)own_apply(keeper, &request);
 }
 
-static void due_apply(struct rk_keeper *keeper)
+static void due_apply(struct rk_keeper *keeper, uint64_t until)
 {
     struct rk_buf request;
     uint64_t time = rk_keeper_time(keeper);
-    uint64_t now = time > RK_HOST_DUE_LATE_MS ? time - RK_HOST_DUE_LATE_MS : 0;
+    uint64_t now = until > RK_HOST_DUE_LATE_MS ? until - RK_HOST_DUE_LATE_MS : 0;
     if (rk_machine_next_due(keeper->machine) > now) return;
     rk_buf_init(&request);
     while (!keeper->loop->is_dead &&
@@ -416,6 +435,7 @@ void rk_shard_stored(struct rk_shard *shard, const struct rk_host_store_answer *
         keeper->number != answer->number || !keeper->has_batch)
         return;
     keeper->is_asked = false;
+    keeper->is_sharded = answer->is_sharded;
     switch (answer->status) {
     case RK_OK:
         loop->metrics.store_ms += rk_loop_now(loop) - keeper->asked_ms;
@@ -441,6 +461,23 @@ static void batch_go_on(struct rk_keeper *keeper)
         batch_send(keeper);
 }
 
+/* Renewals wait for the previous batch, so they go before the timers that expired
+ * meanwhile. */
+static void serve(struct rk_keeper *keeper, bool has_waited)
+{
+    uint64_t now = rk_keeper_time(keeper), since = has_waited ? keeper->idle_ms : now;
+    RK_ASSERT(since <= now);
+    keeper->idle_ms = now;
+    if (now - since > RK_KEEPER_STALL_MS)
+        rk_machine_postpone_leases(keeper->machine, now, now - since - RK_KEEPER_STALL_MS);
+    reads_answer(keeper);
+    rk_keeper_hold_end(keeper);
+    version_follow(keeper);
+    due_apply(keeper, since);
+    calls_apply(keeper);
+    if (has_waited) due_apply(keeper, now);
+}
+
 void rk_keeper_run(struct rk_keeper *keeper)
 {
     struct rk_shard *shard = keeper->shard;
@@ -450,16 +487,11 @@ void rk_keeper_run(struct rk_keeper *keeper)
     rk_keeper_silence_check(keeper);
     if (keeper->state != RK_KEEPER_SERVING && !rk_keeper_start(keeper)) return;
     if (!rk_group_has_contact(group)) return;
-    if (keeper->has_batch) batch_go_on(keeper);
+    bool has_waited = keeper->has_batch;
+    if (has_waited) batch_go_on(keeper);
     if (keeper->has_batch || keeper->state != RK_KEEPER_SERVING) return;
     bool is_marked = rk_keeper_is_marked(keeper);
-    if (is_idle(keeper) && !keeper->is_whole_due) {
-        reads_answer(keeper);
-        rk_keeper_hold_end(keeper);
-        version_follow(keeper);
-        due_apply(keeper);
-        calls_apply(keeper);
-    }
+    if (is_idle(keeper) && !keeper->is_whole_due) serve(keeper, has_waited);
     if (loop->is_dead) return;
     if (keeper->is_whole_due) {
         /* Once it is back nothing in the store tells a successor of the hold. */
@@ -510,5 +542,6 @@ bool rk_shard_has_store(const struct rk_shard *shard)
 {
     const struct rk_keeper *keeper = shard->keeper;
     return keeper == NULL || keeper->state == RK_KEEPER_OFF ||
+           (keeper->is_sharded && !keeper->is_up) ||
            (keeper->state == RK_KEEPER_SERVING && keeper->is_up);
 }

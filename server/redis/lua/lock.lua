@@ -10,7 +10,6 @@ local operation, format, cluster, term, history = unpack(ARGV, 1, 5)
 local ARGV, redis, unpack = ARGV, redis, unpack -- locals are faster than globals
 local SLICE = 1000 -- arguments of one command
 local BUSY = 100 -- arguments of a batch from which make_table pays off
-local RESERVE = 8 * 2 ^ 20 -- bytes by which the records may grow in a full Redis
 local RECORD_BYTES = 256 -- counted beside a record, for its field and its part of a view
 local at = 6 -- of the next argument
 local view = string.sub(meta, 1, #meta - #'rukun:{lock}:meta') .. '{lock}:'
@@ -49,9 +48,17 @@ end
 -- that a new leader does not get a new reserve.
 local overdraft
 
+-- The bytes by which the records may grow in a full Redis. The user may lack INFO.
+local function reserve()
+    local least, most = 2 ^ 18, 2 ^ 23
+    if overdraft < least then return least end
+    local maxmemory = tostring(redis.pcall('INFO', 'memory')):match('\nmaxmemory:(%d+)')
+    return math.min(maxmemory and maxmemory / 32 or most, most)
+end
+
 -- The last element is 1 if Redis is full, and 2 if the reserve is used up as well.
 local function done(word)
-    return {'ok', word or '', not overdraft and 0 or overdraft < RESERVE and 1 or 2}
+    return {'ok', word or '', not overdraft and 0 or overdraft < reserve() and 1 or 2}
 end
 
 -- Counts a change of a record before it is made. An empty record is deleted.

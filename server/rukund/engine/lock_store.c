@@ -138,7 +138,8 @@ static void answer(struct rk_lock_store *store, enum rk_status status, const cha
     struct rk_host_store_answer answer = {.number = is_claim ? store->claim.number
                                                              : store->batch.number,
                                           .status = status,
-                                          .text = text};
+                                          .text = text,
+                                          .is_sharded = rk_redis_is_cluster(store->redis)};
     if (status == RK_OK) answer.identity = identity_of(store);
     if (status == RK_OK && !is_claim) answer.is_full = store->memory == MEMORY_EXHAUSTED;
     store->found.identity = answer.identity;
