@@ -481,6 +481,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .log = &worker->log,
         .reactor = &worker->reactor,
         .random = &worker->random,
+        .buffers = &worker->buffers,
         .respond = io_reply,
         .outbox_ready = outbox_ready,
         .context = worker,

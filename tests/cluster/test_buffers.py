@@ -15,7 +15,6 @@ from harness.rukun_cluster import SLOW, RpcError, wait_until
 BOUND = 160 << 20
 LARGE = "v" * 1000000
 DOORS = ["rpc", "http"]
-stalls_redis = pytest.mark.embedded("known fault: large pipelined reads stall Redis")
 
 
 def resident(node, name="VmHWM"):
@@ -109,7 +108,7 @@ def test_uploads_that_stand_still_cost_only_their_own(node, door):
     leave(node, socks)
 
 
-@pytest.mark.parametrize("door", [pytest.param("rpc", marks=stalls_redis), "http"])
+@pytest.mark.parametrize("door", DOORS)
 def test_readers_that_sleep_cost_only_their_own(node, door):
     call(node, door, "queue.publish", topic="t", data=LARGE)
     data = request(door, "queue.peek", topic="t")
@@ -141,11 +140,11 @@ def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
     assert node.metric("rukun_slow_readers_cut_total") == 0
 
 
-@stalls_redis
 def test_readers_with_many_calls_each_get_all_in_their_turn(node):
     call(node, "rpc", "queue.publish", topic="t", data=LARGE)
     readers = [node.connect(timeout=60) for _ in range(100)]
-    asked = [[rpc.send("queue.peek", topic="t") for _ in range(8)] for rpc in readers]
+    asked = [[rpc.send("queue.peek", topic="t", deadline_ms=60000) for _ in range(8)]
+             for rpc in readers]
 
     def read(at):
         with readers[at] as rpc:

@@ -187,6 +187,7 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
                               call->request.op == RK_OP_CACHE_TOUCH,
                 .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
                 .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
+                .reply_size = (uint32_t)part->withheld_size,
                 .wait_replicas = is_write ? caches->wait : 0},
     };
     part->asked_ms = now;

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Redis buffers a whole pipeline's replies and serves nobody else meanwhile. So a get of
- * several keys asks for about this many bytes at a time: first the small values and the
+/* Redis buffers a whole pipeline's replies and serves nobody else meanwhile. So a get
+ * asks for about this many bytes at a time: first the small values and the
  * sizes of the others, then those in rounds. */
 enum { ROUND_BYTES = 8 << 20 };
 
@@ -213,7 +213,7 @@ static void on_read(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-/* A value above size_max is withheld; 0: none is. */
+/* A value above size_max is withheld. */
 static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
 {
     struct rk_cache_call *call = part->call;
@@ -245,7 +245,8 @@ void rk_cache_read_start(struct rk_cache_call *call)
 {
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    uint64_t size_max = call->part_count > 1 ? ROUND_BYTES / call->part_count : 0;
+    uint64_t size_max = ROUND_BYTES / call->part_count;
+    if (size_max > RK_REDIS_REPLY_SMALL) size_max = RK_REDIS_REPLY_SMALL;
     for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++) {
         struct rk_cache_part *part = &call->parts[i];
         struct rk_entry_out *entry = &call->entries[i];
@@ -271,9 +272,9 @@ static bool withheld_ask(struct rk_cache_call *call)
         struct rk_cache_part *part = &call->parts[i];
         uint64_t size = part->withheld_size;
         if (size == 0) continue;
-        part->withheld_size = 0;
         asked += size;
         is_ok = part_ask(part, 2 * size); /* it may have been replaced meanwhile */
+        part->withheld_size = 0;
     }
     rk_cache_call_check(call);
     return true;
@@ -309,7 +310,7 @@ void rk_cache_read_wake(struct rk_cache_call *call)
     rk_heap_remove(&caches->timers, &call->timer);
     call->is_filling = false;
     caches->filling--;
-    (void)part_ask(&call->parts[0], 0);
+    (void)part_ask(&call->parts[0], RK_REDIS_REPLY_SMALL);
     rk_cache_call_check(call);
 }
 

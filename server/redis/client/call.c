@@ -65,6 +65,7 @@ void rk_redis_call_unlink(struct rk_redis *redis, struct rk_redis_call *call)
     struct rk_redis_link *link = call->link;
     if (call->place == CALL_SENT) {
         struct rk_redis_lane *lane = rk_redis_lane_of(link, call);
+        link->large_size -= call->large_size;
         lane->sent_count--;
         lane->sent_bytes -= rk_redis_call_size(call);
     }

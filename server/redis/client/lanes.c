@@ -3,7 +3,8 @@
  * Redis executes the commands of a connection in order, so an urgent call waits for all
  * that were sent before it. While a link has urgent calls, it therefore keeps few bulk
  * calls in flight, and the others wait here. Each lane has its own window, so neither can
- * starve. */
+ * starve. Calls with large replies then pass one more window, because Redis serves no other
+ * client while it builds the replies to a pipeline. */
 #include "redis/client/redis_internal.h"
 
 enum {
@@ -14,7 +15,8 @@ enum {
     NARROW_COUNT = 64,
     NARROW_SIZE = 128 << 10,
     STEP_US = 500,
-    NARROW_US = 50000, /* how long an urgent call narrows the bulk window */
+    LARGE_SIZE = 4 << 20, /* of the large replies in flight */
+    NARROW_US = 50000,    /* how long an urgent call narrows the bulk window */
     PATIENCE_US =
         SECOND_US, /* a bulk call that has waited this long gets the wide window */
 };
@@ -50,24 +52,59 @@ static struct rk_redis_call *first_call(struct rk_list *calls)
     return RK_CONTAINER(rk_list_first(calls), struct rk_redis_call, link_in);
 }
 
+/* Returns false without memory. */
+static bool send_first(struct rk_redis_link *link, struct rk_list *calls)
+{
+    struct rk_redis_call *call = first_call(calls);
+    rk_list_remove(&call->link_in);
+    if (!rk_redis_link_send(link, call)) {
+        rk_list_push_front(calls, &call->link_in);
+        rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + SHORT_US);
+        return false;
+    }
+    if (call->is_urgent) link->urgent_us = call->sent_us;
+    return true;
+}
+
+/* A long queue is served from both ends, so that a new reader does not wait for all of it.
+ */
+static void pump_large(struct rk_redis_link *link)
+{
+    const struct rk_redis_io *io = &link->redis->io;
+    while (!rk_list_is_empty(&link->large) && link->large_size < LARGE_SIZE &&
+           (io->has_space == NULL || io->has_space(io->context))) {
+        link->takes_newest =
+            !link->takes_newest &&
+            rk_redis_now() >= first_call(&link->large)->sent_us + PATIENCE_US;
+        if (link->takes_newest) {
+            struct rk_list *newest = link->large.prev;
+            rk_list_remove(newest);
+            rk_list_push_front(&link->large, newest);
+        }
+        if (!send_first(link, &link->large)) return;
+    }
+}
+
 static void pump_lane(struct rk_redis_link *link, struct rk_redis_lane *lane)
 {
     while (!rk_list_is_empty(&lane->waiting)) {
         struct rk_redis_call *call = first_call(&lane->waiting);
         if (!may_send(link, call)) return;
-        rk_list_remove(&call->link_in);
-        if (!rk_redis_link_send(link, call)) {
-            rk_list_push_front(&lane->waiting, &call->link_in);
-            rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + SHORT_US);
+        if (call->large_size != 0) {
+            rk_list_remove(&call->link_in);
+            call->sent_us = rk_redis_now();
+            rk_list_push_back(&link->large, &call->link_in);
+            pump_large(link);
+        } else if (!send_first(link, &lane->waiting)) {
             return;
         }
-        if (call->is_urgent) link->urgent_us = call->sent_us;
     }
 }
 
 void rk_redis_link_pump(struct rk_redis_link *link)
 {
     if (link->state != LINK_UP || link->is_leaving) return;
+    pump_large(link);
     pump_lane(link, &link->normal);
     pump_lane(link, &link->bulk);
 }
@@ -81,19 +118,11 @@ void rk_redis_link_give(struct rk_redis_link *link, struct rk_redis_call *call)
     rk_redis_link_pump(link);
 }
 
-static void take_lane(struct rk_redis_lane *lane, struct rk_list *to)
-{
-    while (!rk_list_is_empty(&lane->waiting)) {
-        struct rk_list *first = rk_list_first(&lane->waiting);
-        rk_list_remove(first);
-        rk_list_push_back(to, first);
-    }
-}
-
 void rk_redis_link_take_waiting(struct rk_redis_link *link, struct rk_list *to)
 {
-    take_lane(&link->normal, to);
-    take_lane(&link->bulk, to);
+    rk_list_splice_back(to, &link->large);
+    rk_list_splice_back(to, &link->normal.waiting);
+    rk_list_splice_back(to, &link->bulk.waiting);
 }
 
 void rk_redis_route_all(struct rk_redis *redis, struct rk_list *calls)

@@ -39,6 +39,7 @@ struct rk_redis_link *rk_redis_link_new(struct rk_redis *redis,
     rk_list_init(&link->in_doomed);
     rk_list_init(&link->normal.waiting);
     rk_list_init(&link->bulk.waiting);
+    rk_list_init(&link->large);
     rk_list_init(&link->sent);
     rk_list_init(&link->held);
     rk_buf_init(&link->out);
@@ -205,6 +206,7 @@ static void note_sent(struct rk_redis_link *link, struct rk_redis_call *call)
     call->sent_number = ++link->sent_number;
     rk_list_push_back(&link->sent, &call->link_in);
     struct rk_redis_lane *lane = rk_redis_lane_of(link, call);
+    link->large_size += call->large_size;
     lane->sent_count++;
     lane->sent_bytes += rk_redis_call_size(call);
     link->redis->stats.sent++;

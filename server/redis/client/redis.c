@@ -108,6 +108,8 @@ void rk_redis_flush(struct rk_redis *redis)
 {
     struct rk_list dirty;
     rk_list_init(&dirty);
+    for (uint32_t i = 0; i < redis->node_count; i++)
+        if (!rk_list_is_empty(&redis->nodes[i]->large)) rk_redis_link_pump(redis->nodes[i]);
     while (!rk_list_is_empty(&redis->dirty)) {
         struct rk_list *first = rk_list_first(&redis->dirty);
         rk_list_remove(first);
@@ -279,6 +281,7 @@ static struct rk_redis_call *begin_call(struct rk_redis *redis,
     call->is_urgent = ask->is_urgent;
     call->wait_replicas = ask->wait_replicas;
     call->node = ask->node;
+    call->large_size = ask->reply_size > RK_REDIS_REPLY_SMALL ? ask->reply_size : 0;
     return call;
 }
 

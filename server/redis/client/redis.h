@@ -20,6 +20,7 @@ struct rk_redis; /* opaque */
 enum {
     RK_REDIS_COMMAND_MAX = 64 << 20, /* bytes of one command */
     RK_REDIS_REPLY_MAX = 64 << 20,   /* bytes of one reply; more closes the link */
+    RK_REDIS_REPLY_SMALL = 64 << 10, /* see rk_redis_ask.reply_size */
     RK_REDIS_ARGS_MAX = 1 << 20,
     RK_REDIS_PENDING_MAX = 1 << 17,         /* commands not yet answered */
     RK_REDIS_PENDING_BYTES_MAX = 256 << 20, /* of them together */
@@ -65,6 +66,9 @@ struct rk_redis_io {
      * again: rk_redis_master has it. After server for a new one, and before any command
      * leaves there. May be NULL. */
     void (*facts)(void *context);
+    /* Whether the caller can take large replies now. While it cannot, it calls
+     * rk_redis_flush regularly. Called within functions of this header. May be NULL. */
+    bool (*has_space)(void *context);
 };
 
 struct rk_redis_options {
@@ -115,6 +119,9 @@ struct rk_redis_ask {
     bool is_urgent;         /* for a while, few bulk commands are sent ahead of others */
     uint32_t wait_replicas; /* WAIT for so many replicas before done, 0: none */
     uint32_t node;          /* 1 to rk_redis_node_count: that master instead of the key's */
+    /* The expected size of the reply. Above RK_REDIS_REPLY_SMALL, few such commands are in
+     * flight at a time, and later commands overtake those that wait. */
+    uint32_t reply_size;
 };
 
 struct rk_redis_command {

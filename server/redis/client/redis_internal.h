@@ -58,7 +58,7 @@ enum call_kind {
 enum call_place {
     CALL_IDLE,    /* in redis->idle */
     CALL_QUEUED,  /* in redis->queue: no link for it is known */
-    CALL_WAITING, /* in `waiting` of its lane of the link */
+    CALL_WAITING, /* in `waiting` of its lane of the link, or in link->large */
     CALL_SENT,    /* in link->sent */
     CALL_HELD,    /* in link->held: answered, WAIT is not */
     CALL_PAUSED,  /* in no list: its timer sends it again */
@@ -83,13 +83,14 @@ struct rk_redis_call {
     uint32_t slot;
     uint32_t node;
     uint32_t wait_replicas;
+    uint32_t large_size; /* of the expected reply; 0 if it is small */
     uint32_t arg_count;
     uint32_t batch_reply_size; /* 0: it is never part of a batch */
     uint32_t batch_count;      /* of the first call of a batch: its calls, which follow in
                                   link->sent */
     size_t args_at;            /* in bytes, of a script: where its keys end */
     uint64_t deadline_us;
-    uint64_t sent_us;     /* or, while a bulk call waits at a link, since when */
+    uint64_t sent_us;     /* or, since when a bulk or large call waits */
     uint64_t sent_number; /* among all that the link sent */
     struct rk_redis_script *script;
     rk_redis_done *done;
@@ -169,6 +170,10 @@ struct rk_redis_link {
     } batch; /* the last calls in `sent`; `out` has room for them, but not their bytes yet
               */
     struct rk_redis_lane normal, bulk;
+    struct rk_list
+        large; /* calls that have left their lane, and wait for large_size to fall */
+    size_t large_size;      /* the sum over the sent calls */
+    bool takes_newest;      /* of `large`, the last time */
     uint64_t urgent_us;     /* when the last urgent call was sent */
     uint64_t round_trip_us; /* the shortest on this connection; 0: none yet */
     uint64_t wait_us;       /* how long WAIT takes, as a moving average */

@@ -352,6 +352,7 @@ static void peek(struct rk_ask *call)
     rk_args_number(&args, RK_PEEK_LIMIT, request->limit != 0 ? request->limit : 100);
     rk_args_number(&args, RK_PEEK_BYTES, RK_CONSUME_BYTES_MAX);
     rk_args_set(&args, RK_PEEK_STATE, rk_slice_of_string(states[request->state]));
+    call->reply_size = RK_CONSUME_BYTES_MAX;
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
@@ -455,6 +456,7 @@ void rk_queues_start(struct rk_ask *call)
 
 bool rk_queues_dropped(struct rk_ask *call)
 {
+    if (call->request.op == RK_OP_QUEUE_PEEK) return true;
     /* What was sent may be done: a consume gives back what it got then. */
     return call->redis_id == 0 && call->open_parts == 0 && call->step != RK_PUBLISH_HELD;
 }

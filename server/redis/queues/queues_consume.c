@@ -174,6 +174,7 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
             rk_message_read(store, line, true, false, &out->messages[out->message_count]);
         if (status != RK_OK) return status;
         out->message_count++;
+        call->topic->body_size = (uint32_t)rk_answer_text_at(line, RK_LINE_BODY).size;
     }
     return RK_OK;
 }
@@ -261,6 +262,7 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
         found(call, reply, rk_answer_number(reply, RK_TAKEN_LEFT));
         return;
     }
+    topic->body_size = 0;
     uint64_t now = rk_store_now();
     int64_t due =
         reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
@@ -317,6 +319,8 @@ static void look(struct rk_ask *call)
         rk_args_number(&args, RK_CONSUME_AWAIT_MS, RK_AWAIT_MS);
     char flags[3];
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
+    uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
+    call->reply_size = size < RK_CONSUME_BYTES_MAX ? (uint32_t)size : RK_CONSUME_BYTES_MAX;
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

@@ -48,6 +48,8 @@ struct rk_store_topic {
     uint16_t slot;
     struct rk_list parked; /* struct rk_ask, first come first */
     uint32_t parked_count;
+    uint32_t
+        body_size; /* of the last message that this node saw; 0 after an empty consume */
     struct rk_list publishes; /* struct rk_ask, in order of arrival */
     uint64_t prepared_ms;     /* until then, publishes are expected to take one script */
     struct rk_slice name;     /* they stand in `bytes` */

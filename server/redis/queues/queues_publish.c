@@ -180,6 +180,7 @@ void rk_publish_start(struct rk_ask *call)
     }
     bool is_deliver = request->op == RK_OP_DELIVER;
     if (!is_deliver && !turn_take(call)) return;
+    call->topic->body_size = (uint32_t)request->messages[0].data.bytes.size;
     uint32_t each = is_deliver ? RK_ORIGIN_END : RK_MSG_END;
     rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_ENTER_END,
                   request->message_count * each);

@@ -301,6 +301,7 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
                                  .context = call,
                                  .deadline_ms = (uint32_t)(call->deadline_ms - now),
                                  .may_repeat = true,
+                                 .reply_size = call->reply_size,
                                  .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
                                  .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
                                  .wait_replicas =

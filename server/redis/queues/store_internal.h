@@ -77,7 +77,8 @@ struct rk_ask {
     bool is_sent;          /* a script of it was sent at least once */
     uint64_t
         listed; /* number under which its topic was entered into the list; 0: it was not */
-    uint8_t begins; /* anew */
+    uint32_t reply_size; /* as in rk_redis_ask */
+    uint8_t begins;      /* anew */
     rk_ask_heard *answered;
     void (*finished)(struct rk_ask *call, const struct rk_reply *reply); /* own calls */
     void (*known)(void *context); /* asks nothing: see rk_store_when_known */

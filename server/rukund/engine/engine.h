@@ -9,6 +9,7 @@
 #include "host/host.h"
 #include "rukund/config/config.h"
 #include "rukund/metrics/figures.h"
+#include "rukund/net/buffers.h"
 #include "rukund/net/reactor.h"
 #include "rukund/sys/log.h"
 
@@ -23,6 +24,7 @@ struct rk_engine {
     struct rk_reactor *reactor;
     struct rk_host *host;
     struct rk_random *random;
+    const struct rk_buffers *buffers;
     uint64_t memory_bound;
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
     /* An external store reports an outbox with entries in a group that this node leads. */

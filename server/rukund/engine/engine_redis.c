@@ -104,6 +104,12 @@ static void on_facts(void *context)
     rk_store_check(engine->store);
 }
 
+static bool has_space(void *context)
+{
+    const struct rk_redis_engine *engine = context;
+    return rk_buffers_may_fetch(engine->base->buffers);
+}
+
 static void want_known(struct rk_redis_engine *engine);
 
 static void on_server(void *context, const struct rk_redis_server *server)
@@ -516,7 +522,7 @@ static enum rk_status open_engine(struct rk_engine *base)
         .url = &engine->url,
         .client_name = engine->client_name,
         .seed = rk_random_next(base->random),
-        .io = {engine, on_log, on_state, on_server, on_facts},
+        .io = {engine, on_log, on_state, on_server, on_facts, has_space},
     };
     if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
     if (status == RK_OK) status = open_caches(engine);

@@ -62,6 +62,7 @@ static void cut(struct rk_account *account)
     const struct linger reset = {.l_onoff = 1};
     bool was_waiting = account->is_waiting;
     account->buffers->cut_count++;
+    account->buffers->cut_us = account->buffers->now_us;
     rk_account_fini(account);
     (void)setsockopt(account->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     (void)shutdown(account->fd, SHUT_RDWR);
@@ -115,6 +116,15 @@ bool rk_buffers_may_grow(const struct rk_buffers *buffers)
         RK_CONTAINER(buffers->accounts.next, struct rk_account, link);
     return buffers->size <= buffers->limit &&
            buffers->now_us - still->moved_us >= RK_BUFFERS_STILL_US;
+}
+
+bool rk_buffers_may_fetch(const struct rk_buffers *buffers)
+{
+    const struct rk_list *first = rk_list_first(&buffers->accounts);
+    if (buffers->size <= buffers->limit / 2 || first == NULL) return true;
+    uint64_t moved_us = RK_CONTAINER_CONST(first, struct rk_account, link)->moved_us;
+    return buffers->now_us - moved_us >= RK_BUFFERS_STILL_US ||
+           buffers->now_us - buffers->cut_us < RK_BUFFERS_STILL_US;
 }
 
 void rk_account_init(struct rk_account *account, struct rk_buffers *buffers, int fd)

@@ -33,6 +33,7 @@ struct rk_buffers {
     uint64_t now_us;
     uint64_t let_us; /* when the last one was let read */
     uint64_t cut_count;
+    uint64_t cut_us; /* when a connection was last closed */
 };
 
 /* Embedded in what has buffers for a connection. Zeroed: it never counts. */
@@ -55,6 +56,10 @@ void rk_buffers_init(struct rk_buffers *buffers);
 void rk_buffers_run(struct rk_buffers *buffers, uint64_t now_us);
 /* A large answer may be written: there is room, or somebody who is to make it. */
 bool rk_buffers_may_grow(const struct rk_buffers *buffers);
+/* Whether to fetch large responses from an external store. They are fetched in order, so
+ * once stalled readers are being closed, waiting for more of them would delay all other
+ * clients. */
+bool rk_buffers_may_fetch(const struct rk_buffers *buffers);
 
 void rk_account_init(struct rk_account *account, struct rk_buffers *buffers, int fd);
 /* It counts no more. Twice is fine. */
