@@ -13475,6 +13475,26 @@ components:
         - "file"
         - "not_before"
         - "not_after"
+    MissingShard:
+      type: "object"
+      properties:
+        address:
+          type: "string"
+          description: "Address of its master. Empty if the slots have no master."
+        slots:
+          type: "string"
+          description: "Its first ranges of hash slots, such as 0-5460."
+        reason:
+          type: "string"
+          description: "Why it does not serve."
+        locks:
+          type: "boolean"
+          description: "Whether it stores the locks and sessions."
+      required:
+        - "address"
+        - "slots"
+        - "reason"
+        - "locks"
     Health:
       type: "object"
       properties:
@@ -13519,6 +13539,11 @@ components:
           type: "integer"
           format: "int64"
           description: "With the embedded engine: when the cluster's last backup was complete, or 0."
+        missing_shards:
+          type: "array"
+          items:
+            "$ref": "#/components/schemas/MissingShard"
+          description: "With the Redis engine: the shards of a Redis Cluster that do not serve this node."
         redis_full:
           type: "boolean"
           description: "Present if Redis is above 90% of its maxmemory."

@@ -127,7 +127,7 @@ struct tally {
     size_t voters, voters_up;
     size_t healths;       /* nodes whose /health was read */
     size_t with_quorum;   /* of these */
-    size_t without_store; /* of these: the engine gives a reason for not serving */
+    size_t without_store; /* of these: the engine does not serve, or lacks a shard */
 };
 
 static struct tally count_nodes(const struct survey *survey)
@@ -145,7 +145,9 @@ static struct tally count_nodes(const struct survey *survey)
         tally.voters_up += is_voter && document_is_true(node, "up");
         tally.healths += health != NULL;
         tally.with_quorum += has_quorum;
-        tally.without_store += !has_quorum && document_text(health, "reason")[0] != '\0';
+        tally.without_store +=
+            (!has_quorum && document_text(health, "reason")[0] != '\0') ||
+            json_array_size(json_object_get(health, "missing_shards")) > 0;
     }
     return tally;
 }

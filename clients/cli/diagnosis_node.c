@@ -94,6 +94,23 @@ static bool check_links(struct diagnosis *diagnosis, const json_t *node)
     return is_reported;
 }
 
+static void check_shards(struct diagnosis *diagnosis, const json_t *health)
+{
+    size_t i;
+    const json_t *shard;
+    json_array_foreach(json_object_get(health, "missing_shards"), i, shard)
+    {
+        const char *address = document_text(shard, "address");
+        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
+                      "Restore the master, or promote its replica. See "
+                      "docs/operations/redis-engine.md.",
+                      "Redis shard %s%s(slots %s%s) is unavailable: %s", address,
+                      address[0] != '\0' ? " " : "", document_text(shard, "slots"),
+                      document_is_true(shard, "locks") ? ", with all locks" : "",
+                      document_text(shard, "reason"));
+    }
+}
+
 /* What the node's own /health says; false if that is nothing unusual. */
 static bool check_health(struct diagnosis *diagnosis, const char *name)
 {
@@ -121,6 +138,7 @@ static bool check_health(struct diagnosis *diagnosis, const char *name)
             "Delete cache entries, consume or purge messages, or raise maxmemory.",
             "Redis is above 90%% of its maxmemory: cache writes are rejected, and "
             "at 100%% all writes that add data");
+    check_shards(diagnosis, health);
     return !is_usual;
 }
 

@@ -13,6 +13,15 @@ groups:
           description: >-
             No node reports a quorum, so some or all requests fail. Start the nodes that are down,
             or recover the cluster if their data is lost.
+      - alert: RukunRedisShardDown
+        expr: rukun_redis_up == 0 and rukun_quorum == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Rukun node {{ $labels.instance }} cannot reach a master of its Redis Cluster"
+          description: >-
+            Requests for the topics, keys or locks on that master fail. Run "rukun doctor", which
+            names the master.
       - alert: RukunNodeDown
         expr: up{job="rukun"} == 0
         for: 1m

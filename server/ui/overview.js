@@ -24,6 +24,7 @@ function lastBackup(health) {
 function problems(health, cluster, stats, quotas) {
   const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "View")));
   if (!hasQuorum(health)) says(outage(health, cluster), "nodes");
+  for (const shard of health.missing_shards ?? []) says(`Redis shard ${visible(shard.address)} (slots ${shard.slots}${shard.locks ? ", with all locks" : ""}) is unavailable: ${visible(shard.reason)}.`, "nodes");
   if (health.redis_full) says("Redis is above 90% of its maxmemory, so cache writes are rejected. At 100%, all writes that add data are rejected.", "caches");
   if (health.backlog?.segments_corrupt) says(`Node ${visible(health.node)} has ${counted(health.backlog.segments_corrupt, "corrupt or missing segment file")}. It fetches a copy from the other nodes. If this persists, run rukun doctor.`, "nodes");
   for (const node of cluster.nodes) {
@@ -68,7 +69,7 @@ async function overviewView() {
     failures.add(error.message);
     return null;
   });
-  const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
+  const parts = hasQuorum(health) && !health.missing_shards?.length ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
   const quotas = parts && (await jobCall("/quota/list", { limit: 1000 }))?.quotas;
   const stuck = parts && failures.size === 0 && await stuckWork();
   /* A token that is limited to some topics gets no totals. */

@@ -1,6 +1,7 @@
 """The alert rules and the dashboard of docs/monitoring, by promtool (Debian package prometheus)."""
 
 import json
+import pathlib
 import re
 import shutil
 import subprocess
@@ -50,6 +51,18 @@ def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
         "input_series": [{"series": 'rukun_relay_blocked_lanes{reason="full"}', "values": values}],
         "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
                               "eval_time": "7m", "exp_samples": [{"value": count}]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
+@pytest.mark.parametrize("values, count", [("0x3", 1), ("1 1 0 1", 0)])
+def test_a_lasting_loss_of_a_redis_shard_is_an_alert(tmp_path: pathlib.Path, values: str,
+                                                     count: int) -> None:
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": "rukun_redis_up", "values": values},
+                         {"series": "rukun_quorum", "values": "1x3"}],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
+                              "eval_time": "2m", "exp_samples": [{"value": count}]}]}]}))
     promtool("test", "rules", tmp_path / "test.yml")
 
 

@@ -487,7 +487,7 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
                                 "cluster.info:restored_at",
                                 "node.health:backlog:lost_segment", "node.health:backlog:problem",
                                 "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
-                                "queue.discard_lost:more",
+                                "queue.discard_lost:more", "node.health:missing_shards",
                                 "queue.subscriptions:subscriptions:filter_base64"}
     else:
         assert {one for one in api.unseen() if one.endswith(" 200")} == {"node.snapshot 200"}

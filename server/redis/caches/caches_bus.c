@@ -52,33 +52,16 @@ static enum rk_status settings_take(struct rk_redis_caches *caches,
     return status;
 }
 
-static void on_settings(void *context, const struct rk_redis_result *result)
+static void on_settings(void *context, const struct redisReply *hash)
 {
     struct rk_redis_caches *caches = context;
-    caches->settings_id = 0;
-    if (result->status != RK_OK || settings_take(caches, result->reply) != RK_OK) {
+    if (hash == NULL || settings_take(caches, hash) != RK_OK) {
         caches->settings_ms = rk_redis_caches_now() + RK_CACHES_TICK_MS;
         return;
     }
+    rk_redis_mirror_replace(&caches->settings_mirror, hash);
     caches->has_settings = true;
     rk_caches_start_ready(caches);
-}
-
-static void settings_ask(struct rk_redis_caches *caches, uint64_t now_ms)
-{
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("HGETALL"),
-                                    rk_slice_of_string(caches->settings_key)};
-    struct rk_redis_command command = {
-        .args = args,
-        .arg_count = 2,
-        .key = args[1],
-        .ask = {.done = on_settings,
-                .context = caches,
-                .deadline_ms = RK_CACHES_SETTINGS_MS,
-                .may_repeat = true},
-    };
-    caches->settings_id = rk_redis_send(caches->redis, &command);
-    caches->settings_ms = now_ms + RK_CACHES_SETTINGS_MS;
 }
 
 uint64_t rk_caches_setting_ttl(const struct rk_redis_caches *caches, struct rk_slice cache)
@@ -372,13 +355,22 @@ void rk_caches_bus_run(struct rk_redis_caches *caches, uint64_t now_ms)
         if (caches->bus.is_up && !caches->text.is_failed)
             publish(caches, rk_buf_slice(&caches->text));
     }
-    if (now_ms >= caches->settings_ms && caches->settings_id == 0 &&
-        rk_redis_is_up(caches->redis))
-        settings_ask(caches, now_ms);
+    if (now_ms >= caches->settings_ms && caches->settings_mirror.id == 0 &&
+        caches->is_verified) {
+        caches->settings_ms = now_ms + RK_CACHES_SETTINGS_MS;
+        (void)rk_redis_mirror_read(&caches->settings_mirror, !caches->has_settings);
+    }
 }
 
 enum rk_status rk_caches_bus_open(struct rk_redis_caches *caches)
 {
+    caches->settings_mirror =
+        (struct rk_redis_mirror){.redis = caches->redis,
+                                 .key = rk_slice_of_string(caches->settings_key),
+                                 .name = "cache-settings",
+                                 .marker = "", /* no cache has this name */
+                                 .done = on_settings,
+                                 .context = caches};
     caches->bus = (struct rk_redis_subscription){.channel = caches->channel,
                                                  .context = caches,
                                                  .message = on_message,
@@ -389,7 +381,7 @@ enum rk_status rk_caches_bus_open(struct rk_redis_caches *caches)
 void rk_caches_bus_close(struct rk_redis_caches *caches)
 {
     rk_redis_unsubscribe(caches->redis, &caches->bus);
-    if (caches->settings_id != 0) rk_redis_forget(caches->redis, caches->settings_id);
+    rk_redis_mirror_cancel(&caches->settings_mirror);
     settings_clear(caches);
     rk_map_fini(&caches->settings);
 }

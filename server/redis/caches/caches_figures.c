@@ -322,7 +322,8 @@ uint32_t rk_redis_caches_figures(struct rk_redis_caches *caches, uint32_t most,
 void rk_cache_figures_run(struct rk_redis_caches *caches, uint64_t now_ms)
 {
     struct rk_cache_figures *figures = &caches->figures;
-    if (now_ms < figures->next_ms || !caches->is_verified || !rk_redis_is_up(caches->redis))
+    if (now_ms < figures->next_ms || !caches->is_verified ||
+        rk_redis_server_of(caches->redis, figures->keys[0]) == NULL)
         return;
     figures->next_ms = now_ms + NOTE_MS;
     note(caches);

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/heap.h"
 #include "redis/caches/caches.h"
+#include "redis/client/mirror.h"
 
 enum { RK_CACHES_WAITING = 256 /* lists of waiting calls, by hash of the key */ };
 
@@ -175,7 +176,7 @@ struct rk_redis_caches {
     uint32_t free_count;
     uint32_t filling;
     struct rk_map settings;
-    uint64_t settings_id; /* the command that reads them; 0: none */
+    struct rk_redis_mirror settings_mirror;
     uint64_t settings_ms; /* when they are read next */
     bool has_settings;
     bool is_live;

@@ -144,11 +144,13 @@ static bool page_ask(struct rk_redis_caches *caches)
         RK_SLICE_LITERAL("SCAN"), rk_slice_of_string(cursor), RK_SLICE_LITERAL("MATCH"),
         rk_buf_slice(pattern),    RK_SLICE_LITERAL("COUNT"),  rk_slice_of_string(count),
     };
-    const struct rk_redis_command command = {
-        .args = args,
-        .arg_count = 6,
-        .ask = {
-            .done = on_page, .context = caches, .may_repeat = true, .node = usage->node}};
+    const struct rk_redis_command command = {.args = args,
+                                             .arg_count = 6,
+                                             .ask = {.done = on_page,
+                                                     .context = caches,
+                                                     .may_repeat = true,
+                                                     .is_optional = true,
+                                                     .node = usage->node}};
     usage->scan_id = pattern->is_failed ? 0 : rk_redis_send(caches->redis, &command);
     return usage->scan_id != 0;
 }
@@ -178,6 +180,10 @@ static void pass_continue(struct rk_redis_caches *caches)
         if (usage->masters_seen != rk_redis_masters_seen(caches->redis) ||
             rk_redis_node_count(caches->redis) == 0)
             usage->has_failed = true;
+        /* Writes under a quota wait for this count, so it leaves out missing shards. */
+        while (usage->cursor == 0 && usage->node <= rk_redis_node_count(caches->redis) &&
+               rk_redis_shard_problem(caches->redis, usage->node) != NULL)
+            usage->node++;
         if (!usage->has_failed && !rk_list_is_empty(&usage->served) &&
             usage->node <= rk_redis_node_count(caches->redis)) {
             if (page_ask(caches)) return;

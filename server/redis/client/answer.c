@@ -73,6 +73,10 @@ struct rk_redis_link *rk_redis_aim(struct rk_redis *redis, const struct rk_redis
 void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call)
 {
     struct rk_redis_link *link = rk_redis_aim(redis, call);
+    if (call->is_optional && rk_redis_link_is_lost(redis, link)) {
+        call->deadline_us = rk_redis_now();
+        rk_redis_wake_at(redis, &call->timer, call->deadline_us);
+    }
     if (link != NULL) {
         rk_redis_link_give(link, call);
         return;
@@ -176,7 +180,12 @@ static void answer_error(struct rk_redis_link *link, struct rk_redis_call *call,
     case RK_REDIS_ASK: redirect(link, call, text, RK_REDIS_ASK); return;
     case RK_REDIS_NOSCRIPT: bring_script(link, call, text); return;
     case RK_REDIS_AGAIN: break;
-    case RK_REDIS_REFRESH: rk_redis_ask_guide(redis); break;
+    case RK_REDIS_REFRESH:
+        rk_redis_ask_guide(redis);
+        link->is_cluster_down =
+            rk_redis_is_cluster(redis) && strstr(copy, "is down") != NULL;
+        if (link->is_cluster_down && call->is_optional) call->deadline_us = rk_redis_now();
+        break;
     case RK_REDIS_LEAVE:
         rk_redis_ask_guide(redis);
         note_text(call, text);
@@ -212,6 +221,7 @@ static void hold(struct rk_redis_link *link, struct rk_redis_call *call,
 void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
                      const struct redisReply *reply)
 {
+    if (call->slot != CALL_ANY_SLOT) link->is_cluster_down = false;
     if (reply->type == REDIS_REPLY_ERROR) {
         answer_error(link, call, rk_redis_text(reply));
     } else if (call->wait_replicas == 0) {

@@ -9,11 +9,11 @@ enum {
     ASK_AGAIN_US = 100000,
     DOUBT_US = 2 * SECOND_US,     /* asked again so soon: the node may know old things */
     REFRESH_US = 30 * SECOND_US,  /* while all is well */
-    UNCOVERED_US = SECOND_US / 2, /* while slots have no master */
+    UNCOVERED_US = SECOND_US / 2, /* while a master is lost or unknown */
 };
 
 /* The masters that are known, then the addresses of the URL. */
-static bool aim(struct rk_redis_link *link)
+static void aim_next(struct rk_redis_link *link)
 {
     struct rk_redis *redis = link->redis;
     const struct rk_redis_url *url = redis->url;
@@ -26,7 +26,6 @@ static bool aim(struct rk_redis_link *link)
         (void)snprintf(link->host, sizeof(link->host), "%s", address->host);
         link->port = address->port;
     }
-    return true;
 }
 
 static void say_slots(struct rk_redis_link *link)
@@ -53,6 +52,25 @@ static struct rk_redis_link *find_node(struct rk_redis *redis, const char *host,
         if (redis->nodes[i]->port == port && strcmp(redis->nodes[i]->host, host) == 0)
             return redis->nodes[i];
     return NULL;
+}
+
+/* A lost master is asked only if all are lost. */
+static bool aim(struct rk_redis_link *link)
+{
+    struct rk_redis *redis = link->redis;
+    for (uint32_t i = 0; i <= redis->node_count + redis->url->address_count; i++) {
+        aim_next(link);
+        const struct rk_redis_link *node = find_node(redis, link->host, link->port);
+        if (node == NULL || !rk_redis_link_is_lost(redis, node)) break;
+    }
+    return true;
+}
+
+static bool has_all_masters(const struct rk_redis *redis)
+{
+    for (uint32_t i = 0; i < redis->node_count; i++)
+        if (rk_redis_link_is_lost(redis, redis->nodes[i])) return false;
+    return redis->is_covered;
 }
 
 struct rk_redis_link *rk_redis_cluster_node(struct rk_redis *redis, const char *host,
@@ -121,9 +139,12 @@ static void take_range(struct rk_redis_link *guide, const struct redisReply *mas
     struct rk_redis_link *node =
         rk_redis_cluster_node(redis, name, (uint16_t)master->element[1]->integer);
     if (node == NULL) return;
+    if (!node->is_listed) node->own_slot = first;
     node->is_listed = true;
-    for (uint32_t slot = first; slot <= last; slot++)
+    for (uint32_t slot = first; slot <= last; slot++) {
         redis->slots[slot] = node;
+        if (redis->tags[slot] < redis->tags[node->own_slot]) node->own_slot = slot;
+    }
 }
 
 /* It is no master any more. What was sent to it is still answered, perhaps. */
@@ -205,7 +226,7 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
     take_map(link, answer);
     redis->guided_us = rk_redis_now();
     redis->guide_due_us =
-        redis->guided_us + (redis->is_covered ? REFRESH_US : UNCOVERED_US);
+        redis->guided_us + (has_all_masters(redis) ? REFRESH_US : UNCOVERED_US);
     rk_redis_wake_at(redis, &link->timer, redis->guided_us + ASK_AGAIN_US);
     follow_messages(redis);
     rk_redis_note_state(redis);

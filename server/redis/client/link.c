@@ -34,6 +34,7 @@ struct rk_redis_link *rk_redis_link_new(struct rk_redis *redis,
     if (link == NULL) return NULL;
     link->redis = redis;
     link->role = role;
+    link->own_slot = CALL_ANY_SLOT;
     link->timer.is_link = true;
     rk_list_init(&link->in_dirty);
     rk_list_init(&link->in_doomed);

@@ -44,9 +44,18 @@ static void up(struct rk_redis_link *link)
     rk_redis_drain_queue(redis);
 }
 
+static bool is_at(const struct rk_redis_link *link, const struct rk_redis_link *master)
+{
+    return link->state > LINK_RESTING && link->port == master->port &&
+           strcmp(link->host, master->host) == 0;
+}
+
+/* Two links serve the whole Cluster, and would take longer to notice a frozen server. */
 static void down(struct rk_redis_link *link, bool was_up)
 {
-    (void)was_up;
+    struct rk_redis_link *const shared[] = {link->redis->pubsub, link->redis->guide};
+    for (int i = 0; was_up && link->redis->node_count > 1 && i < 2; i++)
+        if (is_at(shared[i], link)) rk_redis_link_fail(shared[i], "%s", link->reason);
     rk_redis_ask_guide(link->redis);
 }
 

@@ -74,7 +74,7 @@ struct rk_redis_call {
     enum call_place place;
     bool is_over; /* done was called or is not wanted: only its answer is awaited */
     bool may_repeat;
-    bool is_bulk, is_urgent;
+    bool is_bulk, is_urgent, is_optional;
     bool is_open;   /* it was sent before, and how that ended is not known */
     bool is_asking; /* ASKING goes before it */
     bool has_text;  /* a script's: sent as EVAL */
@@ -205,6 +205,8 @@ struct rk_redis_link {
     char
         run_before[sizeof(((struct rk_redis_server *)0)->run_id)]; /* when it was up last */
     bool is_replica;
+    bool is_cluster_down; /* its last response to a command with a key said so */
+    uint32_t own_slot;    /* its slot with the lowest tag; CALL_ANY_SLOT: none is known */
     char reason[RK_REDIS_TEXT_MAX];
     char logged[RK_REDIS_TEXT_MAX];
     uint64_t logged_us;
@@ -346,6 +348,10 @@ bool rk_redis_link_shout(struct rk_redis_link *link, uint32_t arg_count,
                          const char *const args[]);
 /* "host:port" into out. */
 void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *link);
+
+/* shards.c: whether the link to a Cluster's master has failed and is not up again. NULL
+ * stands for a slot without a master. */
+bool rk_redis_link_is_lost(const struct rk_redis *redis, const struct rk_redis_link *link);
 
 /* wait.c */
 /* Sends one WAIT for all earlier commands. Without memory, link->wait_most stays set. */

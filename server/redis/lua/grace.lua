@@ -1,10 +1,11 @@
--- A node's heartbeat, which detects outages; see store_grace.c. KEYS: 1 rukun:meta.
+-- A node's heartbeat, which detects outages; see store_grace.c. KEYS: 1 rukun:meta or a copy.
 local call, now = redis.call, math.floor(now_us / 1000)
 local is_ready, gap_ms = ARGV[RK_BEAT_IS_READY] == '1', ARGV[RK_BEAT_GAP_MS] + 0
 local grace_ms, limit_ms = ARGV[RK_BEAT_GRACE_MS] + 0, ARGV[RK_BEAT_LIMIT_MS] + 0
 local out = {[RK_BEAT_OUT_NOW] = now, [RK_BEAT_OUT_LEFT_MS] = 0, [RK_BEAT_OUT_ENDS_AT] = 0}
 
 local held = call('HMGET', KEYS[1], 'history', 'heartbeat')
+out[RK_BEAT_OUT_IS_FOREIGN] = held[1] ~= ARGV[RK_BEAT_HISTORY] and 1 or 0
 if held[1] ~= ARGV[RK_BEAT_HISTORY] or not (held[2] or is_ready) then return out end
 local ready_at, called_at, ends_at, spent_ms = (held[2] or ''):match('^(%d+) (%d+) (%d+) (%d+)$')
 ready_at, called_at = tonumber(ready_at) or now, tonumber(called_at) or now

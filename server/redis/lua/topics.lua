@@ -1,18 +1,59 @@
 -- The list of topics. KEYS: 1 hash name -> number, 2 hash number -> name, 3 the names in
--- order. ARGV: add <name> <at most> <force>, or page <prefix> <after> <limit>.
-local call, name = redis.call, ARGV[RK_NAMED_TOPIC]
+-- order. See queues_index.c. ARGV:
+--   add <name> <at most> <force> [<number>]: lists a topic, under the first free number from there
+--   reserve, with the same arguments: takes such a number in KEYS[1], the hash of a {tag}
+--   restore <name> <at most> <force> <number> <slot>: lists a topic that has this number already
+--   page <prefix> <after> <limit>
+local call, operation, name = redis.call, ARGV[RK_INDEX_OP], ARGV[RK_NAMED_TOPIC]
+local wanted = tonumber(ARGV[RK_HASHED_NUMBER] or '')
 
-if ARGV[RK_INDEX_OP] == 'add' then
+-- A full Redis checks only the first write, and accepts this one.
+local function begin()
+    if ARGV[RK_NAMED_FORCE] == '1' then call('HDEL', KEYS[1], '') end
+end
+
+local function first_free(numbers)
+    local number = wanted
+    while (call('HGET', numbers, number) or name) ~= name do number = number + 1 end
+    return number
+end
+
+local function list(number, field)
+    call('HSET', KEYS[1], name, number)
+    call('HSET', KEYS[2], field, name)
+    call('ZADD', KEYS[3], 0, name)
+    return number
+end
+
+if operation == 'add' then
     local number = call('HGET', KEYS[1], name)
     if number then return tonumber(number) end
     if call('HLEN', KEYS[1]) >= tonumber(ARGV[RK_NAMED_NUMBER]) then return RK_ELIMIT end
-    -- A full Redis checks only the first write, and accepts this one.
-    if ARGV[RK_NAMED_FORCE] == '1' then call('HDEL', KEYS[1], '') end
-    number = call('HINCRBY', KEYS[2], 'last', 1)
-    call('HSET', KEYS[1], name, number)
-    call('HSET', KEYS[2], number, name)
-    call('ZADD', KEYS[3], 0, name)
+    begin()
+    number = wanted and first_free(KEYS[2]) or call('HINCRBY', KEYS[2], 'last', 1)
+    return list(number, number)
+end
+
+if operation == 'reserve' then
+    local number = first_free(KEYS[1])
+    begin()
+    call('HSET', KEYS[1], number, name)
     return number
+end
+
+if operation == 'restore' then
+    local is_free = (call('HGET', KEYS[2], wanted) or name) == name
+    local field = is_free and wanted or wanted .. '/' .. ARGV[RK_HASHED_SLOT]
+    if tonumber(call('HGET', KEYS[1], name)) == wanted and call('HGET', KEYS[2], field) == name and
+        call('ZSCORE', KEYS[3], name) then
+        return wanted
+    end
+    -- Older nodes count the numbers, and must not use this one again.
+    local last = tonumber(call('HGET', KEYS[2], 'last')) or 0
+    if wanted > last and wanted <= ARGV[RK_NAMED_NUMBER] + 0 then
+        call('HSET', KEYS[2], 'last', wanted)
+    end
+    return list(wanted, field)
 end
 
 -- One more than asked for tells whether there are more.

@@ -141,7 +141,8 @@ static void on_settings(void *context, const struct redisReply *reply)
             .name = rk_export_text(reply->element[i]),
             .cache = {.ttl_ms = rk_export_number(reply->element[i + 1])},
         };
-        rk_export_give(export, &content, RK_SLICE_EMPTY);
+        /* The empty name is the marker of client/mirror.h. */
+        if (content.name.size != 0) rk_export_give(export, &content, RK_SLICE_EMPTY);
     }
 }
 

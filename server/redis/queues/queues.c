@@ -123,45 +123,6 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
         rk_ask_eval(call, script, keys, count, args->items, args->count, answered);
 }
 
-/* --- the list of topics ------------------------------------------------------------ */
-
-void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answered)
-{
-    struct rk_store *store = call->store;
-    rk_arena_reset(&store->args);
-    /* A full Redis must list the relay's destination, and a dead-letter queue that exists
-     * already: see rk_topic_announce. */
-    enum rk_op op = call->request.op;
-    struct rk_slice args[] = {
-        [RK_INDEX_OP] = RK_SLICE_LITERAL("add"),
-        [RK_NAMED_TOPIC] = name,
-        [RK_NAMED_NUMBER] = rk_store_text(store, RK_STORE_TOPICS_MAX),
-        [RK_NAMED_FORCE] = rk_slice_of("1", op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_NAMED_END,
-                answered);
-}
-
-void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
-                   uint32_t limit, rk_ask_heard *answered)
-{
-    struct rk_store *store = call->store;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("page"),
-                              [RK_PAGE_PREFIX] = prefix,
-                              [RK_PAGE_AFTER] = after,
-                              [RK_PAGE_LIMIT] = rk_store_text(store, limit)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_PAGE_END,
-                answered);
-}
-
-uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply)
-{
-    if (reply->type == REDIS_REPLY_INTEGER && reply->integer > 0)
-        return (uint64_t)reply->integer;
-    rk_ask_fail(call, RK_ELIMIT, "topic", "%d topics exist already", RK_STORE_TOPICS_MAX);
-    return 0;
-}
-
 /* --- calls on one topic ------------------------------------------------------------ */
 
 static void run(struct rk_ask *call);
@@ -184,10 +145,9 @@ static struct rk_store_topic *made_topic(struct rk_ask *call)
         call->store, request->to.size != 0 ? request->to : rk_topic_base(request->topic));
 }
 
-static void listed(struct rk_ask *call, const struct redisReply *reply)
+static void listed(struct rk_ask *call, uint64_t number)
 {
-    call->listed = rk_topic_listed(call, reply);
-    if (call->listed == 0) return;
+    call->listed = number;
     struct rk_store_topic *topic = made_topic(call);
     if (topic != NULL) rk_topic_numbered(call->store, topic, call->listed);
     run(call);

@@ -285,6 +285,22 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     look_if_woken(store, topic);
 }
 
+/* A consume from several topics goes on without those on a missing shard. */
+static bool watch_skip(struct rk_ask *call)
+{
+    struct rk_store *store = call->store;
+    if (!rk_redis_is_missing(store->redis, call->topic->key) ||
+        rk_redis_outage(store->redis)[0] != '\0')
+        return false;
+    if (call->is_dropped || call->wait_ms <= rk_store_now()) {
+        watch_answer(call, 0, false);
+    } else {
+        park(call);
+        rk_topic_looked(call);
+    }
+    return true;
+}
+
 static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
 {
     const struct rk_store_io *io = &call->store->io;
@@ -321,6 +337,7 @@ static void look(struct rk_ask *call)
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
     call->reply_size = size < RK_CONSUME_BYTES_MAX ? (uint32_t)size : RK_CONSUME_BYTES_MAX;
+    if (is_watch(call)) call->fallback = watch_skip;
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

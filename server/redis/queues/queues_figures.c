@@ -146,7 +146,8 @@ static void note(struct rk_store *store)
 static void serve_wanted(struct rk_noting *noting, bool is_wanted)
 {
     if (rk_list_is_empty(&noting->wanted)) return;
-    if (is_wanted && !rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX) return;
+    if (is_wanted && !rk_list_is_empty(&noting->changed) && ++noting->rounds < ROUNDS_MAX)
+        return;
     noting->rounds = 0;
     while (!rk_list_is_empty(&noting->wanted)) {
         struct rk_list *link = noting->wanted.next;
@@ -319,7 +320,7 @@ void rk_figures_tick(struct rk_store *store, uint64_t now)
     if (now >= noting->next_ms && !is_busy(noting) &&
         (noting->count != 0 || !rk_list_is_empty(&noting->changed)))
         take_changed(store);
-    if (now >= kept->next_ms && !kept->is_asked && rk_redis_is_up(store->redis))
+    if (now >= kept->next_ms && !kept->is_asked && rk_index_is_connected(store))
         collect(store, now);
 }
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 struct line {
-    uint64_t topic; /* number; 0: the line has its status already */
+    uint64_t topic; /* identity; 0: the line has its status already */
     uint64_t number;
     uint64_t history;
     uint16_t slot;
@@ -152,7 +152,8 @@ static void topic_known(struct rk_ask *call, struct rk_slice name)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
     }
-    if (topic != NULL) rk_topic_numbered(call->store, topic, settling->topic);
+    if (topic != NULL)
+        rk_topic_numbered(call->store, topic, settling->topic / RK_SLOT_COUNT);
     for (uint32_t i = 0; i < settling->count; i++) {
         struct line *line = &settling->lines[i];
         if (line->topic == 0) continue;
@@ -167,24 +168,6 @@ static void topic_known(struct rk_ask *call, struct rk_slice name)
         settle(call);
     else
         settled_answer(call);
-}
-
-static void named(struct rk_ask *call, const struct redisReply *reply)
-{
-    topic_known(call, rk_answer_text(reply));
-}
-
-void rk_topic_name_read(struct rk_ask *call, uint64_t number, rk_ask_heard *answered)
-{
-    struct rk_store *store = call->store;
-    rk_arena_reset(&store->args);
-    struct rk_slice text = rk_store_text(store, number);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("HGET"), store->queues->topics_keys[1],
-                              text};
-    if (text.size == 0)
-        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
-    else
-        rk_ask_command(call, args, 3, answered);
 }
 
 /* --- several ----------------------------------------------------------------------- */
@@ -280,11 +263,12 @@ static enum rk_status line_read(const struct rk_ask *call, struct settling *sett
     enum rk_status status = rk_delivery_id_parse(&id, call->request.ids.items[at]);
     if (status != RK_OK) return status;
     settling->results[at].id = call->request.ids.items[at];
-    uint64_t topic = id.message >> RK_NUMBER_BITS;
+    uint64_t number = id.message >> RK_NUMBER_BITS;
+    uint64_t topic = rk_topic_identity(id.slot, number);
     bool is_delete = call->request.op == RK_OP_QUEUE_DELETE;
     if (id.attempt == 0 && !is_delete)
         settling->results[at].status = RK_ERANGE;
-    else if (topic == 0)
+    else if (number == 0)
         settling->results[at].status = RK_EGONE;
     else
         line->topic = topic;
@@ -344,13 +328,10 @@ void rk_ids_start(struct rk_ask *call)
                     field);
         return;
     }
-    const struct rk_store_topic *topic = rk_topic_of_number(call->store, settling->topic);
     if (!settling->has_topics)
         settled_answer(call);
     else if (settling->topic == 0)
         settle_parts(call);
-    else if (topic != NULL)
-        topic_known(call, topic->name);
     else
-        rk_topic_name_read(call, settling->topic, named);
+        rk_index_find(call, settling->topic, topic_known);
 }

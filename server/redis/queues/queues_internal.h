@@ -107,6 +107,18 @@ struct rk_watching {
     uint32_t open;      /* calls in progress */
 };
 
+/* See queues_scan.c. */
+struct rk_scan {
+    struct rk_list early, late; /* calls that came before the pass began, and after */
+    uint32_t master;            /* being scanned; 0: no pass is in progress */
+    uint32_t open;              /* the page and the topics that are being read */
+    uint64_t cursor, masters_seen, page_id;
+    uint64_t began_ms, next_ms, routine_ms;
+    bool is_wanted;        /* another pass */
+    bool has_gaps;         /* this pass may have missed a topic */
+    bool has_index_failed; /* the rest of this pass does not write to it */
+};
+
 struct rk_queue_store {
     struct rk_map topics;
     struct rk_map numbers;
@@ -118,6 +130,7 @@ struct rk_queue_store {
     struct rk_buf keys; /* where those stand */
     struct rk_noting noting;
     struct rk_watching watching;
+    struct rk_scan scan;
     struct rk_figures_kept kept;
     struct rk_allowances allowances;
     uint64_t sweep_ms;
@@ -145,7 +158,12 @@ void rk_topic_key(struct rk_buf *out, const char *prefix, const char *area,
 struct rk_store_topic *rk_topic_make(struct rk_store *store, struct rk_slice name);
 /* Known, or made: NULL without memory. Held until the call ends. */
 struct rk_store_topic *rk_topic_hold(struct rk_ask *call, struct rk_slice name);
-struct rk_store_topic *rk_topic_of_number(struct rk_store *store, uint64_t number);
+/* How an ID names its topic. */
+static inline uint64_t rk_topic_identity(uint16_t slot, uint64_t number)
+{
+    return number * RK_SLOT_COUNT + slot % RK_SLOT_COUNT;
+}
+struct rk_store_topic *rk_topic_of_identity(struct rk_store *store, uint64_t identity);
 /* Its number is that; 0: not known. */
 void rk_topic_numbered(struct rk_store *store, struct rk_store_topic *topic,
                        uint64_t number);
@@ -168,18 +186,40 @@ void rk_args_setting(struct rk_args *args, const char *name, uint64_t value); /*
 /* Runs the script on the call's topic; `other` may be NULL. */
 void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_script_id script,
                   const struct rk_store_topic *other, rk_ask_heard *answered);
-/* Enters `name` into the list of topics, for the call, which goes on in `answered`. */
-void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answered);
-/* The number in the answer to that; 0: the call was answered with why there is none. */
-uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply);
-/* Reads a page of the names with a prefix, and one more if there are more. */
-void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
-                   uint32_t limit, rk_ask_heard *answered);
 /* RK_NEEDS_LISTING: lists the topic that the call creates, and runs it again. */
 void rk_topic_list_first(struct rk_ask *call);
 /* Sets the name, number and history of a topic that the script may have to create. */
 void rk_args_made(struct rk_args *args, const struct rk_ask *call,
                   const struct rk_store_topic *topic);
+
+/* --- queues_index.c */
+
+/* In a Cluster, the call continues in `fallback` if its next command fails or is slow. */
+void rk_index_allow_failure(struct rk_ask *call, rk_ask_fallback *fallback);
+bool rk_index_is_connected(const struct rk_store *store);
+/* Gets a number for the topic and lists it. The call continues in `listed`, or fails. */
+void rk_topic_list(struct rk_ask *call, struct rk_slice name,
+                   void (*listed)(struct rk_ask *call, uint64_t number));
+/* Lists the job's topic under the number that it has. */
+void rk_index_restore(struct rk_ask *job, uint64_t number, rk_ask_heard *answered);
+/* Reads a page of the names with a prefix, and one more if there are more. */
+void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
+                   uint32_t limit, rk_ask_heard *answered);
+/* The call continues in `found`, or fails. The name is lent, and empty if no topic exists.
+ */
+void rk_index_find(struct rk_ask *call, uint64_t identity,
+                   void (*found)(struct rk_ask *call, struct rk_slice name));
+
+/* --- queues_scan.c */
+
+/* Returns when to be called again at the latest. */
+uint64_t rk_scan_tick(struct rk_store *store, uint64_t now);
+/* Completes rk_index_find without the index. */
+void rk_scan_await(struct rk_ask *call);
+/* The index may lack a topic. */
+void rk_scan_want(struct rk_store *store);
+/* The node has connected to a master, which may have lost its latest writes. */
+void rk_scan_connected(struct rk_store *store);
 
 /* --- queues_publish.c */
 
@@ -220,6 +260,8 @@ void rk_watch_repair(struct rk_store *store, struct rk_slice name);
 /* Reads names and tokens, starting at a range such as "-", "(name" or "[name". */
 void rk_watch_page(struct rk_ask *call, struct rk_slice from, uint32_t limit,
                    rk_ask_heard *answered);
+/* Runs its timers and wakes its outboxes, if this node leads it. The token may be 0. */
+void rk_watch_poll(struct rk_store *store, struct rk_slice name, uint64_t token);
 void rk_watch_tick(struct rk_store *store, uint64_t now);
 
 /* --- queues_consume.c */
@@ -238,8 +280,6 @@ void rk_consume_park_end(struct rk_ask *call);
 /* --- queues_ids.c */
 
 void rk_ids_start(struct rk_ask *call);
-/* Reads the name of the topic with that number. */
-void rk_topic_name_read(struct rk_ask *call, uint64_t number, rk_ask_heard *answered);
 
 /* --- queues_jobs.c */
 

@@ -106,11 +106,6 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, is_usage ? usage_read : answered);
 }
 
-static void named(struct rk_ask *call, const struct redisReply *reply)
-{
-    ask_topic(call, rk_answer_text(reply));
-}
-
 void rk_job_start(struct rk_ask *call)
 {
     struct rk_store *store = call->store;
@@ -124,10 +119,6 @@ void rk_job_start(struct rk_ask *call)
         rk_ask_begin(call);
         return;
     }
-    uint64_t number = id.message >> RK_NUMBER_BITS;
-    const struct rk_store_topic *topic = rk_topic_of_number(store, number);
-    if (topic != NULL)
-        ask_topic(call, topic->name);
-    else
-        rk_topic_name_read(call, number, named);
+    rk_index_find(call, rk_topic_identity(id.slot, id.message >> RK_NUMBER_BITS),
+                  ask_topic);
 }

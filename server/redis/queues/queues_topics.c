@@ -108,10 +108,10 @@ struct rk_store_topic *rk_topic_hold(struct rk_ask *call, struct rk_slice name)
     return topic;
 }
 
-struct rk_store_topic *rk_topic_of_number(struct rk_store *store, uint64_t number)
+struct rk_store_topic *rk_topic_of_identity(struct rk_store *store, uint64_t identity)
 {
     uint8_t key[8];
-    rk_put_u64(key, number);
+    rk_put_u64(key, identity);
     struct rk_map_node *node =
         rk_map_find(&store->queues->numbers, rk_slice_of(key, sizeof(key)));
     return node != NULL ? RK_CONTAINER(node, struct rk_store_topic, number_node) : NULL;
@@ -122,12 +122,13 @@ void rk_topic_numbered(struct rk_store *store, struct rk_store_topic *topic,
 {
     if (topic->number == number) return;
     struct rk_map *numbers = &store->queues->numbers;
-    struct rk_store_topic *other = rk_topic_of_number(store, number);
+    uint64_t identity = rk_topic_identity(topic->slot, number);
+    struct rk_store_topic *other = rk_topic_of_identity(store, identity);
     if (topic->number != 0) rk_map_remove(numbers, &topic->number_node);
     topic->number = 0;
     if (number == 0) return;
     if (other != NULL) rk_topic_numbered(store, other, 0); /* it was, before a loss */
-    rk_put_u64(topic->number_key, number);
+    rk_put_u64(topic->number_key, identity);
     topic->number_node.key = rk_slice_of(topic->number_key, sizeof(topic->number_key));
     /* Without it the number is asked for again. */
     if (rk_map_insert(numbers, &topic->number_node) == RK_OK) topic->number = number;
@@ -141,6 +142,7 @@ void rk_queues_waited(struct rk_ask *call)
 
 void rk_queues_left(struct rk_ask *call)
 {
+    if (call->index.is_bypassed) rk_scan_want(call->store);
     rk_queues_waited(call);
     topic_release(call);
 }
@@ -246,6 +248,8 @@ enum rk_status rk_queues_open(struct rk_store *store)
     rk_map_init(&queues->topics);
     rk_map_init(&queues->numbers);
     rk_heap_init(&queues->looks, looks_before);
+    rk_list_init(&queues->scan.early);
+    rk_list_init(&queues->scan.late);
     rk_buf_init(&queues->keys);
     rk_buf_init(&queues->sweep_after);
     rk_buf_init(&queues->watching.from);
@@ -263,6 +267,7 @@ enum rk_status rk_queues_open(struct rk_store *store)
 void rk_queues_close(struct rk_store *store)
 {
     struct rk_queue_store *queues = store->queues;
+    rk_redis_forget(store->redis, queues->scan.page_id);
     rk_redis_unsubscribe(store->redis, &queues->wake);
     for (;;) {
         struct rk_map_cursor cursor;
@@ -312,5 +317,6 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now)
     rk_figures_tick(store, now);
     rk_allowances_tick(store, now);
     rk_watch_tick(store, now);
-    return next_ms;
+    uint64_t scan_ms = rk_scan_tick(store, now);
+    return scan_ms < next_ms ? scan_ms : next_ms;
 }

@@ -1,4 +1,6 @@
-/* internal.topic_usage: adds up the topics under a prefix, one page of names at a time. */
+/* internal.topic_usage: adds up the topics under a prefix, one page of names at a time.
+ *
+ * Writes under a quota wait for the result, so it leaves out missing shards. */
 #include "redis/queues/queues_internal.h"
 
 enum { PAGE_SIZE = 256 };
@@ -56,6 +58,14 @@ static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
                                      .topic_stats = &stats});
 }
 
+static bool topic_skip(struct rk_ask *part)
+{
+    const struct rk_topic_stats nothing = {0};
+    if (!rk_redis_is_missing(part->store->redis, part->topic->key)) return false;
+    rk_ask_answer(part, &(struct rk_reply){.topic_stats = &nothing});
+    return true;
+}
+
 static void topic_count(struct rk_ask *whole, struct rk_slice name)
 {
     struct rk_args args;
@@ -68,6 +78,7 @@ static void topic_count(struct rk_ask *whole, struct rk_slice name)
     } else {
         rk_args_begin(&args, part, "usage", RK_READ_END, 0);
         rk_args_set(&args, RK_READ_PREFIX, whole->request.prefix);
+        part->fallback = topic_skip;
         rk_args_eval(&args, part, RK_SCRIPT_READ, NULL, topic_counted);
     }
 }
@@ -92,9 +103,35 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
     if (--call->open_parts == 0) page_done(call);
 }
 
+/* Without the index, this counts the topics that the node has used or found in a scan. */
+static bool known_count(struct rk_ask *call)
+{
+    struct usage *usage = call->gathered;
+    struct rk_queue_store *queues = call->store->queues;
+    struct rk_map_cursor cursor;
+    size_t count = 0;
+    if (!rk_redis_is_missing(call->store->redis, queues->topics_keys[0])) return false;
+    /* A part that fails can remove its topic from the map, so the names come first. */
+    struct rk_slice *names =
+        rk_arena_calloc(&call->arena, queues->topics.count + 1, sizeof(*names));
+    if (names == NULL) return false;
+    rk_map_each (node, &queues->topics, &cursor) {
+        struct rk_slice name = RK_CONTAINER(node, struct rk_store_topic, node)->name;
+        if (rk_slice_has_prefix(rk_topic_base(name), call->request.prefix))
+            names[count++] = name;
+    }
+    *usage = (struct usage){.has_more = false};
+    call->open_parts++;
+    for (size_t i = 0; i < count && !call->has_failed; i++)
+        topic_count(call, names[i]);
+    if (--call->open_parts == 0) page_done(call);
+    return true;
+}
+
 static void page_ask(struct rk_ask *call)
 {
     const struct usage *usage = call->gathered;
+    call->fallback = known_count;
     rk_topic_page(call, call->request.prefix, rk_slice_of(usage->after, usage->after_size),
                   PAGE_SIZE, paged);
 }

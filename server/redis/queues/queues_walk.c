@@ -162,10 +162,8 @@ static void job_done(struct rk_ask *job, const struct redisReply *reply)
     rk_ask_answer(job, &out);
 }
 
-static void announced(struct rk_ask *job, const struct redisReply *reply)
+static void announced(struct rk_ask *job, uint64_t number)
 {
-    uint64_t number = rk_topic_listed(job, reply);
-    if (number == 0) return;
     struct rk_args args;
     rk_topic_numbered(job->store, job->topic, number);
     rk_args_begin(&args, job, "number", RK_ADMIN_END, 0);
@@ -228,7 +226,7 @@ void rk_sweep(struct rk_store *store, uint64_t now)
     struct rk_queue_store *queues = store->queues;
     struct rk_request request;
     rk_request_init(&request, RK_OP_QUEUE_LIST);
-    if (!rk_redis_is_up(store->redis)) return;
+    if (!rk_index_is_connected(store)) return;
     struct rk_ask *job =
         rk_ask_own(store, &request, now + SWEEP_DEADLINE_MS, sweep_ended, store);
     if (job == NULL) return;

@@ -55,23 +55,38 @@ static void marked(struct rk_ask *call, const struct redisReply *reply)
     if (rk_script_ok(call, reply)) rk_ask_begin(call);
 }
 
-static void added(struct rk_ask *call, const struct redisReply *reply)
+static void mark(struct rk_ask *call, uint64_t token)
 {
     struct rk_args args;
     rk_args_begin(&args, call, "watch", RK_POLL_END, 0);
-    rk_args_number(&args, RK_POLL_TOKEN, reply->integer > 0 ? (uint64_t)reply->integer : 0);
+    rk_args_number(&args, RK_POLL_TOKEN, token);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, marked);
+}
+
+static void added(struct rk_ask *call, const struct redisReply *reply)
+{
+    mark(call, reply->integer > 0 ? (uint64_t)reply->integer : 0);
+}
+
+/* A scan finds the mark, polls the topic, and adds it once the list is available. */
+static bool not_added(struct rk_ask *call)
+{
+    call->index.is_bypassed = true;
+    mark(call, call->token + 1);
+    return true;
 }
 
 void rk_watch_first(struct rk_ask *call, const struct redisReply *reply)
 {
     rk_queues_waited(call);
     /* When the call starts again, it holds its own topic again. */
-    if (rk_topic_hold(call, rk_answer_text_at(reply, RK_UNWATCHED_TOPIC)) == NULL)
+    if (rk_topic_hold(call, rk_answer_text_at(reply, RK_UNWATCHED_TOPIC)) == NULL) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
-    else
-        list_eval(call, "add", call->topic->name,
-                  rk_answer_number(reply, RK_UNWATCHED_RETIRED), added);
+        return;
+    }
+    call->token = rk_answer_number(reply, RK_UNWATCHED_RETIRED);
+    rk_index_allow_failure(call, not_added);
+    list_eval(call, "add", call->topic->name, call->token, added);
 }
 
 void rk_watch_repair(struct rk_store *store, struct rk_slice name)
@@ -101,7 +116,7 @@ static void polled(struct rk_ask *job, const struct redisReply *reply)
         done(job, reply);
 }
 
-static void poll_topic(struct rk_store *store, struct rk_slice name, uint64_t token)
+void rk_watch_poll(struct rk_store *store, struct rk_slice name, uint64_t token)
 {
     struct rk_args args;
     if (!store->io.leads(store->io.context, rk_slot_of_topic(name))) return;
@@ -122,8 +137,8 @@ static void paged(struct rk_ask *job, const struct redisReply *reply)
     struct rk_watching *watching = &job->store->queues->watching;
     size_t count = reply->type == REDIS_REPLY_ARRAY ? reply->elements / 2 : 0;
     for (size_t i = 0; i < count; i++)
-        poll_topic(job->store, rk_answer_text(reply->element[2 * i]),
-                   rk_answer_number(reply, 2 * i + 1));
+        rk_watch_poll(job->store, rk_answer_text(reply->element[2 * i]),
+                      rk_answer_number(reply, 2 * i + 1));
     rk_buf_reset(&watching->from);
     if (count == PAGE_TOPICS) {
         rk_buf_u8(&watching->from, '(');
@@ -138,7 +153,7 @@ void rk_watch_tick(struct rk_store *store, uint64_t now)
     struct rk_request request;
     bool is_first = watching->from.size == 0;
     if (watching->open != 0 || (is_first && now < watching->next_ms) ||
-        !rk_redis_is_up(store->redis))
+        !rk_index_is_connected(store))
         return;
     rk_request_init(&request, RK_OP_QUEUE_LIST);
     struct rk_ask *job = rk_ask_own(store, &request, now + PAGE_DEADLINE_MS, ended, store);

@@ -88,14 +88,19 @@ struct rk_slice rk_store_text(struct rk_store *store, uint64_t number)
 
 /* --- whose data it is -------------------------------------------------------------- */
 
+struct meta {
+    struct rk_slice format, cluster, history;
+};
+
 static void meta_again(struct rk_store *store)
 {
     store->meta_retry_ms = rk_store_now() + META_RETRY_MS;
 }
 
-static uint64_t number_of(const struct redisReply *reply)
+/* The texts of a reply end with NUL. */
+static uint64_t number_of(struct rk_slice text)
 {
-    return reply->type == REDIS_REPLY_STRING ? strtoull(reply->str, NULL, 10) : 0;
+    return text.size != 0 ? strtoull((const char *)text.data, NULL, 10) : 0;
 }
 
 /* What goes on is said once, and then rarely. */
@@ -115,53 +120,75 @@ static uint64_t format_wanted(const struct rk_store *store)
     return can_pack ? RK_STORE_FORMAT_PACKED : RK_STORE_FORMAT;
 }
 
-static void meta_known(struct rk_store *store, const struct redisReply *reply)
+static void waiting_begin(struct rk_store *store)
+{
+    struct rk_list ready;
+    rk_list_init(&ready);
+    rk_list_splice_back(&ready, &store->waiting);
+    while (!rk_list_is_empty(&ready)) {
+        struct rk_ask *call = RK_CONTAINER(ready.next, struct rk_ask, link);
+        rk_list_remove(&call->link);
+        call->awaits_meta = false;
+        rk_ask_begin(call);
+    }
+}
+
+static void copies_write(struct rk_store *store, const struct meta *meta)
+{
+    const struct rk_slice pairs[] = {RK_SLICE_LITERAL("format"),  meta->format,
+                                     RK_SLICE_LITERAL("cluster"), meta->cluster,
+                                     RK_SLICE_LITERAL("history"), meta->history};
+    store->are_copies_stale = false;
+    rk_redis_mirror_update(&store->meta_mirror, pairs, sizeof(pairs) / sizeof(pairs[0]));
+}
+
+static void meta_known(struct rk_store *store, const struct meta *meta)
 {
     const char *cluster = store->io.cluster(store->io.context);
-    const struct redisReply *held = reply->element[1];
-    uint64_t format = number_of(reply->element[0]);
+    const char *held = meta->cluster.size != 0 ? (const char *)meta->cluster.data : "?";
+    uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
     if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_PACKED)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
                        format, RK_STORE_FORMAT_PACKED);
-    else if (held->type == REDIS_REPLY_STRING &&
-             strcmp(held->str, RK_STORE_UNFINISHED) == 0)
+    else if (strcmp(held, RK_STORE_UNFINISHED) == 0)
         (void)snprintf(
             store->refusal, sizeof(store->refusal),
             "Redis contains data from a migration that is in progress or incomplete");
-    else if (held->type != REDIS_REPLY_STRING || strcmp(held->str, cluster) != 0)
+    else if (strcmp(held, cluster) != 0)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains the data of cluster %.64s, but this is cluster "
                        "%.64s; use another prefix or database",
-                       held->type == REDIS_REPLY_STRING ? held->str : "?", cluster);
-    uint64_t history = number_of(reply->element[2]);
+                       held, cluster);
+    uint64_t history = number_of(meta->history);
     if (history == 0 && store->refusal[0] == '\0')
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "%srukun:meta has no history ID", store->prefix);
     if (store->refusal[0] != '\0') {
+        store->history = 0;
         say_refusal(store);
         meta_again(store);
     } else {
         store->said[0] = '\0';
         if (history != store->last_history) rk_queues_forget(store);
+        if (store->are_copies_stale || history != store->history || format != store->format)
+            copies_write(store, meta);
         store->history = store->last_history = history;
         store->format = format;
         store->meta_known_ms = rk_store_now();
     }
-    struct rk_list ready;
-    rk_list_init(&ready);
-    while (!rk_list_is_empty(&store->waiting)) {
-        struct rk_list *link = store->waiting.next;
-        rk_list_remove(link);
-        rk_list_push_back(&ready, link);
-    }
-    while (!rk_list_is_empty(&ready)) {
-        struct rk_ask *call = RK_CONTAINER(ready.next, struct rk_ask, link);
-        rk_list_remove(&call->link);
-        rk_ask_begin(call);
-    }
+    waiting_begin(store);
+}
+
+/* What a node knows of a Cluster stays valid while the shard of the key is missing. */
+static void meta_failed(struct rk_store *store)
+{
+    if (store->history != 0)
+        waiting_begin(store);
+    else
+        meta_again(store);
 }
 
 static void meta_heard(void *context, const struct rk_redis_result *result)
@@ -170,15 +197,16 @@ static void meta_heard(void *context, const struct rk_redis_result *result)
     const struct redisReply *reply = result->reply;
     store->meta_id = 0;
     if (result->status == RK_OK && reply->type == REDIS_REPLY_ARRAY && reply->elements == 3)
-        meta_known(store, reply);
+        meta_known(store,
+                   &(struct meta){rk_answer_text_at(reply, 0), rk_answer_text_at(reply, 1),
+                                  rk_answer_text_at(reply, 2)});
     else
-        meta_again(store);
+        meta_failed(store);
 }
 
-static void meta_ask(struct rk_store *store)
+static void meta_claim(struct rk_store *store)
 {
     const char *cluster = store->io.cluster(store->io.context);
-    if (store->meta_id != 0 || cluster[0] == '\0') return;
     struct rk_random random;
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -201,28 +229,64 @@ static void meta_ask(struct rk_store *store)
         .arg_count = 3,
         .ask = {.done = meta_heard,
                 .context = store,
-                .deadline_ms = META_DEADLINE_MS,
+                .deadline_ms = store->history != 0 ? rk_redis_patience_ms(store->redis)
+                                                   : META_DEADLINE_MS,
+                .is_optional = true,
                 .may_repeat = true},
     };
-    store->meta_asked_ms = rk_store_now();
     store->meta_id = rk_redis_eval(store->redis, &eval);
+    if (store->meta_id == 0) store->is_meta_stale = true;
+}
+
+static void on_mirror(void *context, const struct redisReply *hash)
+{
+    struct rk_store *store = context;
+    if (hash == NULL)
+        meta_failed(store);
+    else if (store->meta_mirror.is_copy)
+        meta_known(store, &(struct meta){rk_redis_field(hash, "format"),
+                                         rk_redis_field(hash, "cluster"),
+                                         rk_redis_field(hash, "history")});
+    else
+        meta_claim(store);
+}
+
+static void meta_ask(struct rk_store *store)
+{
+    if (store->meta_id != 0 || store->meta_mirror.id != 0 ||
+        store->io.cluster(store->io.context)[0] == '\0')
+        return;
+    store->meta_asked_ms = rk_store_now();
+    store->is_meta_stale = false;
+    /* A copy cannot overrule what the original has said. */
+    if (!rk_redis_is_cluster(store->redis))
+        meta_claim(store);
+    else if (!rk_redis_mirror_read(&store->meta_mirror,
+                                   store->history == 0 && store->refusal[0] == '\0'))
+        store->is_meta_stale = true;
 }
 
 void rk_store_look(struct rk_store *store)
 {
-    if (store->history == 0 && rk_store_now() >= store->meta_retry_ms) meta_ask(store);
+    if ((store->history == 0 || store->is_meta_stale) &&
+        rk_store_now() >= store->meta_retry_ms)
+        meta_ask(store);
 }
 
 void rk_store_server(struct rk_store *store, const struct rk_redis_server *server)
 {
     (void)server; /* it may be the same as before, and still have lost what it had */
     rk_grace_connected(store);
+    rk_scan_connected(store);
     rk_store_forget(store);
 }
 
 void rk_store_forget(struct rk_store *store)
 {
-    store->history = 0;
+    if (rk_redis_is_cluster(store->redis))
+        store->is_meta_stale = true;
+    else
+        store->history = 0;
     store->meta_retry_ms = 0;
 }
 
@@ -233,10 +297,11 @@ bool rk_store_doubt(struct rk_store *store)
     return true;
 }
 
-bool rk_ask_doubt(const struct rk_ask *call)
+bool rk_ask_doubt(struct rk_ask *call)
 {
     if (call->store->meta_asked_ms > call->came_ms) return false;
     rk_store_forget(call->store);
+    call->awaits_meta = true;
     return true;
 }
 
@@ -360,6 +425,12 @@ static enum rk_status store_init(struct rk_store *store,
     }
     rk_buf_printf(&store->meta_key, "%srukun:meta", store->prefix);
     if (rk_buf_check(&store->meta_key) != RK_OK) return RK_ENOMEM;
+    store->meta_mirror = (struct rk_redis_mirror){.redis = store->redis,
+                                                  .key = rk_buf_slice(&store->meta_key),
+                                                  .name = "meta",
+                                                  .marker = "history",
+                                                  .done = on_mirror,
+                                                  .context = store};
     store->tick = evtimer_new(options->base, on_tick, store);
     if (store->tick == NULL) return RK_ENOMEM;
     struct rk_random random;
@@ -404,6 +475,7 @@ void rk_store_free(struct rk_store *store)
     rk_asks_free(store);
     if (store->queues != NULL) rk_queues_close(store);
     if (store->meta_id != 0) rk_redis_forget(store->redis, store->meta_id);
+    rk_redis_mirror_cancel(&store->meta_mirror);
     rk_grace_close(store);
     if (store->tick != NULL) event_free(store->tick);
     for (int i = 0; i < RK_SCRIPT_COUNT; i++)

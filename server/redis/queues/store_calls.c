@@ -96,6 +96,9 @@ static struct rk_ask *ask_new(struct rk_store *store, const struct rk_request *r
     call->deadline_ms = deadline_ms;
     call->is_write = rk_op_info(request->op)->is_write;
     call->awaits_replicas = call->is_write || request->op == RK_OP_OUTBOX_READ;
+    /* The relay has a budget for its requests, which a missing shard must not use up. */
+    call->is_optional = request->op == RK_OP_DELIVER || request->op == RK_OP_OUTBOX_READ ||
+                        request->op == RK_OP_OUTBOX_TRIM;
     rk_buf_init(&call->bytes);
     rk_arena_init(&call->arena);
     rk_list_push_back(&store->asks, &call->all);
@@ -116,6 +119,7 @@ struct rk_ask *rk_ask_own(struct rk_store *store, const struct rk_request *reque
     struct rk_ask *call = ask_new(store, request, deadline_ms);
     if (call == NULL) return NULL;
     call->finished = finished;
+    call->is_optional = !call->is_write; /* periodic work, which is repeated anyway */
     call->context = context;
     if (!call->is_write || lane_take(call)) return call;
     rk_ask_free(call);
@@ -235,12 +239,23 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
     }
 }
 
+static bool is_temporary_failure(const struct rk_redis_result *result, uint32_t wait)
+{
+    if (result->status == RK_OK) return wait != 0 && result->replicas < (int32_t)wait;
+    return result->status == RK_EUNAVAILABLE || result->status == RK_EUNKNOWN ||
+           result->status == RK_EFULL;
+}
+
 static void heard(void *context, const struct rk_redis_result *result)
 {
     struct rk_ask *call = context;
     uint32_t wait = call->awaits_replicas ? call->store->wait : 0;
     call->redis_id = 0;
     rk_arena_reset(&call->store->replies);
+    rk_ask_fallback *fallback = call->fallback;
+    call->fallback = NULL;
+    call->patience_ms = 0;
+    if (fallback != NULL && is_temporary_failure(result, wait) && fallback(call)) return;
     if (result->status != RK_OK)
         fail_as(call, result);
     else if (wait != 0 && !call->is_write && result->replicas < (int32_t)wait)
@@ -297,9 +312,13 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
         return false;
     }
     call->answered = answered;
+    uint32_t left_ms = (uint32_t)(call->deadline_ms - now);
+    if (call->patience_ms != 0) /* the fallback needs time too */
+        left_ms = call->patience_ms < left_ms / 2 ? call->patience_ms : left_ms / 2 + 1;
     *ask = (struct rk_redis_ask){.done = heard,
                                  .context = call,
-                                 .deadline_ms = (uint32_t)(call->deadline_ms - now),
+                                 .deadline_ms = left_ms,
+                                 .is_optional = call->is_optional || call->fallback != NULL,
                                  .may_repeat = true,
                                  .reply_size = call->reply_size,
                                  .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
@@ -363,7 +382,7 @@ void rk_ask_begin(struct rk_ask *call)
     rk_heap_remove(&store->timers, &call->timer); /* an earlier wait is over */
     if (store->refusal[0] != '\0') {
         rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "%s", store->refusal);
-    } else if (store->history == 0) {
+    } else if (store->history == 0 || call->awaits_meta) {
         rk_list_remove(&call->link);
         rk_list_push_back(&store->waiting, &call->link);
         rk_ask_wake_at(call, call->deadline_ms);
@@ -414,6 +433,7 @@ void rk_ask_again(struct rk_ask *call)
         return;
     }
     call->begins++;
+    call->awaits_meta = true;
     call->listed = 0;
     rk_queues_waited(call);
     rk_store_forget(call->store);

@@ -12,6 +12,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "redis/client/mirror.h"
 #include "redis/queues/store.h"
 
 #include <event2/event.h>
@@ -47,6 +48,8 @@ struct rk_ask;
 
 /* An answer of Redis to a call's script or command. reply is lent. */
 typedef void rk_ask_heard(struct rk_ask *call, const struct redisReply *reply);
+/* Continues a call whose command has failed for now. False: the call fails instead. */
+typedef bool rk_ask_fallback(struct rk_ask *call);
 /* A part of the call was answered; *reply is lent. After the last one: is_last. */
 typedef void rk_ask_part(struct rk_ask *call, struct rk_ask *part,
                          const struct rk_reply *reply, bool is_last);
@@ -80,6 +83,10 @@ struct rk_ask {
     uint32_t reply_size; /* as in rk_redis_ask */
     uint8_t begins;      /* anew */
     rk_ask_heard *answered;
+    rk_ask_fallback *fallback; /* of the next command only; may be NULL */
+    uint32_t patience_ms;      /* likewise, a shorter deadline; 0: none */
+    bool is_optional;          /* as in rk_redis_ask */
+    bool awaits_meta;          /* it begins again after the next check of the meta data */
     void (*finished)(struct rk_ask *call, const struct rk_reply *reply); /* own calls */
     void (*known)(void *context); /* asks nothing: see rk_store_when_known */
     void *context;                /* of finished or known */
@@ -101,26 +108,30 @@ struct rk_ask {
     uint64_t token;         /* of its topic on the watch list */
     struct rk_list in_line; /* in topic->publishes */
     enum rk_publish_step step;
+    struct { /* see queues_index.c */
+        struct rk_slice name;
+        uint64_t number, identity;
+        bool is_bypassed; /* the index may lack what this call stores */
+        void (*listed)(struct rk_ask *call, uint64_t number);
+        void (*found)(struct rk_ask *call, struct rk_slice name);
+    } index;
 };
 
 struct rk_lane {
     uint64_t seq;
 };
 
-/* See store_grace.c. Times are by rk_store_now, unless they are those of Redis. */
+/* Of one master; see store_grace.c. Times are by rk_store_now, unless they are those of
+ * Redis. */
 struct rk_grace {
+    struct rk_store *store;
+    uint32_t slot;        /* of the key that has the heartbeat */
     uint64_t valid_until; /* Redis time until which the last heartbeat's result is valid */
     uint64_t ends_ms;     /* of the grace period */
     uint64_t id;          /* of the grace period */
     bool is_at_limit;     /* timeouts expire although the outages continue */
     uint64_t next_ms, sent_ms, heard_ms; /* of heartbeats */
-    uint64_t ready_until_ms;
-    /* The heartbeat in progress. */
-    uint64_t beat_id;
-    uint64_t time_ids[RK_REDIS_NODES_MAX];
-    uint32_t time_count, times_open;
-    uint64_t latest_ms; /* the highest Redis time in its responses */
-    bool lacks_master;
+    uint64_t beat_id;                    /* of the heartbeat in flight */
 };
 
 struct rk_queue_store; /* queues_internal.h */
@@ -153,6 +164,9 @@ struct rk_store {
     uint64_t last_history;  /* before that */
     uint64_t format;        /* in rukun:meta */
     uint64_t meta_id;       /* its command under way */
+    struct rk_redis_mirror meta_mirror;
+    bool is_meta_stale;    /* a check is due */
+    bool are_copies_stale; /* the next check writes them */
     uint64_t meta_retry_ms;
     uint64_t meta_asked_ms; /* when Redis was asked for it last */
     uint64_t meta_known_ms; /* when it said so last */
@@ -160,11 +174,13 @@ struct rk_store {
     char said[256];   /* of it, in the log, */
     uint64_t said_ms; /* and when */
     struct rk_store_stats stats;
-    struct rk_grace grace;
+    struct rk_grace graces[RK_REDIS_NODES_MAX + 1]; /* by the number of the master */
+    uint64_t ready_until_ms;                        /* the node counts as having a quorum */
     struct rk_queue_store *queues;
 };
 
-/* Redis may have lost what it held: whose data it holds is asked again. */
+/* Redis may have lost what it held: whose data it holds is asked again. In a Cluster, only
+ * calls with awaits_meta wait for that, because the shard of the key may be missing. */
 void rk_store_forget(struct rk_store *store);
 /* Asks whose data Redis holds, if that is not known and it is time to. */
 void rk_store_look(struct rk_store *store);
@@ -172,7 +188,7 @@ void rk_store_look(struct rk_store *store);
 bool rk_store_doubt(struct rk_store *store);
 /* Forgets unless it was asked for after the call came; whether it did. What was known
  * before may be of data that Redis has lost since, without a word to anyone. */
-bool rk_ask_doubt(const struct rk_ask *call);
+bool rk_ask_doubt(struct rk_ask *call);
 void rk_asks_free(struct rk_store *store);
 uint64_t rk_store_now(void); /* ms, CLOCK_BOOTTIME */
 __attribute__((format(printf, 3, 4))) void

@@ -32,6 +32,13 @@ struct rk_engine {
     void *context;
 };
 
+/* A part of an external store that does not serve. The texts are lent. */
+struct rk_missing_shard {
+    const char *address, *slots, *reason;
+    bool has_locks;
+};
+typedef void rk_missing_shard_visit(void *context, const struct rk_missing_shard *shard);
+
 struct rk_engine_ops {
     const char *name;
     /* Why nodes neither take nor restore backups of the data, or NULL if they do. */
@@ -56,6 +63,8 @@ struct rk_engine_ops {
     /* Why the engine cannot serve although the nodes have a quorum, or "". */
     const char *(*reason)(struct rk_engine *engine);
     bool (*is_store_full)(struct rk_engine *engine);
+    void (*missing_shards)(struct rk_engine *engine, rk_missing_shard_visit *visit,
+                           void *context);
     void (*print_metrics)(struct rk_engine *engine, struct rk_buf *out);
     /* These replace rk_host_feed, rk_machine_index, rk_host_fresh_ask and
      * rk_host_fresh_seen for data groups. `feed` returns NULL if the store cannot report

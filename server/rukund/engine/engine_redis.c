@@ -10,7 +10,7 @@
 #include "redis/queues/store.h"
 #include "rukund/engine/lock_store.h"
 #include "rukund/engine/redis_events.h"
-#include "rukund/engine/redis_metrics.h"
+#include "rukund/engine/redis_health.h"
 #include "rukund/sys/problem.h"
 
 #include <stdio.h>
@@ -61,31 +61,14 @@ static void on_log(void *context, enum rk_redis_level level, const char *text)
 static void on_state(void *context, bool is_up)
 {
     struct rk_redis_engine *engine = context;
-    char text[512];
-    rk_redis_url_print(text, sizeof(text), &engine->url);
-    if (is_up)
-        rk_log_event(engine->base->log, RK_LOG_INFO, "connected to Redis",
-                     RK_LOG_TEXT("url", text));
-    else
-        rk_log_event(engine->base->log, RK_LOG_WARN,
-                     "Redis is unreachable; requests wait until it reconnects",
-                     RK_LOG_TEXT("url", text),
-                     RK_LOG_TEXT("reason", rk_redis_reason(engine->redis)));
+    rk_redis_log_state(engine->base->log, engine->redis, &engine->url, is_up);
 }
 
 /* A Redis that evicts would lose what was promised: refused, not warned of. */
 static void check_policy(struct rk_redis_engine *engine)
 {
     char why[sizeof(engine->policy)] = "";
-    for (uint32_t i = 1; i <= rk_redis_node_count(engine->redis) && why[0] == '\0'; i++) {
-        const struct rk_redis_server *server = rk_redis_master(engine->redis, i);
-        if (server != NULL && server->policy[0] != '\0' &&
-            strcmp(server->policy, "noeviction") != 0)
-            (void)snprintf(why, sizeof(why),
-                           "Redis at %s has maxmemory-policy %s, which can evict data; set "
-                           "it to noeviction",
-                           server->address, server->policy);
-    }
+    rk_redis_print_eviction(why, sizeof(why), engine->redis);
     /* A master that can not be asked now is taken for what it was. */
     if (why[0] == '\0' && !rk_redis_is_up(engine->redis)) return;
     if (strcmp(why, engine->policy) == 0) return;
@@ -388,24 +371,17 @@ static const char *reason(struct rk_engine *base)
 {
     struct rk_redis_engine *engine = base->state;
     const char *refusal = refusal_of(engine);
-    if (!rk_redis_is_up(engine->redis)) return rk_redis_reason(engine->redis);
+    const char *outage = rk_redis_outage(engine->redis);
+    if (outage[0] != '\0') return outage;
     if (refusal[0] != '\0') return refusal;
     return is_known(engine) ? ""
                             : "the node has not yet verified that the data in Redis "
                               "belongs to this cluster";
 }
 
-/* Whether any master rejects cache writes. */
 static bool is_store_full(struct rk_engine *base)
 {
-    struct rk_redis *redis = redis_of(base)->redis;
-    for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
-        const struct rk_redis_server *server = rk_redis_master(redis, i);
-        if (server != NULL && server->maxmemory != 0 &&
-            server->memory_used > rk_redis_cache_limit(server))
-            return true;
-    }
-    return false;
+    return rk_redis_is_full(redis_of(base)->redis);
 }
 
 static enum rk_status open_caches(struct rk_redis_engine *engine)
@@ -573,6 +549,13 @@ static void figures(struct rk_engine *base, struct rk_figures *out, uint32_t max
     rk_redis_figures(&sources, out, max);
 }
 
+static void missing_shards(struct rk_engine *base, rk_missing_shard_visit *visit,
+                           void *context)
+{
+    const struct rk_redis_sources sources = sources_of(base);
+    rk_redis_missing_shards(&sources, visit, context);
+}
+
 static void print_metrics(struct rk_engine *base, struct rk_buf *out)
 {
     const struct rk_redis_sources sources = sources_of(base);
@@ -590,6 +573,7 @@ const struct rk_engine_ops rk_engine_redis = {
     .drop = drop,
     .reason = reason,
     .is_store_full = is_store_full,
+    .missing_shards = missing_shards,
     .print_durability = print_durability,
     .feed = feed,
     .feed_index = feed_index,

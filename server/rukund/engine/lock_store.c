@@ -184,6 +184,7 @@ static void ask(struct rk_lock_store *store, rk_redis_done *done)
                 .context = store,
                 .deadline_ms = ASK_MS,
                 .is_urgent = true,
+                .is_optional = done == claim_answered,
                 .wait_replicas = done == write_answered ? store->wait : 0}};
     if (store->args.is_starved || store->args.size > RK_REDIS_COMMAND_MAX) {
         ask_nothing(store, starved);
@@ -499,6 +500,11 @@ static void write_answered(void *context, const struct rk_redis_result *result)
         answer(store, RK_OK, "");
     else
         parts_go_on(store, result->reply);
+}
+
+struct rk_slice rk_lock_store_key(const struct rk_lock_store *store)
+{
+    return store->key_slices[0];
 }
 
 bool rk_lock_store_is_full(const struct rk_lock_store *store)

@@ -47,4 +47,6 @@ void rk_lock_store_write(struct rk_lock_store *store,
 /* Whether Redis was at maxmemory at the last write. The host is notified only when the
  * reserve is used up as well. */
 bool rk_lock_store_is_full(const struct rk_lock_store *store);
+/* A key in the slot of the locks. */
+struct rk_slice rk_lock_store_key(const struct rk_lock_store *store);
 #endif

@@ -279,6 +279,17 @@ static void print_times(struct rk_buf *out, const struct rk_services *services)
         number_field(out, "last_backup_at", rk_machine_last_backup(machine));
 }
 
+static void print_missing_shard(void *context, const struct rk_missing_shard *shard)
+{
+    struct rk_buf *out = context;
+    member(out, "{");
+    text_field(out, "address", shard->address);
+    text_field(out, "slots", shard->slots);
+    text_field(out, "reason", shard->reason);
+    bool_field(out, "locks", shard->has_locks);
+    rk_buf_append_string(out, "}");
+}
+
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
 {
     const struct rk_pressure *pressure = services->pressure;
@@ -309,6 +320,11 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     print_times(out, services);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
+    if (engine->ops->missing_shards != NULL) {
+        member(out, "\"missing_shards\":[");
+        engine->ops->missing_shards(engine, print_missing_shard, out);
+        rk_buf_append_string(out, "]");
+    }
     const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";
     if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
         reason = "the node is catching up with the cluster";

@@ -5,6 +5,6 @@
 local RESERVE = 4096 -- fields
 
 if redis.call('HEXISTS', KEYS[1], ARGV[1]) == 1 or redis.call('HLEN', KEYS[1]) < RESERVE then
-    redis.call('HDEL', KEYS[1], '')
+    redis.call('HDEL', KEYS[1], '\0')
 end
 return redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])

@@ -1,0 +1,35 @@
+/* shards.h - the masters of a Redis Cluster as parts that fail separately.
+ *
+ * A shard is missing from when its connection fails, or its master returns CLUSTERDOWN,
+ * until it serves again. A single server or a Sentinel group has no shards, so none is ever
+ * missing. Masters are numbered as for rk_redis_master. Number 0 stands for the slots
+ * without a master. */
+#ifndef RK_REDIS_SHARDS_H
+#define RK_REDIS_SHARDS_H
+
+#include "redis/client/redis.h"
+
+struct rk_redis_shard {
+    char address[RK_REDIS_HOST_MAX + 16]; /* "" for number 0 */
+    char slots[64];                       /* such as "0-5460,6000-6000,..." */
+};
+
+uint32_t rk_redis_shard_of(const struct rk_redis *redis, struct rk_slice key);
+uint32_t rk_redis_shard_of_slot(const struct rk_redis *redis, uint32_t slot);
+/* Why the shard is missing, or NULL if it is not. Lent until the next iteration. */
+const char *rk_redis_shard_problem(const struct rk_redis *redis, uint32_t number);
+/* Only for a Cluster. */
+void rk_redis_shard_describe(struct rk_redis_shard *out, const struct rk_redis *redis,
+                             uint32_t number);
+/* Whether the shard of the key is missing. */
+bool rk_redis_is_missing(const struct rk_redis *redis, struct rk_slice key);
+/* Why no master serves requests, or "" if any does. Lent until the next iteration. */
+const char *rk_redis_outage(const struct rk_redis *redis);
+/* A key with that name on the master. All nodes choose the same one, which changes only
+ * when slots move. Empty if the master has no slot. */
+struct rk_slice rk_redis_shard_key(char out[RK_REDIS_OWN_KEY_SIZE],
+                                   const struct rk_redis *redis, uint32_t number,
+                                   const char *name);
+/* How long a request waits for a shard that it can do without. */
+uint32_t rk_redis_patience_ms(const struct rk_redis *redis);
+#endif

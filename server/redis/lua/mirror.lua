@@ -1,0 +1,16 @@
+-- Writes a mirrored hash or one of its copies; see client/mirror.h. KEYS: the hash. ARGV: a mode,
+-- then fields and values. `fill` adds the missing fields, `update` also changes the others, and
+-- `replace` also deletes those that are not given.
+local mode, held, list = ARGV[1], {}, redis.call('HGETALL', KEYS[1])
+for i = 1, #list, 2 do held[list[i]] = list[i + 1] end
+
+redis.call('HDEL', KEYS[1], '\0') -- a full Redis checks only the first write
+for i = 2, #ARGV, 2 do
+    local field, value = ARGV[i], ARGV[i + 1]
+    if not held[field] or (mode ~= 'fill' and held[field] ~= value) then
+        redis.call('HSET', KEYS[1], field, value)
+    end
+    held[field] = nil
+end
+for field in pairs(mode == 'replace' and held or {}) do redis.call('HDEL', KEYS[1], field) end
+return 1
