@@ -4,6 +4,7 @@ import dataclasses
 import pathlib
 import random
 import subprocess
+from typing import Any
 
 import pytest
 
@@ -290,7 +291,7 @@ def test_a_full_redis_has_a_reserve_for_locks(run, server):
     def write(seq, changed, term=5):
         return run("write", seq - 1, seq - 1, seq, seq, 1, *changes(changed), term=term)[2:]
 
-    large = "x" * (5 << 20)
+    large = "x" * (160 << 10)  # the smallest reserve is 256 KiB
     run("claim")
     assert write(1, {"1:0": large, "1:1": large}) == []
     server("CONFIG", "SET", "maxmemory", 1)
@@ -308,6 +309,17 @@ def test_a_full_redis_has_a_reserve_for_locks(run, server):
         assert write(8, {}, term=6) == []
         server("CONFIG", "SET", "maxmemory", 1)
         assert write(9, {}, term=6) == [1]
+    finally:
+        server("CONFIG", "SET", "maxmemory", 0)
+
+
+def test_the_reserve_for_locks_grows_with_maxmemory(run: Any, server: Any) -> None:
+    run("claim")
+    server("SETRANGE", "ballast", 32 << 20, "x")
+    server("CONFIG", "SET", "maxmemory", 32 << 20)
+    try:
+        assert [run("write", seq - 1, seq - 1, seq, seq, 1,
+                    *changes({f"1:{seq}": "x" * 600_000}))[2] for seq in (1, 2)] == [1, 2]
     finally:
         server("CONFIG", "SET", "maxmemory", 0)
 

@@ -87,6 +87,14 @@ def test_a_consume_from_several_topics_skips_the_shard(outage: Outage) -> None:
     assert outage.call("queue.consume", topics=["away", "here"], wait_ms=18_000)["message"] == 7
 
 
+def test_few_large_requests_wait_for_the_shard(outage: Outage) -> None:
+    with outage.node.connect() as rpc:
+        calls = [rpc.send("cache.put", key="away", value="v" * 1_000_000, deadline_ms=TTL_MS)
+                 for _ in range(5)]
+        _, number, error, _ = rpc.receive()
+        assert (number, error["code"]) == (calls[-1], "unavailable")
+
+
 def test_a_quota_still_admits_and_rejects(outage: Outage) -> None:
     outage.call("quota.set", prefix="team/", objects_max=20)
     outage.call("cache.put", cache="team/c", key="k", value=1)

@@ -10,6 +10,8 @@ enum {
     PAUSE_MAX_US = SECOND_US / 2,
     REDIRECTS_AT_ONCE = 5, /* in a row; then with pauses */
     ATTEMPTS_COUNTED = 16,
+    WAITING_SMALL = 2 << 10,
+    WAITING_BYTES_MAX = 4 << 20,
 };
 
 static void count_end(struct rk_redis *redis, enum rk_status status)
@@ -70,10 +72,18 @@ struct rk_redis_link *rk_redis_aim(struct rk_redis *redis, const struct rk_redis
     return NULL;
 }
 
+/* The commands for a missing shard must leave space for the others. Large requests also
+ * count against the node's connection buffers while they wait. */
+static bool may_wait(const struct rk_redis *redis, const struct rk_redis_call *call)
+{
+    return !call->is_optional && redis->stats.pending < RK_REDIS_PENDING_MAX / 2 &&
+           (call->bytes.size < WAITING_SMALL || redis->pending_bytes < WAITING_BYTES_MAX);
+}
+
 void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call)
 {
     struct rk_redis_link *link = rk_redis_aim(redis, call);
-    if (call->is_optional && rk_redis_link_is_lost(redis, link)) {
+    if (rk_redis_link_is_lost(redis, link) && !may_wait(redis, call)) {
         call->deadline_us = rk_redis_now();
         rk_redis_wake_at(redis, &call->timer, call->deadline_us);
     }

@@ -279,10 +279,7 @@ static struct rk_redis_call *begin_call(struct rk_redis *redis,
     call->may_repeat = ask->may_repeat;
     call->is_bulk = ask->is_bulk;
     call->is_urgent = ask->is_urgent;
-    /* The commands for a missing shard must leave space for those of the others. */
-    call->is_optional = ask->is_optional ||
-                        redis->stats.pending >= RK_REDIS_PENDING_MAX / 2 ||
-                        redis->pending_bytes >= RK_REDIS_PENDING_BYTES_MAX / 2;
+    call->is_optional = ask->is_optional;
     call->wait_replicas = ask->wait_replicas;
     call->node = ask->node;
     call->large_size = ask->reply_size > RK_REDIS_REPLY_SMALL ? ask->reply_size : 0;
