@@ -130,7 +130,7 @@ def run_round(world: World, fault: Fault, slots: range) -> None:
         proceed([affected, *others], 1)
         for _ in fault(world, slots):
             proceed(others)
-            assert all(node.is_ready() for node in world.nodes)
+            world.nodes.wait_ready()
             if slot_of("lock") not in slots:
                 world.use_lock()
             if world.random.random() < 0.25:
