@@ -9,3 +9,7 @@ files["server/redis/lua"] = { read_globals = { "redis", "KEYS", "ARGV", "now_us"
 -- Parts of one script, put together by the build: what one has stands in another. Redis refuses globals.
 files["server/redis/lua/queue*.lua"] = { ignore = { "111", "112", "113", "211", "221", "431" } }
 files["server/redis/lua/fast"] = files["server/redis/lua/queue*.lua"]
+for _, part in ipairs({"memory.lua", "tables.lua", "records.lua", "caches/cache_headroom.lua",
+    "caches/cache_records.lua"}) do
+    files["server/redis/lua/" .. part] = files["server/redis/lua/queue*.lua"]
+end

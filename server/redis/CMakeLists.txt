@@ -62,7 +62,8 @@ rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
     lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_answers.lua)
-set(base_parts lua/queue_base.lua lua/queue_records.lua)
+set(record_parts lua/queue_base.lua lua/memory.lua lua/tables.lua lua/records.lua)
+set(base_parts ${record_parts} lua/queue_reserve.lua)
 set(queue_parts ${base_parts} lua/queue.lua ${rule_parts})
 set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_unique.lua lua/queue_enter.lua)
 set(append_parts lua/queue_id_format.lua lua/fast/pairs.lua lua/fast/append.lua)
@@ -96,11 +97,14 @@ rk_library(rk_store
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.
-foreach(name cache_put cache_add)
-    rk_redis_embed(source ${name} lua/caches/cache_headroom.lua lua/caches/${name}.lua)
+foreach(name cache_put cache_add cache_delete cache_touch)
+    rk_redis_embed(source ${name} lua/clock.lua ${record_parts} lua/caches/cache_headroom.lua
+        lua/caches/cache_records.lua lua/caches/${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()
-foreach(name cache_get cache_delete cache_touch cache_show cache_setting)
+rk_redis_embed(source cache_get lua/memory.lua lua/caches/cache_headroom.lua lua/caches/cache_get.lua)
+list(APPEND cache_scripts ${source})
+foreach(name cache_show cache_setting)
     rk_redis_embed(source ${name} lua/caches/${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()

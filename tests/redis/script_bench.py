@@ -72,7 +72,8 @@ def embedded(*parts, lua=LUA):
         return pathlib.Path(folder, "script.lua").read_text()
 
 
-BASE = ("queue_base.lua", "queue_records.lua")
+RECORDS = ("queue_base.lua", "memory.lua", "tables.lua", "records.lua")
+BASE = (*RECORDS, "queue_reserve.lua")
 APPEND = ("queue_id_format.lua", "fast/pairs.lua", "fast/append.lua")
 
 
@@ -81,6 +82,11 @@ def script(name, parts=PARTS, has_clock=True, lua=LUA):
     if has_clock:
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
     return clock + embedded(*BASE, *parts_of(name, parts), lua=lua)
+
+
+def cache_script(name):
+    return embedded("clock.lua", *RECORDS, "caches/cache_headroom.lua", "caches/cache_records.lua",
+                    f"caches/cache_{name}.lua")
 
 
 def parts_of(name, parts=PARTS):
@@ -239,13 +245,15 @@ def unpack_messages(found, base):
     for id, value in bodies.items():
         if value[0] < 128:
             continue
-        layout = struct.Struct("<BddHHd" if value[0] >= 144 else "<BddHH")
+        layout = struct.Struct("<BddHHd" if value[0] & 16 else "<BddHH")
         kind, number, order, cost, size, expires_at = (*layout.unpack_from(value), 0)[:6]
-        bodies[id] = value[layout.size:]
+        end = layout.size + (5 if kind & 32 else 0)
+        lead, bodies[id] = int.from_bytes(value[layout.size:end], "little"), value[end:]
+        number = b"%d-%d" % (number, lead) if lead else b"%d" % number
         taken = id in found.get(b"q:inflight:" + base[2:], {})
         assert (id in orders) == (taken or id in states)
         orders.setdefault(id, order)
-        states.setdefault(id, b"%s-- %d %d %d %d %d %d 0 %d %d 0 0 0 " % (
+        states.setdefault(id, b"%s-- %s %d %d %d %d %d 0 %d %d 0 0 0 " % (
             b"F-" if taken else b"Rl", number, order, kind % 16, expires_at, taken, taken, cost,
             size))
     found[base + b":order"] = [part for id in sorted(orders, key=orders.get)
@@ -253,7 +261,8 @@ def unpack_messages(found, base):
 
 
 def unpacked_contents(redis):
-    """The same as `contents` would be in format 1, following docs/internals/redis-layout.md."""
+    """The same as `contents` would be without the forms of format 2,
+    following docs/internals/redis-layout.md."""
     found = contents(redis)
     for key, value in list(found.items()):
         if key.endswith(b":summary"):

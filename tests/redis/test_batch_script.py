@@ -58,6 +58,14 @@ class Packed(Batched):
     prefix = "0pw"
 
 
+class GeneralTabled(Topics):
+    prefix = "0tpw"
+
+
+class Tabled(Batched):
+    prefix = "0tpw"
+
+
 class Upgrading(Batched):
     """Nodes that have noticed the new format take turns with nodes that have not."""
     count = 0
@@ -210,10 +218,11 @@ def test_the_fast_paths_agree_with_the_general_scripts(redis, seconds):
     for seed in itertools.count(first):
         if seed >= first + len(OPTIONS) and time.monotonic() > end:
             break
-        expected = trace(General, redis, seed)
-        for kind in (Unpacked, Packed, Upgrading):
-            for i, step in enumerate(trace(kind, redis, seed)):
-                assert step == expected[i], f"{kind.__name__}, seed {seed}, step {i}"
+        for general, *kinds in (General, Unpacked, Packed, Upgrading), (GeneralTabled, Tabled):
+            expected = trace(general, redis, seed)
+            for kind in kinds:
+                for i, step in enumerate(trace(kind, redis, seed)):
+                    assert step == expected[i], f"{kind.__name__}, seed {seed}, step {i}"
 
 
 @pytest.fixture

@@ -357,8 +357,9 @@ def test_a_repeat_may_come_minutes_later(cluster, store):
                                              ("touch", {"ttl_ms": 900000}), ("delete", {})]):
         headers = {"Idempotency-Key": f"patient/{number + 1}", "Rukun-Deadline-Ms": "200"}
         before[verb] = (fields, headers, call(node, verb, headers=headers, k="late", **fields).data)
-    kept = sorted(store("KEYS", "cache:{late}:request:*"))
-    assert kept == [f"cache:{{late}}:request:patient/{number}" for number in range(1, 5)]
+    kept = store("KEYS", "cache:{late}:table:request:*")
+    assert sorted(name for key in kept for name in store("HKEYS", key)) == [
+        f"patient/{number}" for number in range(1, 5)]
     for key in kept:
         assert 650000 < store("PTTL", key) <= 660000
     call(cluster["n2"], "put", k="late", v=7, ttl_ms=800000)

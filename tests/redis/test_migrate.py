@@ -1,4 +1,5 @@
 """Data of a cluster on one engine go to a cluster on the other, with the tool."""
+import hashlib
 import re
 import time
 
@@ -263,7 +264,7 @@ def test_packed_messages_go_to_a_backup_in_publish_order(redis, tmp_path):
 
     with on_redis(redis, tmp_path / "old", size=1) as old:
         old.wait_ready()
-        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "2", what="format 2")
+        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "3", what="format 3")
         for first in range(0, 900, 100):
             ok(old["n1"], "/queue/publish", topic="t", messages=[
                 {"data": "x" * 5000 if i % 77 == 0 else i, "priority": i % 3, "ttl_ms": HOUR}
@@ -276,6 +277,28 @@ def test_packed_messages_go_to_a_backup_in_publish_order(redis, tmp_path):
     rukun("migrate", url_of(redis), "--to", tmp_path / "backup")
     with restored(tmp_path / "new", tmp_path / "backup") as new:
         assert listed(new["n1"]) == shown
+
+
+@pytest.mark.sanitize
+def test_the_items_of_tables_go_to_a_backup(redis, tmp_path):
+    """One bucket gets more publish IDs than the export reads at once."""
+    names = [name for name in map(str, range(50000))
+             if hashlib.sha1(name.encode()).digest()[0] % 32 == 0]
+    messages = [{"data": 1, "publish_id": name} for name in names]
+    with on_redis(redis, tmp_path / "old", size=1) as old:
+        node = old.wait_ready()["n1"]
+        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "3", what="format 3")
+        ok(node, "/queue/subscribe", topic="source", to="t")
+        ok(node, "/queue/publish", topic="source", data=1)
+        for half in messages[::2], messages[1::2]:
+            ok(node, "/queue/publish", topic="t", messages=half, fence=5, fence_name="f")
+        wait_until(lambda: redis("KEYS", "m:q:{t}:table:mark:*"))
+    assert redis("HLEN", "m:q:{t}:table:id:0") > 1200
+    rukun("migrate", url_of(redis), "--to", tmp_path / "backup")
+    redis("FLUSHALL")
+    rukun("migrate", tmp_path / "backup", "--to", url_of(redis))
+    assert sorted(redis("KEYS", "m:q:{t}:id:*")) == sorted(f"m:q:{{t}}:id:{name}" for name in names)
+    assert redis("GET", "m:q:{t}:fence:f").startswith("5 ") and redis("KEYS", "*:mark:*:source")
 
 
 def states(redis, prefix):

@@ -4,7 +4,7 @@ import time
 
 import pytest
 from harness.redis_server import Cluster, wait_until
-from script_bench import Connection, RedisError, Topics, embedded
+from script_bench import Connection, RedisError, Topics, cache_script
 
 from harness.rukun_cluster import Cluster as Nodes
 
@@ -151,7 +151,7 @@ def test_scripts_of_caches_wait_or_are_whole(move):
 
     def run(connection, name):
         keys, args = calls[name]
-        text = embedded("caches/cache_headroom.lua", f"caches/cache_{name}.lua")
+        text = cache_script(name)
         return connection("EVAL", text, len(keys), *keys, *args)
 
     assert run(m.old, "put")[0] == b"ok"

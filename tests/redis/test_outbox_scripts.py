@@ -266,10 +266,10 @@ def test_the_fast_path_of_deliver_stores_what_the_general_path_does(topics, sett
     assert with_fast_path == deliver_all()
 
 
-def test_a_plain_batch_costs_one_command_per_source_and_few_others(topics):
+def test_a_plain_batch_costs_six_commands_per_source_and_few_others(topics):
     origins = [(f"source{i % 100}", HISTORY, i + 1, 0) for i in range(1000)]
     topics.redis("CONFIG", "RESETSTAT")
     assert topics.publish("t", *[BODY] * 1000, origins=origins) == [1000]
     calls = re.findall(rb":calls=(\d+)", topics.redis("INFO", "commandstats"))
-    assert sum(map(int, calls)) < 120
+    assert sum(map(int, calls)) < 620
     assert topics.info("t")["ready"] == 1000

@@ -213,6 +213,12 @@ static bool on_can_pack(void *context)
     return rk_machine_version(bench->machine) >= RK_PACKED_VERSION;
 }
 
+static bool on_has_tables(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_TABLES_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -247,7 +253,8 @@ static void twin_open(struct bench *bench)
                .has_relay = on_has_relay,
                .can_refill = on_can_refill,
                .has_worker_forms = on_has_worker_forms,
-               .can_pack = on_can_pack},
+               .can_pack = on_can_pack,
+               .has_tables = on_has_tables},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

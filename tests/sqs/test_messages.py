@@ -358,8 +358,13 @@ def test_redis_keeps_idempotency_records_for_about_a_minute(cluster, sqs, queue,
     client.SendMessage(QueueUrl=queue.url, MessageBody="a")
     fifo.send("a", "g")
     fifo.receive(ReceiveRequestAttemptId="try")
-    lifetimes = [redis("TTL", key) for prefix in ("sqs#", "sqs-receive-")
-                 for key in redis("KEYS", f"*{queue.name}*:client:{prefix}*")]
+    expiry = "return (struct.unpack('<d', redis.call('HGET', KEYS[1], ARGV[1])))"
+    lifetimes = [redis("EVAL", expiry, 1, key, client) // 1000 - int(redis("TIME")[0])
+                 for key in redis("KEYS", f"*{queue.name}*:table:client:*")
+                 for client in redis("HKEYS", key) if client.startswith(("sqs#", "sqs-receive-"))]
+    # A node that has just started may not use the tables yet.
+    lifetimes += [redis("TTL", key) for prefix in ("sqs#", "sqs-receive-")
+                  for key in redis("KEYS", f"*{queue.name}*:client:{prefix}*")]
     assert len(lifetimes) == 2 and all(30 < seconds <= 70 for seconds in lifetimes), lifetimes
 
 

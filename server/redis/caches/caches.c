@@ -297,6 +297,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
         call->request.contains.size != request->contains.size)
         return RK_ENOMEM;
     call->seq = request->seq;
+    call->request.first_unanswered = request->first_unanswered;
     call->request.traffic = request->traffic;
     uint32_t count = call->request.keys.count != 0 ? call->request.keys.count : 1;
     call->parts = rk_arena_calloc(&call->arena, count, sizeof(*call->parts));

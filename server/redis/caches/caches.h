@@ -46,6 +46,8 @@ struct rk_redis_caches_io {
     void (*marked)(void *context, uint64_t mark, uint64_t at_us);
     /* Changes are heard from now on; false: not any more. */
     void (*hears)(void *context, bool is_up);
+    /* Whether all nodes know RK_STORE_FORMAT_TABLES. May be NULL if they do not. */
+    bool (*has_tables)(void *context);
 };
 
 struct rk_redis_caches_options {

@@ -225,6 +225,9 @@ struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t
 /* How long Redis keeps an answer, in ms; 0: the call has no id under which it could come
  * again. Its client may ask with another deadline than before, or another client for it. */
 uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call);
+/* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
+ * caches->keys[0] must be the key of the entry. */
+struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call);
 /* The beginning of an invalidation, up to its version, into caches->text. */
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
                                   struct rk_slice key);

@@ -222,21 +222,22 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     char fill[24], most[24], token[24];
     uint64_t fill_ms = call->request.is_bulk ? 0 : call->request.fill_ms;
     int size = snprintf(fill, sizeof(fill), "%llu", (unsigned long long)fill_ms);
-    struct rk_slice args[5] = {rk_slice_of(fill, (size_t)size)};
+    struct rk_slice args[6] = {rk_slice_of(fill, (size_t)size)};
     size = snprintf(most, sizeof(most), "%" PRIu64, size_max);
     args[1] = rk_slice_of(most, (size_t)size);
-    uint32_t count = 2;
+    uint32_t count = 3;
     uint64_t time_us;
     if (!call->request.is_bulk && RK_HAS(&call->request, FILL_TOKEN) &&
         rk_cache_token_time(call, &time_us)) {
         size = snprintf(token, sizeof(token), "%llu", (unsigned long long)time_us);
-        args[2] = rk_slice_of(token, (size_t)size);
-        args[3] = rk_slice_of_string(caches->channel);
-        args[4] = rk_caches_message(caches, cache, part->key);
-        count = 5;
+        args[3] = rk_slice_of(token, (size_t)size);
+        args[4] = rk_slice_of_string(caches->channel);
+        args[5] = rk_caches_message(caches, cache, part->key);
+        count = 6;
     }
     (void)rk_caches_key(caches, 0, cache, part->key, "");
     (void)rk_caches_key(caches, 1, cache, part->key, ":fill");
+    args[2] = fill_ms != 0 ? rk_cache_check_flag(call) : RK_SLICE_EMPTY;
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
     return rk_cache_part_eval(part, &caches->get, 2, args, count, on_read);
 }

@@ -39,6 +39,16 @@ uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call)
     return call->client.size != 0 ? RK_CACHES_KEEP_MS : 0;
 }
 
+struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call)
+{
+    /* A write stores up to three keys: the entry, its fences and an idempotency record. */
+    enum { KEY_COUNT = 3, KEY_OVERHEAD_SIZE = 200 };
+    struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
+    uint64_t size = call->request.value.bytes.size + call->request.fence_name.size +
+                    call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);
+    return rk_slice_of("1", !rk_redis_take_headroom(call->caches->redis, key, size));
+}
+
 /* A JSON text: names are UTF-8 without NUL. */
 static void json_text(struct rk_buf *out, struct rk_slice text)
 {

@@ -34,16 +34,13 @@ static struct rk_slice flag(bool is_set)
     return is_set ? RK_SLICE_LITERAL("1") : RK_SLICE_EMPTY;
 }
 
-/* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
- * caches->keys[0] must be the key of the entry. */
-static struct rk_slice check_flag(const struct rk_cache_call *call)
+/* The argument `first` of lua/caches/cache_records.lua. */
+static struct rk_slice confirmed(struct number *out, const struct rk_cache_call *call)
 {
-    /* A write stores up to three keys: the entry, its fences and an idempotency record. */
-    enum { KEY_COUNT = 3, KEY_OVERHEAD_SIZE = 200 };
-    struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
-    uint64_t size = call->request.value.bytes.size + call->request.fence_name.size +
-                    call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);
-    return flag(!rk_redis_take_headroom(call->caches->redis, key, size));
+    const struct rk_redis_caches_io *io = &call->caches->io;
+    if (io->has_tables == NULL || !io->has_tables(io->context)) return RK_SLICE_EMPTY;
+    uint64_t first = call->request.first_unanswered;
+    return print(out, first <= call->seq ? first : 0);
 }
 
 static void fail_full(struct rk_cache_call *call)
@@ -61,10 +58,17 @@ static void fail_full(struct rk_cache_call *call)
     call->failure.retry_after_ms = 1000;
 }
 
-/* False if the script failed, or found the idempotency record of another operation. */
+/* False if the script failed, or rejected the request ID. */
 static bool write_came(struct rk_cache_part *part, const struct rk_redis_result *result)
 {
     if (!rk_cache_part_came(part, result)) return false;
+    if (rk_cache_reply_is(result->reply, "gone")) {
+        rk_cache_call_fail(part->call, RK_EGONE, NULL,
+                           "request %" PRIu64 " was already completed, and "
+                           "first_unanswered acknowledged its response",
+                           part->call->seq);
+        return false;
+    }
     if (!rk_cache_reply_is(result->reply, "reused")) return true;
     rk_cache_call_fail(part->call, RK_ERANGE, "seq",
                        "the request ID was already used for another cache operation; "
@@ -155,7 +159,7 @@ static void put_start(struct rk_cache_call *call)
     struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
     struct rk_slice cache = rk_cache_call_cache(call);
-    struct number numbers[6];
+    struct number numbers[7];
     uint64_t token = 0;
     if (RK_HAS(request, FILL_TOKEN) && !rk_cache_token_time(call, &token)) {
         struct rk_fill_token unused;
@@ -187,7 +191,8 @@ static void put_start(struct rk_cache_call *call)
         RK_HAS(request, FENCE) ? print(&numbers[4], request->fence) : RK_SLICE_EMPTY,
         request->fence_name,
         print(&numbers[5], rk_cache_call_keep_ms(call)),
-        check_flag(call),
+        rk_cache_check_flag(call),
+        confirmed(&numbers[6], call),
     };
     (void)rk_cache_part_eval(part, &caches->put, 4, args, sizeof(args) / sizeof(args[0]),
                              on_put);
@@ -224,7 +229,7 @@ static void delete_start(struct rk_cache_call *call)
     const struct rk_request *request = &call->request;
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    struct number numbers[2];
+    struct number numbers[3];
     for (uint32_t i = 0; i < call->part_count; i++) {
         struct rk_cache_part *part = &call->parts[i];
         (void)rk_caches_key(caches, 0, cache, part->key, "");
@@ -236,8 +241,10 @@ static void delete_start(struct rk_cache_call *call)
             RK_HAS(request, IF_VERSION) ? print(&numbers[0], request->if_version)
                                         : RK_SLICE_EMPTY,
             print(&numbers[1], rk_cache_call_keep_ms(call)),
+            rk_cache_check_flag(call),
+            confirmed(&numbers[2], call),
         };
-        if (!rk_cache_part_eval(part, &caches->remove, 3, args, 4, on_delete)) break;
+        if (!rk_cache_part_eval(part, &caches->remove, 3, args, 6, on_delete)) break;
     }
     rk_cache_call_check(call);
 }
@@ -263,7 +270,7 @@ static void touch_start(struct rk_cache_call *call)
     struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
     struct rk_slice cache = rk_cache_call_cache(call);
-    struct number numbers[2];
+    struct number numbers[3];
     (void)rk_caches_key(caches, 0, cache, part->key, "");
     (void)rk_caches_request_key(call, 1, part->key);
     const struct rk_slice args[] = {
@@ -271,8 +278,10 @@ static void touch_start(struct rk_cache_call *call)
         rk_caches_message(caches, cache, part->key),
         print(&numbers[0], call->request.ttl_ms),
         print(&numbers[1], rk_cache_call_keep_ms(call)),
+        rk_cache_check_flag(call),
+        confirmed(&numbers[2], call),
     };
-    (void)rk_cache_part_eval(part, &caches->touch, 2, args, 4, on_touch);
+    (void)rk_cache_part_eval(part, &caches->touch, 2, args, 6, on_touch);
     rk_cache_call_check(call);
 }
 
@@ -347,7 +356,7 @@ static bool add_ask(struct rk_cache_call *call, struct rk_slice converted,
     struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
     struct rk_slice cache = rk_cache_call_cache(call);
-    struct number numbers[5];
+    struct number numbers[6];
     int64_t first;
     bool has_first = !__builtin_add_overflow(request->initial, request->delta, &first);
     uint64_t ttl_ms =
@@ -364,9 +373,10 @@ static bool add_ask(struct rk_cache_call *call, struct rk_slice converted,
         print(&numbers[3], rk_cache_call_keep_ms(call)),
         converted,
         converted.size != 0 ? print(&numbers[4], converted_version) : RK_SLICE_EMPTY,
-        check_flag(call),
+        rk_cache_check_flag(call),
+        confirmed(&numbers[5], call),
     };
-    return rk_cache_part_eval(part, &caches->add, 3, args, 9, on_add);
+    return rk_cache_part_eval(part, &caches->add, 3, args, 10, on_add);
 }
 
 static void add_start(struct rk_cache_call *call)

@@ -19,7 +19,7 @@
 local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
 local STALE_MIN = 256  -- stale entries in lists that are not worth shedding
-local SMALL_BYTES = 2 ^ 20 -- a topic or its outboxes may grow to this size in a full Redis
+local SMALL_BYTES = 2 ^ 20 -- see small_bytes
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
@@ -32,6 +32,7 @@ local function begin(grows)
     has_begun = true
     if not grows then return call('UNLINK', KEYS[RK_KEYS_NONE]) end
     redis.call('RPUSHX', KEYS[RK_KEYS_NONE], '') -- the batch script may pass its own `redis`
+    used_share = 0
 end
 
 -- Whether Redis is at maxmemory; false after the first write. If it is not, this takes the place of
@@ -40,8 +41,14 @@ local function lacks_memory()
     if has_begun then return false end
     local reply = redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
     has_begun = type(reply) ~= 'table'
+    if has_begun then used_share = 0 end
     return not has_begun and reply.err:find('OOM', 1, true) ~= nil
 end
+
+local function is_overdrawn() return is_limited(ARGV) and is_above(OVERDRAWN_SHARE) end
+
+-- The size to which a topic, its outboxes or its results may grow in a full Redis.
+local function small_bytes() return is_overdrawn() and SMALL_BYTES / 128 or SMALL_BYTES end
 
 local now_text = text(now)
 
@@ -102,6 +109,7 @@ local function topic_read(base, is_dead)
         topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,
             topic.delivered, topic.acked = struct.unpack('<dddddddd', summary)
     end
+    topic.before = {topic.order, topic.count, topic.delivered}
     topic.has_summary, opened[base] = summary, topic
     return topic
 end
@@ -169,6 +177,9 @@ local function topic_save(topic)
     end
     if size > 0 then call('HSET', topic.base .. ':info', unpack(values)) end
     topic.changed = {}
+    local order, count, delivered = unpack(topic.before)
+    reserve_follow(ARGV, topic.base, order, count, delivered, topic.order, topic.count,
+        topic.delivered)
     if topic.wakes and topic.paused == 0 and is_awaited(topic) then
         call('PUBLISH', ARGV[RK_ARG_CHANNEL], topic.base)
     end
@@ -189,12 +200,12 @@ local EPOCH_MS = 1577836800000 -- of the numbers of messages,
 local CLOCK_MIN = 2 ^ 34        -- which are times from here on: others had another engine
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 
-local STATE = '^(.)(.)(.)(.) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
-    '(%d+) (%d+) ()'
+local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
+    '(%d+) (%d+) (%d+) ()'
 
 -- A packed message is ready in its list, or in flight for the first time.
 local function message_unpack(topic, id)
-    local at, number, order, cost, size, priority, expires_at =
+    local at, number, order, cost, size, priority, expires_at, lead =
         header_read(call('HGET', topic.base .. ':msg', id) or '')
     if not at then return nil end
     local taken = call('HEXISTS', topic.flight, id)
@@ -203,6 +214,7 @@ local function message_unpack(topic, id)
         settled = '-', ghost = '-', number = number, order = order, priority = priority,
         expires_at = expires_at, attempt = taken, deliveries = taken, failures = 0, cost = cost,
         size = size, scope = '0', group = '', unique = '', home = '', is_unindexed = taken == 0,
+        lead = lead,
     }
 end
 
@@ -211,13 +223,13 @@ local function message_load(topic, id)
     if not value then return message_unpack(topic, id) end
     local m = {id = id}
     local group_size, unique_size, at
-    m.state, m.place, m.settled, m.ghost, m.number, m.order, m.priority, m.expires_at,
+    m.state, m.place, m.settled, m.ghost, m.number, m.lead, m.order, m.priority, m.expires_at,
         m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope, group_size,
         unique_size, at = value:match(STATE)
     m.number, m.order, m.priority = m.number + 0, m.order + 0, m.priority + 0
     m.expires_at, m.attempt = m.expires_at + 0, m.attempt + 0
     m.deliveries, m.failures = m.deliveries + 0, m.failures + 0
-    m.cost, m.size = m.cost + 0, m.size + 0
+    m.cost, m.size, m.lead = m.cost + 0, m.size + 0, tonumber(m.lead) or 0
     m.group = value:sub(at, at + group_size - 1)
     m.unique = value:sub(at + group_size, at + group_size + unique_size - 1)
     m.home = value:sub(at + group_size + unique_size)
@@ -243,9 +255,10 @@ local function message_tail(m)
 end
 
 local function message_state(m)
-    return format('%s%s%s%s %.0f %s %d %s %s %s %s %d %d %s %d %d ', m.state, m.place, m.settled,
-            m.ghost, m.number, text(m.order), m.priority, text(m.expires_at), text(m.attempt),
-            text(m.deliveries), text(m.failures), m.cost, m.size, m.scope, #m.group, #m.unique) ..
+    return format('%s%s%s%s %s %s %d %s %s %s %s %d %d %s %d %d ', m.state, m.place, m.settled,
+            m.ghost, number_text(m.number, m.lead), text(m.order), m.priority, text(m.expires_at),
+            text(m.attempt), text(m.deliveries), text(m.failures), m.cost, m.size, m.scope,
+            #m.group, #m.unique) ..
         m.group .. m.unique .. m.home .. message_tail(m)
 end
 

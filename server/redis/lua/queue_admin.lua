@@ -62,7 +62,7 @@ local function empty(topic)
     end
     local keys = {base, topic.flight}
     for _, part in ipairs({'msg', 'state', 'due', 'order', 'back', 'groups', 'unique', 'since',
-        'letters'}) do
+        'letters', 'reserve'}) do
         keys[#keys + 1] = base .. ':' .. part
     end
     for priority = 1, 9 do keys[#keys + 1] = base .. ':p' .. priority end
@@ -94,6 +94,7 @@ local function jobs_drop(home)
         end
         call('UNLINK', list)
     end
+    call('UNLINK', home.base .. ':running', unpack(buckets_of(home, 'job')))
     set(home, 'jobs', 0)
     set(home, 'jobs_bytes', 0)
 end
@@ -128,8 +129,9 @@ local function main()
     begin(ARGV[RK_ARG_OP] == 'configure' and
         topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1').is_absent)
     answer = admin[ARGV[RK_ARG_OP]](topic_begin())
-    if answer[RK_REPLY_STATUS] <= RK_OK then return remember(answer) end
-    return forget(answer)
+    local status = answer[RK_REPLY_STATUS]
+    if status > RK_OK then return forget(answer) end
+    return remember(answer, nil, status == RK_OK and answer[RK_RESULT_VALUE] > 0)
 end
 
 return finish(main())

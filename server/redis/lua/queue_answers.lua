@@ -13,18 +13,17 @@ local function not_yet(at)
     return not is_as_told(at) and {RK_NEEDS_HISTORY, now_us, 0}
 end
 
--- --- idempotency records; see queue_records.lua
+-- --- idempotency records; see records.lua
 
-local record_key = ARGV[RK_ARG_CLIENT] ~= '' and
-    KEYS[RK_KEYS_TOPIC] .. ':client:' .. ARGV[RK_ARG_CLIENT]
-local record_kept, record_live
+local records
 
 -- The stored response to this request, or why it is rejected; nil if it is new. Writes nothing, so
 -- that a full Redis also serves retries. A second result is the `short` of remember.
 local function repeated_answer()
-    if not record_key then return nil end
-    local known
-    known, record_kept, record_live = record_find(ARGV, record_key, call('MGET', record_key)[1])
+    if ARGV[RK_ARG_CLIENT] == '' then return nil end
+    local base, known = KEYS[RK_KEYS_TOPIC]
+    known, records =
+        record_find(ARGV, base, call('MGET', base .. ':client:' .. ARGV[RK_ARG_CLIENT])[1])
     if not known then return nil end
     if known == RK_EINVAL then
         return refuse(known, 'first_unanswered', "first_unanswered is above the request's own seq")
@@ -43,14 +42,25 @@ end
 
 -- Ends a request whose response is not stored.
 local function forget(answer)
-    if record_kept and ARGV[RK_ARG_FIRST_UNANSWERED] + 0 > record_kept then
+    if records and records.kept and ARGV[RK_ARG_FIRST_UNANSWERED] + 0 > records.kept then
         begin()
-        record_store(ARGV, record_key, record_kept, record_live)
+        record_store(ARGV, records)
     end
     return answer
 end
 
-local function remember(answer, short)
-    if record_key then record_store(ARGV, record_key, record_kept, record_live, answer, short) end
+-- An overdrawn Redis keeps a few records for a few clients of each topic.
+local function may_record()
+    local CLIENTS_MAX, RECORDS_MAX = 4, 32 -- of a bucket, and of a client
+    local item = records.item
+    if not item or item.expires_at or not is_overdrawn() then return true end
+    if records.kept then return call('HLEN', records.key) <= RECORDS_MAX end
+    return not opened[KEYS[RK_KEYS_TOPIC]].is_absent and call('HLEN', item.bucket) < CLIENTS_MAX
+end
+
+-- is_needed: a repeat of the request could destroy data. A publish never finds Redis overdrawn.
+local function remember(answer, short, is_needed)
+    if not records or not (is_needed or may_record()) then return forget(answer) end
+    record_store(ARGV, records, answer, short)
     return answer
 end

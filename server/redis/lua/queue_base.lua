@@ -1,4 +1,4 @@
--- The first part of all topic scripts: what the general scripts and the fast paths share.
+-- The first part of all topic scripts and of cache writes.
 local call, format = redis.call, string.format
 local now = math.floor(now_us / 1000)
 
@@ -7,16 +7,26 @@ local function text(number)
     return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)
 end
 
--- Whether a request may write format 2: see ARG in layout.def. Every script reads both formats.
+-- Whether a request may write format 2, or 3: see ARG in layout.def. Every script reads all formats.
 local function may_pack(a) return a[RK_ARG_PREFIX]:byte(-2) == 112 end
+local function has_tables(a) return a[RK_ARG_PREFIX]:byte(-3) == 116 end
+local function is_limited(a) return a[RK_ARG_PREFIX]:byte(-4) == 109 end
 
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
--- first byte is 128 plus the priority, plus 16 if an expiry time ends the header. Returns where the
--- body starts, and the number, order, cost, size, priority and expiry time. nil without a header.
+-- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends
+-- with a lead: the ms by which the number was ahead of the clock. Returns where the body starts, and
+-- the number, order, cost, size, priority, expiry time and lead. nil without a header.
 local function header_read(value)
     local kind = value:byte()
     if not kind or kind < 128 then return nil end
-    local number, order, cost, size = struct.unpack('<ddHH', value, 2)
-    if kind < 144 then return 22, number, order, cost, size, kind - 128, 0 end
-    return 30, number, order, cost, size, kind - 144, (struct.unpack('<d', value, 22))
+    local number, order, cost, size, at = struct.unpack('<ddHH', value, 2)
+    local expires_at, lead = 0, 0
+    if kind % 32 >= 16 then expires_at, at = struct.unpack('<d', value, at) end
+    if kind >= 160 then lead, at = struct.unpack('<I5', value, at) end
+    return at, number, order, cost, size, kind % 16, expires_at, lead
+end
+
+-- The number and lead of a message, as `:state` has them.
+local function number_text(number, lead)
+    return format(lead == 0 and '%.0f' or '%.0f-%.0f', number, lead)
 end

@@ -16,32 +16,42 @@ local fast = {publish = 'fast_publish', consume = 'fast_consume', ack = 'fast_ac
 
 local function run_fast(a, last, operation)
     local base, client = a[last + RK_KEYS_TOPIC], a[RK_ARG_CLIENT]
-    local record_key = base .. ':client:' .. client
-    local found = call('MGET', base .. ':summary', record_key, base .. ':awaited')
+    local found = call('MGET', base .. ':summary', base .. ':client:' .. client, base .. ':awaited')
     local s = found[1] and {struct.unpack(SUMMARY, found[1])} or summary_make(a, base)
     if not s then return nil end
     if s[RK_SUMMARY_DUE_AT] <= now then s[RK_SUMMARY_DUE_AT] = first_timer(base) end
     if s[RK_SUMMARY_DUE_AT] <= now then return nil end
-    local known, kept, live
-    if client ~= '' then known, kept, live = record_find(a, record_key, found[2]) end
+    local known, records
+    if client ~= '' then known, records = record_find(a, base, found[2]) end
     if known then return nil end
     if type(fast[operation]) == 'string' then fast[operation] = script(fast[operation]) end
+    local order, count, delivered = s[RK_SUMMARY_ORDER], s[RK_SUMMARY_COUNT], s[RK_SUMMARY_DELIVERED]
     local response, has_changed, short = fast[operation](a, last, base, s, found[3])
     if has_changed then
         summary_save(base, s)
-        if client ~= '' then record_store(a, record_key, kept, live, response, short) end
-    elseif response and kept and a[RK_ARG_FIRST_UNANSWERED] + 0 > kept then
+        reserve_follow(a, base, order, count, delivered, s[RK_SUMMARY_ORDER], s[RK_SUMMARY_COUNT],
+            s[RK_SUMMARY_DELIVERED])
+        if records then record_store(a, records, response, short) end
+    elseif response and records and records.kept and
+        a[RK_ARG_FIRST_UNANSWERED] + 0 > records.kept then
         call('UNLINK', a[last + RK_KEYS_NONE]) -- a full Redis checks only the first write
-        record_store(a, record_key, kept, live)
+        record_store(a, records)
     end
     return response
 end
 
--- Redis checks memory only at a script's first write. That of a single request decides for itself,
--- and one probe decides for a batch. If the probe fails, each request that adds data gets its error
--- from `begin` in queue.lua.
-local probe = ARGV[2] and redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
+local function decode(request)
+    local a = {cmsgpack.unpack(request)}
+    return a[2] and a or a[1]
+end
+
+-- Redis checks memory only at a script's first write, so one probe decides for the batch. If it
+-- fails, all requests take the general path, where those that add data get its error from `begin` in
+-- queue.lua. Without a maxmemory, the first write of a single request decides for itself.
+local first = decode(ARGV[1])
+local probe = (ARGV[2] or is_limited(first)) and redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
 local is_writable = type(probe) ~= 'table'
+if is_writable then used_share = 0 end
 local server = is_writable and redis or {
     pcall = function(command, ...)
         return command == 'RPUSHX' and probe or redis.pcall(command, ...)
@@ -52,9 +62,7 @@ local server = is_writable and redis or {
     end,
 }
 
-local function run(request)
-    local a = {cmsgpack.unpack(request)}
-    if not a[2] then a = a[1] end
+local function run(a)
     local size, operation = #a, a[RK_ARG_OP]
     local last = size - 1 - a[size]
     local response = is_writable and fast[operation] and
@@ -69,7 +77,7 @@ end
 
 local responses = {}
 for i = 1, #ARGV do
-    local is_done, result = pcall(run, ARGV[i])
+    local is_done, result = pcall(run, i == 1 and first or decode(ARGV[i]))
     if not is_done then
         local message = tostring(type(result) == 'table' and result.err or result)
         -- Before Redis 7, a location precedes the error code. The node skips it after this text.

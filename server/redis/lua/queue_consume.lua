@@ -18,22 +18,19 @@ end
 
 -- A delivery begins; the message's own counters are up to date.
 local function job_taken(topic, m, consumer)
-    local key, home = job_of(topic, m), job_home(topic, m)
-    if not key and (topic.keep_ms == 0 or topic.is_dead) then return end
-    local fields = {'attempts', text(m.attempt), 'taken', now_text, 'consumer', consumer}
-    if not key then
-        key = job_key(home, m.id)
+    local OVERDRAWN_MAX = 64
+    local job, home = job_of(topic, m), job_home(topic, m)
+    if not job then
+        if topic.keep_ms == 0 or topic.is_dead then return end
+        if is_overdrawn() and call('ZCARD', home.base .. ':jobs') >= OVERDRAWN_MAX then return end
         if home.jobs == 0 then set(home, 'jobs', 1) end
         call('ZADD', home.base .. ':jobs', now_text, m.id)
-        for _, value in ipairs({'topic', topic.name, 'published', text(published_ms(home, m))}) do
-            fields[#fields + 1] = value
-        end
+        job = {topic = topic.name, published = text(published_ms(home, m)),
+            has_key = not has_tables(ARGV) or nil}
     end
-    if topic.keep_ms ~= 0 then
-        fields[#fields + 1] = 'keep_ms'
-        fields[#fields + 1] = text(topic.keep_ms)
-    end
-    call('HSET', key, unpack(fields))
+    job.attempts, job.taken, job.consumer = text(m.attempt), now_text, consumer
+    if topic.keep_ms ~= 0 then job.keep_ms = text(topic.keep_ms) end
+    job_save(home, m.id, job)
 end
 
 -- core/state has the same rule for `alone` in rk_message_show.
@@ -57,7 +54,8 @@ local function hand_out(topic, m, visibility_ms)
     m.deliveries = m.deliveries + 1
     m.settled = '-'
     add(topic, 'delivered', 1)
-    job_taken(topic, m, ARGV[RK_CONSUME_CONSUMER])
+    local consumer = is_overdrawn() and '' or ARGV[RK_CONSUME_CONSUMER]
+    job_taken(topic, m, consumer)
     if topic.tenants then topic.tenants.charge(topic, m) end
     -- It is the first of where it stands, or stands nowhere because it follows in its group.
     if m.place == 't' then
@@ -76,7 +74,7 @@ local function hand_out(topic, m, visibility_ms)
     m.place, m.state = '-', 'F'
     visibility_set(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id, format('attempt=%.0f until=%.0f consumer=', m.attempt,
-        now + visibility_ms) .. ARGV[RK_CONSUME_CONSUMER])
+        now + visibility_ms) .. consumer)
     message_save(topic, m)
     if names then
         names[#names + 1] = m.attempt == 1 and m.home == '' and m.id or {m.id, m.attempt, m.home}
@@ -107,6 +105,35 @@ local function next_in_group(topic, m)
         after
 end
 
+-- Removes the expired packed messages and the stale entries at the head of a list. Neither has a
+-- job or an index entry other than its timer. True: more may follow.
+local function head_expire(topic, list)
+    local ids, count = call('LRANGE', list, 0, DUE_MAX - 1), 0
+    local states = ids[1] and call('HMGET', topic.base .. ':state', unpack(ids))
+    while count < #ids and not states[count + 1] do count = count + 1 end
+    if count == 0 then return false end
+    local expired, bytes = 0, 0
+    for i, value in ipairs(call('HMGET', topic.base .. ':msg', unpack(ids, 1, count))) do
+        local at, _, _, cost, _, _, expires_at = header_read(value or '')
+        if at and (expires_at == 0 or now < expires_at) then
+            count = i - 1
+            break
+        end
+        if at then expired, bytes = expired + 1, bytes + cost end
+    end
+    if count == 0 then return false end
+    call('LTRIM', list, count, -1)
+    call('HDEL', topic.base .. ':msg', unpack(ids, 1, count))
+    call('ZREM', topic.base .. ':due', unpack(ids, 1, count))
+    set(topic, 'stale', math.max(topic.stale - (count - expired), 0))
+    add(topic, 'expired', expired)
+    add(topic, 'count', -expired)
+    add(topic, 'poppable', -expired)
+    add(topic, 'bytes', -bytes)
+    return count == DUE_MAX
+end
+
+-- True: it stopped among expired messages.
 local function consume(topic, out, visibility_ms)
     local max, bytes_max, bytes = ARGV[RK_CONSUME_MAX] + 0, ARGV[RK_CONSUME_BYTES] + 0, 0
     local expired, cost = 0, 0 -- the cost includes headers; core/state has the same limit
@@ -124,6 +151,11 @@ local function consume(topic, out, visibility_ms)
             add(topic, 'expired', 1)
             remove(topic, m)
             expired = expired + 1
+            if expired == 1 and not topic.tenants then
+                while expired < DUE_MAX and head_expire(topic, list_of(topic, m.priority)) do
+                    expired = expired + 16 -- it takes as long as that many removals
+                end
+            end
         else
             bytes, cost = bytes + m.size, cost + m.cost
             if #out > 0 and (bytes > bytes_max or cost > 4 * bytes_max) then return end
@@ -131,6 +163,7 @@ local function consume(topic, out, visibility_ms)
             follower = is_group_batch and #out < max and next_in_group(topic, m)
         end
     end
+    return expired >= DUE_MAX
 end
 
 local function main()
@@ -138,7 +171,7 @@ local function main()
     if stored then return refill(stored) end
     if answer then return answer end
     local topic = topic_begin()
-    local out = {}
+    local out, is_unfinished = {}, false
     local has_some = topic.paused == 0 and topic.poppable > 0
     answer = has_some and topic.is_extended and topic.dead_topic ~= '' and
         outboxes().unwatched(topic)
@@ -147,10 +180,11 @@ local function main()
     if has_some then
         local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
         begin()
-        consume(topic, out, visibility_ms)
+        is_unfinished = consume(topic, out, visibility_ms)
         if visibility_ms == 0 then due_move_all(topic) end
     end
-    if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and #out == 0 then
+    if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and #out == 0 and
+        not (topic.is_absent and is_overdrawn()) then
         begin()
         call('SET', topic.base .. ':awaited', '1', 'PX', ARGV[RK_CONSUME_AWAIT_MS])
         topic.awaited = true
@@ -162,7 +196,7 @@ local function main()
         if rate_wait_ms and #out > 0 then topic.wakes = true end
     end
     if #out > 0 then return remember(answer_of(left, -1, unpack(out)), names) end
-    return forget(answer_of(left, due_in(topic, rate_wait_ms)))
+    return forget(answer_of(left, is_unfinished and 0 or due_in(topic, rate_wait_ms)))
 end
 
 return finish(main())

@@ -30,9 +30,18 @@ end
 
 -- How many messages a full Redis may store. Its memory may be held by outboxes, which only
 -- consumers can free. So a topic that holds little still gets a batch, and dead letters, which
--- only change their place, always move in both directions.
+-- only change their place, move in both directions. An overdrawn Redis gives such a topic only
+-- as much as its consumers need to continue.
 local function allowed_when_full(topic, inputs)
-    if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return #inputs end
+    local room = small_bytes() - (topic.routed and topic.outbox_bytes or topic.bytes)
+    if is_overdrawn() then
+        for i, input in ipairs(inputs) do
+            if room <= 0 then return i - 1 end
+            room = room - input.cost
+        end
+        return #inputs
+    end
+    if room > 0 then return #inputs end
     for _, input in ipairs(inputs) do
         if input.seq > marks[input.mark] and not input.is_dead and not input.is_marked then
             return 0
@@ -55,7 +64,7 @@ local function must_wait(topic, input)
 end
 
 local function deliver(topic, inputs, allowed)
-    local count, is_limited, duplicates = 0, allowed < #inputs, {}
+    local count, is_partial, duplicates = 0, allowed < #inputs, {}
     prepare(topic)
     for _, input in ipairs(inputs) do
         if input.is_marked and input.seq > marks[input.mark] then
@@ -63,7 +72,7 @@ local function deliver(topic, inputs, allowed)
             -- A redrive never discards a message, so it returns without its key if that is taken.
             if topic.routed or repeated(topic, input) then input.scope, input.unique = '0', '' end
         end
-        if is_limited and is_stored(topic, input) then
+        if is_partial and is_stored(topic, input) then
             if allowed == 0 then break end
             allowed = allowed - 1
         end
@@ -95,16 +104,10 @@ local function main()
     if answer then return answer end
     local inputs = inputs_read(topic)
     local allowed = tonumber(ARGV[RK_ENTER_OBJECTS_MAX]) or #inputs
-    if allowed_when_full(topic, inputs) == 0 then
-        -- A full Redis rejects the batch, unless expired messages or duplicates lead it.
-        if is_stored(topic, inputs[1]) then
-            begin(allowed > 0)
-        elseif type(redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')) == 'table' then
-            allowed = 0
-        end
-    end
-    begin()
-    return deliver(topic_begin(), inputs, allowed)
+    local fitting = is_full and allowed_when_full(topic, inputs) or #inputs
+    -- A full Redis rejects the batch, unless expired messages or duplicates lead it.
+    begin(fitting == 0 and allowed > 0 and is_stored(topic, inputs[1]))
+    return deliver(topic_begin(), inputs, math.min(allowed, fitting))
 end
 
 return finish(main())

@@ -9,16 +9,15 @@ local function id_next(topic)
         ARGV[RK_ENTER_ID_BIT_COUNT] + 0, topic.number, topic.last)
 end
 
-local function window_keep(topic, key, id)
+local function window_keep(topic, kind, name, id)
     if topic.dedup_ms == 0 then return end
-    call('SET', key, text(now + topic.dedup_ms) .. ' ' .. id, 'PX', keep_ms(topic.dedup_ms))
+    tables().set(ARGV, topic.base, kind, name, text(now + topic.dedup_ms) .. ' ' .. id,
+        topic.dedup_ms)
 end
-
-local function publish_id_key(topic, input) return topic.base .. ':id:' .. input.publish_id end
 
 -- The id of the first message that this one repeats. Subscribers check unique keys themselves.
 local function repeated(topic, input)
-    local id = input.publish_id ~= '' and window_find(topic, publish_id_key(topic, input))
+    local id = input.publish_id ~= '' and window_find(topic, 'id', input.publish_id)
     if not id and input.scope ~= '0' and not topic.routed then
         id = unique_find(topic, input.unique)
     end
@@ -32,6 +31,7 @@ local function enter(topic, input)
     local ttl_ms = input.ttl_ms ~= 0 and input.ttl_ms or topic.ttl_ms
     local m = {
         id = id, number = topic.last, order = topic.order,
+        lead = has_tables(ARGV) and topic.last + EPOCH_MS - now or 0,
         state = 'R', place = '-', settled = '-', ghost = '-', priority = input.priority,
         expires_at = ttl_ms ~= 0 and now + ttl_ms or 0, attempt = 0, deliveries = 0,
         failures = 0, cost = input.cost, size = input.size, group = input.group,
@@ -50,7 +50,7 @@ local function enter(topic, input)
         timer_set(topic, m, m.expires_at)
     end
     if input.scope == SCOPE_WINDOW then
-        window_keep(topic, topic.base .. ':window:' .. input.unique, m.id)
+        window_keep(topic, 'window', input.unique, m.id)
     elseif input.scope ~= '0' then
         m.scope, m.unique = input.scope, input.unique
         call('HSET', topic.base .. ':unique', m.unique, m.id)
@@ -71,8 +71,8 @@ local function publish_one(topic, input)
     end
     id = id or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
-    if input.publish_id ~= '' and not window_find(topic, publish_id_key(topic, input)) then
-        window_keep(topic, publish_id_key(topic, input), id)
+    if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id) then
+        window_keep(topic, 'id', input.publish_id, id)
     end
     return id
 end

@@ -15,7 +15,7 @@ function import.message(topic)
     add(topic, 'order', 1)
     local m = {
         id = id, order = topic.order, place = '-', ghost = '-', number = ARGV[RK_SAVED_NUMBER] + 0,
-        state = ARGV[RK_SAVED_STATE], settled = ARGV[RK_SAVED_SETTLED],
+        state = ARGV[RK_SAVED_STATE], settled = ARGV[RK_SAVED_SETTLED], lead = 0,
         priority = ARGV[RK_SAVED_PRIORITY] + 0, expires_at = ARGV[RK_SAVED_EXPIRES_AT] + 0,
         attempt = ARGV[RK_SAVED_ATTEMPT] + 0, deliveries = ARGV[RK_SAVED_DELIVERIES] + 0,
         failures = ARGV[RK_SAVED_FAILURES] + 0, cost = ARGV[RK_SAVED_COST] + 0,

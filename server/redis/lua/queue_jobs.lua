@@ -26,20 +26,51 @@ end
 
 local function job_key(home, id) return home.base .. ':job:' .. id end
 
--- The key of a message's job, and the topic that keeps it; nil: it has none.
+-- A record is a table of strings, stored in msgpack: in the hash `:running`, and once it has an
+-- `expires_at` in the table `job`. One from before format 3 `has_key`, and stays a hash of its own.
+-- Without a stored record, the result has no fields.
+local function job_load(home, id)
+    local value = call('HGET', home.base .. ':running', id) or
+        tables().read(tables().bucket(home.base, 'job', id), id)
+    if value then return cmsgpack.unpack(value) end
+    local fields = call('HGETALL', job_key(home, id))
+    local job = {has_key = (fields[1] or not has_tables(ARGV)) and true or nil}
+    for i = 1, #fields, 2 do job[fields[i]] = fields[i + 1] end
+    return job
+end
+
+local function job_save(home, id, job)
+    if job.has_key then
+        local fields = {}
+        for name, value in pairs(job) do
+            if name ~= 'has_key' then fields[#fields + 1], fields[#fields + 2] = name, value end
+        end
+        call('HSET', job_key(home, id), unpack(fields))
+    elseif job.expires_at then
+        tables().write(tables().bucket(home.base, 'job', id), id, cmsgpack.pack(job), job.expires_at)
+    else
+        call('HSET', home.base .. ':running', id, cmsgpack.pack(job))
+    end
+end
+
+local function job_delete(home, id)
+    if call('HDEL', tables().bucket(home.base, 'job', id), id) == 1 then return end
+    if call('HDEL', home.base .. ':running', id) == 0 then call('UNLINK', job_key(home, id)) end
+end
+
+-- The record of a message's job, and the topic that keeps it; nil: it has none.
 local function job_of(topic, m)
     local home = job_home(topic, m)
     if home.jobs == 0 or not call('ZSCORE', home.base .. ':jobs', m.id) then return nil end
-    return job_key(home, m.id), home
+    return job_load(home, m.id), home
 end
 
--- When it was published, as its number says: never later than now, though numbers run ahead of the
--- clock where a topic takes more than one a millisecond. Those of another engine are as old as
--- their topic is here.
+-- When it was published. A message from before format 3 has no lead, so its number can be too late.
+-- Those of another engine are as old as their topic is here.
 local function published_ms(home, m)
     home.came_ms = home.came_ms or tonumber(call('HGET', home.base .. ':info', 'came_ms') or 0)
     if m.number < CLOCK_MIN then return home.came_ms end
-    return math.max(home.came_ms, math.min(m.number + EPOCH_MS, now))
+    return math.max(home.came_ms, math.min(m.number - m.lead + EPOCH_MS, now))
 end
 
 -- The same for a message with first_at. It stays the same from one delivery to the next.
@@ -49,42 +80,35 @@ end
 
 -- It ended without an ack: how is failed or timed_out.
 local function job_failed(topic, m, at, how, reason)
-    local key = job_of(topic, m)
-    if not key then return end
-    local taken, consumer, tries = unpack(call('HMGET', key, 'taken', 'consumer', 'tries'))
-    tries = tries and cmsgpack.unpack(tries) or {}
-    if #tries == JOB_TRIES_MAX then table.remove(tries, 1) end
-    tries[#tries + 1] = {tonumber(taken or 0), at, how, consumer or '', reason}
-    call('HSET', key, 'tries', cmsgpack.pack(tries), 'failures', text(m.failures),
-        'reason', reason)
+    local job, home = job_of(topic, m)
+    if not job then return end
+    local tries = job.tries and cmsgpack.unpack(job.tries) or {}
+    if #tries == JOB_TRIES_MAX or #tries > 0 and is_overdrawn() then table.remove(tries, 1) end
+    tries[#tries + 1] = {tonumber(job.taken or 0), at, how, job.consumer or '', reason}
+    job.tries, job.failures, job.reason = cmsgpack.pack(tries), text(m.failures), reason
+    job_save(home, m.id, job)
 end
 
 local function job_forget(home, line)
     local id, bytes = line:match('^%d+ (%S+) (%d+)$')
     call('ZREM', home.base .. ':ended', line)
-    call('UNLINK', job_key(home, id))
+    job_delete(home, id)
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - bytes, 0))
 end
 
--- Redis expires the records by itself. This takes the next ones out of `jobs_bytes`.
-local function jobs_expire(home)
+-- Deletes up to `limit` expired jobs. True: more may follow.
+local function jobs_expire(home, limit)
     local ended = home.base .. ':ended'
     if call('EXISTS', ended) == 0 then
         begin()
         set(home, 'jobs_bytes', 0)
     end
-    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, 64)) do
+    local lines = call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, limit)
+    for _, line in ipairs(lines) do
         begin()
         job_forget(home, line)
     end
-end
-
--- The bytes that count toward maxmemory, and that limit or 0. nil without the INFO permission.
-local function memory_read()
-    local info = redis.pcall('INFO', 'memory')
-    if type(info) ~= 'string' then return nil end
-    local function field(name) return tonumber(info:match('\n' .. name .. ':(%d+)')) or 0 end
-    return field('used_memory') - field('mem_not_counted_for_evict'), field('maxmemory')
+    return #lines == limit
 end
 
 -- The memory that the topic's finished jobs take from the reserve.
@@ -107,55 +131,60 @@ end
 local function jobs_evict(home, bytes, kept, ended_by)
     bytes = math.min(bytes, home.jobs_bytes - kept)
     if bytes <= 0 then return false end
-    local ended, keys, freed = home.base .. ':ended', {}, 0
+    local ended, count, freed = home.base .. ':ended', 0, 0
     local lines = call('ZRANGE', ended, 0, math.min(math.ceil(bytes / JOB_BYTES), JOBS_EVICT_MAX))
     local is_recent = false
-    while freed < bytes and #keys < #lines - (ended_by and 0 or 1) do
-        local id, size = lines[#keys + 1]:match('^%d+ (%S+) (%d+)$')
-        is_recent = ended_by and tonumber(call('HGET', job_key(home, id), 'ended') or 0) > ended_by
+    while freed < bytes and count < #lines - (ended_by and 0 or 1) do
+        local id, size = lines[count + 1]:match('^%d+ (%S+) (%d+)$')
+        is_recent = ended_by and tonumber(job_load(home, id).ended or 0) > ended_by
         if is_recent then break end
-        keys[#keys + 1], freed = job_key(home, id), freed + size
+        begin()
+        job_delete(home, id)
+        count, freed = count + 1, freed + size
     end
-    if #keys == 0 then return is_recent end
-    begin()
-    call('UNLINK', unpack(keys))
-    call('ZREMRANGEBYRANK', ended, 0, #keys - 1)
+    if count == 0 then return is_recent end
+    call('ZREMRANGEBYRANK', ended, 0, count - 1)
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - freed, 0))
-    return is_recent or #keys >= JOBS_EVICT_MAX
+    return is_recent or count >= JOBS_EVICT_MAX
 end
 
 -- how is done, dead or removed. What is over goes by itself, as do the lines of all when the last
--- is. The record stays for at least least_ms, if given, and can then end again.
-local function job_end(home, id, how, at, least_ms)
-    local key, ended = job_key(home, id), home.base .. ':ended'
+-- is. The record stays for at least least_ms, if given, and can then end again. Returns its TTL.
+local function job_end(home, id, job, how, at, least_ms)
+    local ended = home.base .. ':ended'
     call('ZREM', home.base .. ':jobs', id)
-    local left = at + math.max(tonumber(call('HGET', key, 'keep_ms') or 0), least_ms or 0) - now
+    local left = at + math.max(tonumber(job.keep_ms or 0), least_ms or 0) - now
     if left <= 0 then
-        call('UNLINK', key)
-        return
+        job_delete(home, id)
+        return 0
     end
     local bytes = JOB_BYTES
     for _, field in ipairs({'topic', 'consumer', 'tries', 'reason', 'progress', 'result'}) do
-        bytes = bytes + math.ceil(call('HSTRLEN', key, field) / 16) * 16
+        bytes = bytes + math.ceil(#(job[field] or '') / 16) * 16
     end
-    call('HSET', key, 'state', how, 'ended', text(at))
-    call('PEXPIRE', key, keep_ms(left))
-    jobs_expire(home)
+    jobs_expire(home, 64)
     add(home, 'jobs', 1)
     add(home, 'jobs_bytes', bytes)
     local own_line = format('%015.0f %s %.0f', home.jobs, id, bytes)
+    job.state, job.ended, job.line = how, text(at), least_ms and own_line
+    if not job.has_key then
+        call('HDEL', home.base .. ':running', id)
+        job.expires_at = now + left
+    end
+    job_save(home, id, job)
+    if job.has_key then call('PEXPIRE', job_key(home, id), keep_ms(left)) end
     call('ZADD', ended, text(now + left), own_line)
-    if least_ms then call('HSET', key, 'line', own_line) end
     call('PEXPIRE', ended, text(math.max(call('PTTL', ended), keep_ms(left) + 0)))
     while home.jobs_bytes > JOBS_ENDED_MAX do
         local oldest = call('ZRANGE', ended, 0, 0)[1]
         if not oldest then break end
         job_forget(home, oldest)
     end
+    return left
 end
 
 -- The message goes; without an ack before, it was removed.
 local function job_gone(topic, m, at)
-    local key, home = job_of(topic, m)
-    if key then job_end(home, m.id, 'removed', at) end
+    local job, home = job_of(topic, m)
+    if job then job_end(home, m.id, job, 'removed', at) end
 end

@@ -37,25 +37,23 @@ function letters()
             text(m.first_at))
     end
 
-    -- The record has what a late ack or a delete needs. `:home:<id>` leads a returning dead letter
-    -- to the record, if another topic keeps that. False: there is no record.
+    -- The record has what a late ack or a delete needs. The table `home` leads a returning dead
+    -- letter to the record, if another topic keeps that. False: there is no record.
     local function job_buried(topic, m, at)
         local home, is_late = job_home(topic, m), m.settled ~= 's'
-        local key = job_key(home, m.id)
-        if not is_late and not job_of(topic, m) then return false end
+        local job = job_of(topic, m) or is_late and not is_overdrawn() and job_load(home, m.id)
+        if not job then return false end
         extend(home)
         if is_late then
             if home.jobs == 0 then set(home, 'jobs', 1) end
-            call('HSETNX', key, 'topic', topic.name)
-            call('HSET', key, 'reason', REASON_TIMEOUT)
+            job.topic, job.reason = job.topic or topic.name, REASON_TIMEOUT
         else
-            call('HSET', key, 'nacked', 1)
+            job.nacked = '1'
         end
-        call('HSET', key, 'attempts', text(m.attempt), 'source', topic.base, 'to', topic.dead_topic)
-        job_end(home, m.id, 'dead', at, is_late and LATE_ACK_MS or 0)
+        job.attempts, job.source, job.to = text(m.attempt), topic.base, topic.dead_topic
+        local ttl_ms = job_end(home, m.id, job, 'dead', at, is_late and LATE_ACK_MS or 0)
         if home ~= topic then
-            call('SET', topic.base .. ':home:' .. m.id, home.base, 'PX',
-                keep_ms(math.max(call('PTTL', key), 0) + LATE_ACK_MS))
+            tables().set(ARGV, topic.base, 'home', m.id, home.base, ttl_ms + LATE_ACK_MS)
         end
         return true
     end
@@ -125,35 +123,31 @@ function letters()
 
     -- A job that went to a dead_topic, and that nobody has acked or deleted; or nil.
     function letter.find_late(home, id)
-        local source, to, state, attempts, line, nacked, retracted = unpack(call('HMGET',
-            job_key(home, id), 'source', 'to', 'state', 'attempts', 'line', 'nacked', 'retracted'))
-        if not line or state == 'done' or retracted then return nil end
-        if now >= tonumber(call('ZSCORE', home.base .. ':ended', line) or 0) then return nil end
-        return {id = id, home = home, topic = topic_open(source, false), to = to, line = line,
-            attempt = attempts + 0, is_dead = state == 'dead', is_nacked = nacked}
+        local job = job_load(home, id)
+        if not job.line or job.state == 'done' or job.retracted then return nil end
+        if now >= tonumber(call('ZSCORE', home.base .. ':ended', job.line) or 0) then return nil end
+        return {id = id, home = home, topic = topic_open(job.source, false), job = job,
+            attempt = job.attempts + 0, is_dead = job.state == 'dead', is_nacked = job.nacked}
     end
 
     -- Sends a retraction after the dead letter, and ends the job again.
     local function retract(late, how)
         local home, body = late.home, with_headers('\3\0', {{RETRACT, '\0' .. late.id}})
-        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.to})
-        call('ZREM', home.base .. ':ended', late.line)
-        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.line:match('%d+$'), 0))
-        job_end(home, late.id, how, now, LATE_ACK_MS)
+        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.job.to})
+        call('ZREM', home.base .. ':ended', late.job.line)
+        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.job.line:match('%d+$'), 0))
+        job_end(home, late.id, late.job, how, now, LATE_ACK_MS)
     end
 
     -- The caller flushes the outboxes of late.topic.
     function letter.ack_late(late, result)
-        local key = job_key(late.home, late.id)
         add(late.topic, 'acked', 1)
-        if result ~= '' and call('HEXISTS', key, 'keep_ms') == 1 then
-            call('HSET', key, 'result', result)
-        end
+        if result ~= '' and late.job.keep_ms then late.job.result = result end
         retract(late, 'done')
     end
 
     function letter.delete(late)
-        call('HSET', job_key(late.home, late.id), 'retracted', 1)
+        late.job.retracted = '1'
         retract(late, 'removed')
         outboxes().flush(late.topic)
     end
@@ -168,12 +162,15 @@ function letters()
             return true
         end
         local id = values[RETURN]
-        local key = (call('GET', topic.base .. ':home:' .. id) or topic.base) .. ':job:' .. id
-        local state, to, retracted = unpack(call('HMGET', key, 'state', 'to', 'retracted'))
-        if state == 'dead' then call('HSET', key, 'state', 'removed') end
+        local home = {base = tables().get(topic.base, 'home', id) or topic.base}
+        local job = job_load(home, id)
+        if job.state == 'dead' then
+            job.state = 'removed'
+            job_save(home, id, job)
+        end
         input.body = with_headers(input.body, {{RETURN}})
         input.cost = cost_of(input, input.body)
-        return retracted or state == 'done' and to
+        return job.retracted or job.state == 'done' and job.to
     end
 
     -- --- returning

@@ -1,9 +1,9 @@
 -- queue.publish: all messages or none.
 local function publish(topic)
-    local fence_key = topic.base .. (ARGV[RK_ENTER_HAS_FENCE_NAME] == '1' and
-        ':fence:' .. ARGV[RK_ENTER_FENCE_NAME] or ':fence')
+    local fence_name = ARGV[RK_ENTER_HAS_FENCE_NAME] == '1' and ARGV[RK_ENTER_FENCE_NAME]
     local fence = tonumber(ARGV[RK_ENTER_FENCE])
-    local known = fence and call('GET', fence_key)
+    local known = fence and (fence_name and tables().get(topic.base, 'fence', fence_name) or
+        not fence_name and call('GET', topic.base .. ':fence'))
     local highest, idle_at = (known or ''):match('^(%d+) until=(%d+)$')
     highest = highest and now < idle_at + 0 and highest + 0
     if highest and fence < highest then
@@ -25,8 +25,13 @@ local function publish(topic)
     for i, input in ipairs(inputs) do ids[i] = publish_one(topic, input) end
     if topic.routed then outboxes().flush(topic) end
     if fence then
-        call('SET', fence_key, format('%.0f until=%.0f', fence, now + ARGV[RK_ENTER_FENCE_MS]),
-            'PX', keep_ms(ARGV[RK_ENTER_FENCE_MS]))
+        local ttl_ms = ARGV[RK_ENTER_FENCE_MS]
+        local value = format('%.0f until=%.0f', fence, now + ttl_ms)
+        if fence_name then
+            tables().set(ARGV, topic.base, 'fence', fence_name, value, ttl_ms)
+        else
+            call('SET', topic.base .. ':fence', value, 'PX', keep_ms(ttl_ms))
+        end
     end
     return answer_of(unpack(ids))
 end

@@ -24,7 +24,8 @@ local function waits_since(topic)
         for _, id in ipairs(ids) do
             local m = message_load(topic, id)
             if m and m.place ~= '-' and is_fresh(m) then
-                if m.number >= CLOCK_MIN then least = math.min(least, m.number + EPOCH_MS) end
+                if m.number < CLOCK_MIN then return end
+                least = math.min(least, m.number - m.lead + EPOCH_MS)
                 return
             end
         end
@@ -59,7 +60,7 @@ local function jobs_look(home, count)
         if is_somewhere(home, id) then
             call('ZADD', jobs, now_text, id)
         else
-            job_end(home, id, 'removed', now)
+            job_end(home, id, job_load(home, id), 'removed', now)
         end
     end
     if live == 0 and home.keep_ms == 0 and call('EXISTS', home.base .. ':ended') == 0 then
@@ -69,7 +70,10 @@ local function jobs_look(home, count)
 end
 
 local function reclaim(topic)
-    local has_more = jobs_reclaim(topic)
+    reserve_fit(ARGV, topic.base, topic.count, 0)
+    local has_more = topic.jobs_bytes > 0 and jobs_expire(topic, JOBS_EVICT_MAX)
+    has_more = jobs_reclaim(topic) or has_more
+    has_more = tables_reclaim(topic) or has_more
     return drop_reclaim(topic) or has_more
 end
 
@@ -188,8 +192,8 @@ local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'c
     'ended', 'progress', 'result', 'tries', 'keep_ms'}
 
 local function job_read(home, id)
-    local job, values = {}, call('HMGET', job_key(home, id), unpack(JOB))
-    for i, name in ipairs(JOB) do job[name] = values[i] or '' end
+    local job = job_load(home, id)
+    for _, name in ipairs(JOB) do job[name] = job[name] or '' end
     for _, name in ipairs({'attempts', 'failures', 'published', 'taken', 'ended', 'keep_ms'}) do
         job[name] = tonumber(job[name]) or 0
     end

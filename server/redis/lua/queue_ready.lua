@@ -32,7 +32,7 @@ local function edge(topic, list, at, max)
 end
 
 -- For how long a message could have been handed out: of one that is as it was published its
--- number says it, being a time. When another became ready stands in `since` as long as it is;
+-- number and lead say it. When another became ready stands in `since` as long as it is;
 -- one that was not handed out yet is marked.
 local function is_fresh(m) return m.attempt == 0 and m.settled == '-' end
 

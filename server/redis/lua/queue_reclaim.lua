@@ -11,7 +11,6 @@ local function jobs_reclaim(home)
     if not used then return lacks_memory() and jobs_evict(home, SMALL_BYTES, SMALL_BYTES) end
     home.maxmemory = limit -- for the response
     if limit == 0 then return false end
-    jobs_expire(home) -- expired jobs must not lower the allowance of other topics
     local allowance = jobs_allowance(home, ARGV[RK_READ_ALLOWANCE], limit)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     local before, excess = home.jobs_bytes, used - JOBS_SHARE * limit
@@ -20,9 +19,30 @@ local function jobs_reclaim(home)
     return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
 end
 
--- Publish IDs, deduplication windows and watermarks are keys of their own. An index of them would
--- cost each publish a command, so after a drop SCAN finds them. The topic has `drop_cursor` until
--- then. A key that a failover or slot migration hides from the scan expires as usual.
+local function buckets_of(topic, kind)
+    local buckets = {}
+    for i = 1, tables().BUCKETS do buckets[i] = topic.base .. format(':table:%s:%d', kind, i - 1) end
+    return buckets
+end
+
+-- After a burst, the remaining writes are too few to sweep a table. Names are spread evenly, so one
+-- bucket shows whether the others need a sweep. Jobs have the index `:ended` instead.
+local function tables_reclaim(topic)
+    local kinds, samples = {'client', 'id', 'window', 'fence', 'mark', 'rate', 'home'}, {}
+    for i, kind in ipairs(kinds) do samples[i] = tables().bucket(topic.base, kind, now_text) end
+    if call('EXISTS', unpack(samples)) == 0 then return false end
+    for i, kind in ipairs(kinds) do
+        if call('HLEN', samples[i]) > 8 and tables().sweep(samples[i], 32) > 0.25 then
+            for _, bucket in ipairs(buckets_of(topic, kind)) do tables().sweep(bucket, 256) end
+            return true
+        end
+    end
+    return false
+end
+
+-- Before format 3, publish IDs, deduplication windows and watermarks are keys of their own, so after
+-- a drop SCAN finds them. The topic has `drop_cursor` until then. A key that a failover or slot
+-- migration hides from the scan expires as usual.
 local SCAN_COUNT, SCANS_MAX = 1000, 5
 local WATERMARK_MS = 7 * 86400000    -- RK_WATERMARK_MS
 local WATERMARK_DROPPED_MS = 600000  -- for deliveries that are in flight; RK_NAMES_IDLE_MS
@@ -68,6 +88,15 @@ local function drop_reclaim_from(topic, cursor, dropped, dropped_at)
 end
 
 local function drop_reclaim_begin(topic)
+    call('UNLINK', unpack(buckets_of(topic, 'id')))
+    call('UNLINK', unpack(buckets_of(topic, 'window')))
+    for _, bucket in ipairs(buckets_of(topic, 'mark')) do
+        for _, name in ipairs(call('HKEYS', bucket)) do
+            local value = name ~= '' and tables().read(bucket, name)
+            if value then tables().write(bucket, name, value, now + WATERMARK_DROPPED_MS, true) end
+        end
+        call('PEXPIRE', bucket, keep_ms(WATERMARK_DROPPED_MS))
+    end
     call('HSET', topic.base .. ':info', 'dropped_at', now_text)
     drop_reclaim_from(topic, '0', topic.last, now + 1)
 end

@@ -78,10 +78,11 @@ end
 function relay.watermark(topic)
     begin()
     for _, stream in ipairs({'0', ARGV[RK_MARK_HISTORY]}) do
-        local key = topic.base .. ':mark:' .. stream .. ':' .. ARGV[RK_MARK_SOURCE]
-        local seq = math.max(ARGV[RK_MARK_SEQ] + 0, (call('GET', key) or '0'):match('^%d+') + 0)
-        call('SET', key, text(seq) .. ' until=' .. text(now + WATERMARK_MS), 'PX',
-            keep_ms(WATERMARK_MS))
+        local name = stream .. ':' .. ARGV[RK_MARK_SOURCE]
+        local known = tables().get(topic.base, 'mark', name) or '0'
+        local seq = math.max(ARGV[RK_MARK_SEQ] + 0, known:match('^%d+') + 0)
+        tables().set(ARGV, topic.base, 'mark', name,
+            text(seq) .. ' until=' .. text(now + WATERMARK_MS), WATERMARK_MS)
     end
     return answer_of()
 end

@@ -12,19 +12,18 @@ local displaced = {} -- ids of jobs whose results are not stored; see find_displ
 
 -- The message is acknowledged.
 local function job_done(topic, m)
-    local result = ARGV[RK_SETTLE_VALUE]
-    local key, home = job_of(topic, m)
-    if not key then return end
-    if result ~= '' then call('HSET', key, 'result', result) end
-    job_end(home, m.id, 'done', now)
+    local job, home = job_of(topic, m)
+    if not job then return end
+    if ARGV[RK_SETTLE_VALUE] ~= '' then job.result = ARGV[RK_SETTLE_VALUE] end
+    job_end(home, m.id, job, 'done', now)
 end
 
 -- The job goes without a trace, as if it had ended and newer ones had displaced it.
 local function job_discard(topic, m)
-    local key, home = job_of(topic, m)
-    if not key then return end
+    local job, home = job_of(topic, m)
+    if not job then return end
     call('ZREM', home.base .. ':jobs', m.id)
-    call('UNLINK', key)
+    job_delete(home, m.id)
 end
 
 local function follow_up(topic)
@@ -105,15 +104,18 @@ function settle.delete(topic, m)
     if has_worker_forms and topic.keep_ms ~= 0 and not topic.is_dead and not job_of(topic, m) then
         local home = job_home(topic, m)
         if home.jobs == 0 then set(home, 'jobs', 1) end
-        call('HSET', job_key(home, m.id), 'topic', topic.name, 'keep_ms', text(topic.keep_ms))
-        job_end(home, m.id, 'removed', now)
+        local job = job_load(home, m.id)
+        job.topic, job.keep_ms = topic.name, text(topic.keep_ms)
+        job_end(home, m.id, job, 'removed', now)
     end
     remove(topic, m)
 end
 
 function settle.progress(topic, m)
-    local key = job_of(topic, m)
-    if key then call('HSET', key, 'progress', ARGV[RK_SETTLE_VALUE]) end
+    local job, home = job_of(topic, m)
+    if not job then return end
+    job.progress = ARGV[RK_SETTLE_VALUE]
+    job_save(home, m.id, job)
 end
 
 -- The delivery does not count. One that has timed out was counted already, and can only be
@@ -171,7 +173,7 @@ end
 
 -- How many bytes of results one ack may store.
 local function results_max()
-    if is_full then return SMALL_BYTES end
+    if is_full then return small_bytes() end
     local used, limit = memory_read()
     if not used or limit == 0 then return JOBS_ENDED_MAX end
     return math.min(math.max(limit - used, SMALL_BYTES), JOBS_ENDED_MAX)
@@ -217,30 +219,36 @@ local function unwatched(home)
 end
 
 -- A worker whose progress report fails may fail its job. A full Redis therefore accepts a report
--- that is no larger than the last one, or than the job's part of SMALL_BYTES.
+-- that is no larger than the last one, or than the job's part of small_bytes.
 local function progress_grows()
     local size = #ARGV[RK_SETTLE_VALUE]
-    if size * call('ZCARD', KEYS[RK_KEYS_TOPIC] .. ':jobs') <= SMALL_BYTES or size <= JOB_BYTES then
+    if size * call('ZCARD', KEYS[RK_KEYS_TOPIC] .. ':jobs') <= small_bytes() or
+        size <= JOB_BYTES and not is_overdrawn() then
         return false
     end
     for at = IDS, LAST, RK_RECEIPT_END do
-        local key = KEYS[RK_KEYS_TOPIC] .. ':job:' .. ARGV[at + RK_RECEIPT_ID]
-        if call('HSTRLEN', key, 'progress') < size then return true end
+        local job = job_load({base = KEYS[RK_KEYS_TOPIC]}, ARGV[at + RK_RECEIPT_ID])
+        if #(job.progress or '') < size then return true end
     end
     return false
 end
 
 -- Whether a full Redis has to reject the request. A pipeline can free memory only if its acks
--- pass, so follow-up messages are accepted while the outboxes that they enter hold little.
+-- pass, so follow-up messages are accepted while the outboxes that they enter hold little, or if
+-- they are no larger than the message that they replace.
 local function grows()
     if operation == 'progress' then return progress_grows() end
     if follow_ups == 0 then return false end
-    local moved = call('HGET', KEYS[RK_KEYS_TOPIC] .. ':moved', ARGV[IDS + RK_RECEIPT_ID])
+    local id = ARGV[IDS + RK_RECEIPT_ID]
+    local moved = call('HGET', KEYS[RK_KEYS_TOPIC] .. ':moved', id)
     local base, bytes = moved or KEYS[RK_KEYS_TOPIC], 0
     for _, info in ipairs({base .. ':info', base .. ':dead:info'}) do
         bytes = bytes + (call('HGET', info, 'outbox_bytes') or 0)
     end
-    return bytes >= SMALL_BYTES
+    if bytes < small_bytes() then return false end
+    local m, cost = message_load(topic_open(base, base:sub(-5) == ':dead'), id), 0
+    for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do cost = cost + ARGV[at + RK_MSG_COST] end
+    return not m or id_count > 1 or cost > m.cost
 end
 
 local function main()
@@ -267,9 +275,9 @@ local function main()
         statuses[#statuses + 1] = status
     end
     local ends_jobs = operation == 'ack' or operation == 'delete'
-    if is_full and ends_jobs and home.jobs_bytes > SMALL_BYTES then
+    if is_full and ends_jobs and home.jobs_bytes > small_bytes() then
         local _, limit = memory_read()
-        local kept = math.max(jobs_allowance(home, ARGV[RK_SETTLE_ALLOWANCE], limit), SMALL_BYTES)
+        local kept = math.max(jobs_allowance(home, ARGV[RK_SETTLE_ALLOWANCE], limit), small_bytes())
         -- Twice what the call can have added, so that draining lowers the used memory.
         jobs_evict(home, 2 * id_count * (JOB_BYTES + #ARGV[RK_SETTLE_VALUE]), kept)
     end

@@ -8,7 +8,7 @@
 --   :tenants:next    tenants with deliverable messages, by priority and turn
 --   :tenants:held    the same for those at a limit
 --   :tenants:due     held tenants by the time at which their rate allows a delivery
---   :rate:<name>     a tenant's token bucket, until it is full
+--   table `rate`     a tenant's token bucket, until it is full
 local tenants_module
 
 function fairness()
@@ -52,7 +52,7 @@ function fairness()
 
     local function bucket_load(topic, tenant)
         if tenant.used then return end
-        local value = call('GET', topic.base .. ':rate:' .. tenant.name) or '0 0 0'
+        local value = tables().get(topic.base, 'rate', tenant.name) or '0 0 0'
         local used, at, free_at = value:match('^(%d+) (%d+) (%d+)$')
         tenant.used = used_now(used + 0, at + 0, topic.tenant_rate_max)
         tenant.free_at = free_at + 0
@@ -193,9 +193,8 @@ function fairness()
             end
             tenant.saved_count = tenant.count
             if tenant.is_charged then
-                call('SET', topic.base .. ':rate:' .. name,
-                    format('%.0f %s %.0f', tenant.used, now_text, tenant.free_at), 'PX',
-                    keep_ms(2000))
+                tables().set(ARGV, topic.base, 'rate', name,
+                    format('%.0f %s %.0f', tenant.used, now_text, tenant.free_at), 2000)
             end
         end
         batch_flush(records)

@@ -1,9 +1,9 @@
 -- Part of the publish, deliver and redrive scripts: finds the message that has a key.
 
 -- The message ID under a deduplication key, unless its window has ended. queue.drop deletes
--- these keys only in steps, so it records the last number that it has made void.
-local function window_find(topic, key)
-    local value = call('GET', key)
+-- those of older formats only in steps, so it records the last number that it has made void.
+local function window_find(topic, kind, name)
+    local value = tables().get(topic.base, kind, name)
     if not value then return nil end
     local expires_at, id = value:match('^(%d+) (.*)$')
     if now >= expires_at + 0 then return nil end
@@ -21,5 +21,5 @@ local function held_by(topic, unique)
 end
 
 local function unique_find(topic, unique)
-    return held_by(topic, unique) or window_find(topic, topic.base .. ':window:' .. unique)
+    return held_by(topic, unique) or window_find(topic, 'window', unique)
 end

@@ -17,6 +17,10 @@ struct found {
     struct rk_buf name, key; /* of the content */
     uint64_t pttl;           /* + 1; 0: no end */
     bool flag;               /* is_unique, is_named */
+    /* Takes each item, if the key is a bucket of lua/tables.lua. */
+    rk_offline_heard *on_item;
+    struct rk_slice bucket; /* borrowed from the page */
+    uint64_t cursor;        /* of its HSCAN */
 };
 
 struct page {
@@ -69,6 +73,44 @@ static void on_watermark(void *context, const struct redisReply *reply)
         rk_export_give(found->export, &content, RK_SLICE_EMPTY);
     else
         found->export->stats.broken++;
+}
+
+/* Passes each item on as if it had a key of its own. */
+static void on_items(void *context, const struct redisReply *reply)
+{
+    struct found *found = context;
+    found->cursor = 0;
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2) return;
+    found->cursor = rk_export_number(reply->element[0]);
+    const struct redisReply *items = reply->element[1];
+    for (size_t i = 0; i + 1 < items->elements; i += 2) {
+        struct rk_slice name = rk_export_text(items->element[i]);
+        struct redisReply value = *items->element[i + 1];
+        double expires_at;
+        if (name.size == 0) continue; /* the cursor of the sweeps */
+        if (rk_export_text(&value).size < sizeof(expires_at)) {
+            found->export->stats.broken++;
+            continue;
+        }
+        uint64_t bits = rk_take_u64((const uint8_t *)value.str);
+        memcpy(&expires_at, &bits, sizeof(expires_at));
+        if (expires_at * 1000 <= (double)found->export->clock_us) continue;
+        value.str += sizeof(expires_at);
+        value.len -= sizeof(expires_at);
+        rk_buf_reset(&found->key);
+        rk_buf_append_slice(&found->key, name);
+        if (rk_buf_check(&found->key) != RK_OK) {
+            (void)rk_export_memory(found->export);
+            return;
+        }
+        found->on_item(found, &value);
+    }
+}
+
+static void on_count(void *context, const struct redisReply *reply)
+{
+    uint64_t *count = context;
+    *count += rk_export_number(reply);
 }
 
 /* Redis keeps a fence with a name for each key, the embedded engine for the cache: the
@@ -217,6 +259,41 @@ static void ask(struct found *found, const char *command, struct rk_slice key,
         (void)rk_export_ask(found->export, args, 2, heard, found);
 }
 
+static void items_ask(struct found *found)
+{
+    char cursor[24];
+    int size = snprintf(cursor, sizeof(cursor), "%" PRIu64, found->cursor);
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("HSCAN"), found->bucket,
+                                    rk_slice_of(cursor, (size_t)size),
+                                    RK_SLICE_LITERAL("COUNT"), RK_SLICE_LITERAL("1000")};
+    if (rk_buf_check(&found->name) != RK_OK)
+        (void)rk_export_memory(found->export);
+    else
+        (void)rk_export_ask(found->export, args, 5, on_items, found);
+}
+
+/* Reads the item that has this key, or the first items of a bucket. */
+static void items_read(struct found *found, struct rk_slice key, bool is_bucket,
+                       rk_offline_heard *heard)
+{
+    found->on_item = heard;
+    found->bucket = key;
+    if (is_bucket)
+        items_ask(found);
+    else
+        ask(found, "GET", key, heard);
+}
+
+static void items_count(struct rk_export *export, struct rk_slice key, bool is_bucket,
+                        uint64_t *count)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("HLEN"), key};
+    if (is_bucket)
+        (void)rk_export_ask(export, args, 2, on_count, count);
+    else
+        ++*count;
+}
+
 /* `q:{...}`, more of the name where that has a tag, `:dead` where it holds dead letters:
  * so far goes the name of the topic's ready list. */
 static size_t base_size(struct rk_slice key, size_t prefix_size)
@@ -234,7 +311,7 @@ static size_t base_size(struct rk_slice key, size_t prefix_size)
 
 /* The key names the topic, which need not exist. */
 static void of_watermark(struct page *page, struct rk_slice key, size_t base_size,
-                         struct rk_slice rest)
+                         struct rk_slice rest, bool is_bucket)
 {
     struct found *found = found_new(page, RK_CONTENT_WATERMARK);
     if (found == NULL) return;
@@ -256,7 +333,7 @@ static void of_watermark(struct page *page, struct rk_slice key, size_t base_siz
     for (; end < base.size; end += RK_TOPIC_DEAD_SUFFIX.size)
         rk_buf_append_slice(&found->name, RK_TOPIC_DEAD_SUFFIX);
     rk_buf_append_slice(&found->key, rest);
-    ask(found, "GET", key, on_watermark);
+    items_read(found, key, is_bucket, on_watermark);
 }
 
 static void of_topic(struct page *page, struct rk_slice key)
@@ -264,16 +341,23 @@ static void of_topic(struct page *page, struct rk_slice key)
     struct rk_export *export = page->export;
     size_t size = base_size(key, export->prefix_size);
     struct rk_slice rest = rk_slice_of(key.data + size, key.size - size);
+    bool is_bucket = begins(&rest, ":table");
     if (begins(&rest, ":mark:")) {
-        of_watermark(page, key, size, rest);
+        of_watermark(page, key, size, rest, is_bucket);
         return;
     }
     bool is_id = begins(&rest, ":id:");
     bool is_window = !is_id && begins(&rest, ":window:");
     bool is_fence = !is_id && !is_window && begins(&rest, ":fence");
-    if (begins(&rest, ":client:")) export->stats.answers++;
-    if (begins(&rest, ":job:")) export->stats.jobs++;
-    if (!is_id && !is_window && !is_fence) return;
+    if (!is_id && !is_window && !is_fence) {
+        if (begins(&rest, ":client:"))
+            items_count(export, key, is_bucket, &export->stats.answers);
+        else if (begins(&rest, ":job:"))
+            items_count(export, key, is_bucket, &export->stats.jobs);
+        else if (begins(&rest, ":running"))
+            items_count(export, key, true, &export->stats.jobs);
+        return;
+    }
     struct rk_map_node *node = rk_map_find(&export->by_key, rk_slice_of(key.data, size));
     if (node == NULL) return;
     struct found *found =
@@ -283,7 +367,7 @@ static void of_topic(struct page *page, struct rk_slice key)
     found->flag = is_window || (is_fence && begins(&rest, ":"));
     rk_buf_append(&found->name, name.data, name.size);
     rk_buf_append(&found->key, rest.data, rest.size);
-    ask(found, "GET", key, is_fence ? on_topic_fence : on_window);
+    items_read(found, key, is_bucket, is_fence ? on_topic_fence : on_window);
 }
 
 /* `{key}` or `name:{key}`, and what belongs to it. */
@@ -295,7 +379,9 @@ static void of_cache(struct page *page, struct rk_slice key, struct rk_slice res
     if (close >= rest.size || open > close) return; /* cache:settings */
     struct rk_slice after = rk_slice_of(rest.data + close + 1, rest.size - close - 1);
     bool is_fences = rk_slice_is_equal(after, RK_SLICE_LITERAL(":fences"));
-    if (begins(&after, ":request:")) export->stats.answers++;
+    bool is_bucket = begins(&after, ":table");
+    if (begins(&after, ":request:") || begins(&after, ":client:"))
+        items_count(export, key, is_bucket, &export->stats.answers);
     if (!is_fences && after.size != 0) return;
     struct found *found =
         found_new(page, is_fences ? RK_CONTENT_CACHE_FENCE : RK_CONTENT_ENTRY);
@@ -366,7 +452,13 @@ static enum rk_status page_read(struct page *page)
     rk_reader_init(&reader, rk_buf_slice(&export->text));
     while (export->offline->status == RK_OK && rk_reader_left(&reader) > 0)
         key_take(page, rk_read_blob(&reader));
-    return rk_offline_drain(export->offline);
+    status = rk_offline_drain(export->offline);
+    for (struct found *found = page->first; found != NULL; found = found->next)
+        while (status == RK_OK && found->cursor != 0) {
+            items_ask(found);
+            status = rk_offline_drain(export->offline);
+        }
+    return status;
 }
 
 static void page_free(struct page *page)

@@ -242,12 +242,18 @@ static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
 }
 
 /* One script handles a limited number of expired timers, and a message may be behind the
- * rest. A consume that cannot wait for it repeats the script for up to half of its
- * deadline. */
-static bool may_look_again(const struct rk_ask *call, uint64_t now)
+ * rest. An empty response would then be wrong, so the consume repeats the script. It stops
+ * early enough to report that it took nothing. */
+static void look_behind_timers(struct rk_ask *call, uint64_t now)
 {
-    return !call->is_dropped && call->wait_ms <= now &&
-           now < call->came_ms + (call->deadline_ms - call->came_ms) / 2;
+    if (now < call->deadline_ms - (call->deadline_ms - call->came_ms) / 8) {
+        look(call);
+        return;
+    }
+    rk_topic_look_by(call->store, call->topic, now);
+    rk_ask_fail(
+        call, RK_EUNAVAILABLE, NULL,
+        "the topic is still removing expired messages; retry, or raise deadline_ms");
 }
 
 static void looked(struct rk_ask *call, const struct redisReply *reply)
@@ -266,8 +272,8 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     uint64_t now = rk_store_now();
     int64_t due =
         reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
-    if (due == 0 && may_look_again(call, now)) {
-        look(call);
+    if (due == 0 && !call->is_dropped) {
+        look_behind_timers(call, now);
         return;
     }
     if (call->is_dropped || call->wait_ms <= now) {

@@ -17,7 +17,8 @@ struct rk_store;
 
 enum {
     RK_STORE_FORMAT = 1,                 /* of the keys; stands in rukun:meta */
-    RK_STORE_FORMAT_PACKED = 2,          /* the newest one, which includes the first */
+    RK_STORE_FORMAT_PACKED = 2,          /* each format includes the earlier ones */
+    RK_STORE_FORMAT_TABLES = 3,          /* the newest one */
     RK_STORE_CALLS_MAX = 1 << 17,        /* under way at once; more are refused (busy) */
     RK_STORE_DEADLINE_MARGIN_MS = 10000, /* past wait_ms, for calls without a deadline */
     RK_STORE_KEEP_MS = 660000,           /* answers are kept so long for repeats */
@@ -61,6 +62,8 @@ struct rk_store_io {
     bool (*has_worker_forms)(void *context);
     /* Whether all nodes know RK_STORE_FORMAT_PACKED. May be NULL if they do not. */
     bool (*can_pack)(void *context);
+    /* The same for RK_STORE_FORMAT_TABLES. */
+    bool (*has_tables)(void *context);
 };
 
 struct rk_store_options {

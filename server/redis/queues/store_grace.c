@@ -155,6 +155,11 @@ struct rk_slice rk_grace_argument(struct rk_store *store, struct rk_slice key)
             size += snprintf(text + size, sizeof(text) - (size_t)size,
                              "+%" PRIu64 " %" PRIu64, grace->ends_ms - now, grace->id);
     }
+    if (store->format >= RK_STORE_FORMAT_TABLES) {
+        const struct rk_redis_server *master = rk_redis_server_of(store->redis, key);
+        if (master == NULL || master->maxmemory != 0) text[size++] = 'm';
+        text[size++] = 't';
+    }
     bool is_packed = store->format >= RK_STORE_FORMAT_PACKED;
     if (is_packed) text[size++] = 'p';
     if (is_packed || (store->io.has_worker_forms != NULL &&

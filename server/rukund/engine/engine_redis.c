@@ -316,6 +316,11 @@ static bool can_pack(void *context)
     return has_version(context, RK_PACKED_VERSION);
 }
 
+static bool has_tables(void *context)
+{
+    return has_version(context, RK_TABLES_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -399,7 +404,7 @@ static enum rk_status open_caches(struct rk_redis_engine *engine)
         .get_bytes = base->memory_bound / 4,
         .wait = engine->url.wait,
         .io = {engine, on_reply, group_of, leads_first, on_log, on_changed, on_marked,
-               on_hears},
+               on_hears, has_tables},
     };
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);
     engine->events.caches = engine->caches;
@@ -418,7 +423,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
                on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms, can_pack},
+               has_worker_forms, can_pack, has_tables},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -4,26 +4,23 @@
 -- ARGV: channel, head of the invalidation, delta, first (the value of a new one; empty: it
 --       would be beyond 64 bits), ttl_ms of a new one, keep_ms, and for an entry that is not
 --       JSON: its number in decimal and the version that this was read from, or empty;
---       must_check.
+--       must_check, first.
 -- Answer: {'ok', version, number, whether there was none before} with the number in decimal,
 -- the last only at the first time, or a refusal: {'range'},
--- {'full'}, {'number'}, {'reused'}, {'convert', version, value, encoding}.
-local keep = tonumber(ARGV[6])
-if keep > 0 then
-    local before = redis.call('GET', KEYS[3])
-    if before then
-        local space = string.find(before, ' ', 1, true)
-        if not space then return {'reused'} end
-        return {'ok', tonumber(string.sub(before, 1, space - 1)), string.sub(before, space + 1)}
-    end
+-- {'full'}, {'number'}, {'reused'}, {'gone'}, {'convert', version, value, encoding}.
+local before, is_gone = recall(ARGV[6], ARGV[10])
+if is_gone then return {'gone'} end
+if before then
+    local space = string.find(before, ' ', 1, true)
+    if not space then return {'reused'} end
+    return {'ok', tonumber(string.sub(before, 1, space - 1)), string.sub(before, space + 1)}
 end
-local time = redis.call('TIME')
-local now = time[1] * 1000000 + time[2]
+if lacks_record_room(ARGV[9]) then return {'full'} end
 local old = redis.call('HMGET', KEYS[1], 'value', 'version', 'encoding')
 local version = old[1] and tonumber(old[2]) or 0
 if not old[1] then
     if ARGV[4] == '' then return {'range'} end
-    if lacks_headroom(ARGV[9]) then return {'full'} end
+    if lacks_headroom(ARGV[9], ENTRIES_SHARE) then return {'full'} end
     redis.call('HSET', KEYS[1], 'value', ARGV[4], 'encoding', 'json')
     if ARGV[5] ~= '0' then redis.call('PEXPIRE', KEYS[1], ARGV[5]) end
 else
@@ -35,18 +32,19 @@ else
     end
     local done = redis.pcall('HINCRBY', KEYS[1], 'value', ARGV[3])
     if type(done) == 'table' then
-        if string.find(done.err, 'OOM', 1, true) then return done end
+        local refusal = done.err:find('would overflow', 1, true) and 'range' or
+            done.err:find('not an integer', 1, true) and 'number'
         if old[3] ~= 'json' then redis.call('HSET', KEYS[1], 'value', old[1]) end
-        return {string.find(done.err, 'overflow', 1, true) and 'range' or 'number'}
+        return refusal and {refusal} or done
     end
 end
 
-version = math.max(now, version + 1)
+version = math.max(now_us, version + 1)
 local text = string.format('%.0f', version)
 redis.call('HSET', KEYS[1], 'encoding', 'json', 'version', text)
 redis.call('DEL', KEYS[2])
 -- Read back: a number of Lua is exact to 53 bits only.
 local number = redis.call('HGET', KEYS[1], 'value')
-if keep > 0 then redis.call('SET', KEYS[3], text .. ' ' .. number, 'PX', keep) end
+remember(text .. ' ' .. number)
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. ',"stored":true}')
 return {'ok', version, number, old[1] and 0 or 1}

@@ -1,24 +1,25 @@
 -- Removes one entry, and with it the right to fill the key.
 --
--- KEYS: entry, fill, request.  ARGV: channel, head of the invalidation, if_version, keep_ms.
--- Answer: {'ok', version, deleted}, {'version', version} or {'reused'}.
-local keep = tonumber(ARGV[4])
-if keep > 0 then
-    local before = redis.call('GET', KEYS[3])
-    if before then
-        if before:find('[ \t\r]') then return {'reused'} end -- see cache_put.lua
-        return {'ok', tonumber(string.sub(before, 2)), tonumber(string.sub(before, 1, 1))}
-    end
+-- KEYS: entry, fill, request.
+-- ARGV: channel, head of the invalidation, if_version, keep_ms, must_check, first.
+-- Answer: {'ok', version, deleted}, {'version', version}, {'reused'} or {'gone'}.
+local before, is_gone = recall(ARGV[4], ARGV[6])
+if is_gone then return {'gone'} end
+if before then
+    if before:find('[ \t\r]') then return {'reused'} end
+    return {'ok', tonumber(string.sub(before, 2)), tonumber(string.sub(before, 1, 1))}
 end
-local time = redis.call('TIME')
 local old = redis.call('HGET', KEYS[1], 'version')
 local version = tonumber(old or 0)
 if ARGV[3] ~= '' and tonumber(ARGV[3]) ~= version then return {'version', version} end
 
-version = math.max(time[1] * 1000000 + time[2], version + 1)
+version = math.max(now_us, version + 1)
 local text = string.format('%.0f', version)
 local deleted = redis.call('DEL', KEYS[1])
 redis.call('DEL', KEYS[2])
-if keep > 0 then redis.call('SET', KEYS[3], deleted .. text .. '\n', 'PX', keep) end
+-- A delete is never rejected. Its record takes about as much as a small entry frees.
+if old and not lacks_headroom(ARGV[5], OVERDRAWN_SHARE) or not lacks_record_room(ARGV[5]) then
+    remember(deleted .. text .. '\n')
+end
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. '}')
 return {'ok', version, deleted}

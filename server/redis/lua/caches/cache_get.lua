@@ -1,7 +1,7 @@
 -- Reads one entry, and deals out the right to fill a miss.
 --
 -- KEYS: entry, fill.  ARGV: fill_ms (0: a plain get), the largest value to return in bytes (0: any);
--- where a token is given back: its time, the channel, head of the invalidation.
+-- must_check; where a token is given back: its time, the channel, head of the invalidation.
 -- Answer: {now_us, found, value, encoding, version, ttl_ms, soft_ms, token, busy_ms}.
 -- ttl_ms and soft_ms are what is left, -1 for no bound. token: the time of the grant in
 -- microseconds, 0 if none was given; busy_ms: how long another caller may still fill.
@@ -13,9 +13,9 @@ end
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
 local fill_ms = tonumber(ARGV[1])
-if ARGV[3] and redis.call('HGET', KEYS[2], 'last') == ARGV[3] then
+if ARGV[4] and redis.call('HGET', KEYS[2], 'last') == ARGV[4] then
     redis.call('HDEL', KEYS[2], 'until')
-    redis.call('PUBLISH', ARGV[4], ARGV[5] .. string.format('%.0f', now) .. '}')
+    redis.call('PUBLISH', ARGV[5], ARGV[6] .. string.format('%.0f', now) .. '}')
 end
 local entry = redis.call('HMGET', KEYS[1], 'value', 'encoding', 'version', 'soft')
 local is_found = entry[1] ~= false
@@ -32,7 +32,7 @@ if fill_ms > 0 and (not is_found or soft == 0) then
     local left = fill[2] and tonumber(fill[2]) - now or 0
     if left > 0 then
         busy = math.ceil(left / 1000)
-    else
+    elseif fill[1] or not lacks_headroom(ARGV[3], RECORDS_SHARE) then
         -- A full Redis refuses this write, and would refuse the filler's: then nobody gets the
         -- right, and what is there is read all the same.
         local made = redis.pcall('HSET', KEYS[2], 'base', fill[1] or string.format('%.0f', now),

@@ -2,21 +2,14 @@
 --
 -- KEYS: entry, fill, fences, request.
 -- ARGV: channel, head of the invalidation, value, encoding, ttl_ms, soft_ttl_ms,
---       if_version, if_absent, token, fence, fence_name, keep_ms, must_check. Empty: not
+--       if_version, if_absent, token, fence, fence_name, keep_ms, must_check, first. Empty: not
 --       given; keep_ms 0: the call can not come again, so its answer is not kept.
 -- Answer: {'ok', version, whether there was none before} or a refusal: {'fence', highest}, {'exists', version},
--- {'version', version}, {'void'}, {'full'}, {'reused'}.
---
--- The whitespace in an idempotency record identifies its operation: a tab for put, a space for
--- add, LF for delete and CR for touch. tonumber ignores it, so older nodes read these records.
-local keep = tonumber(ARGV[12])
-if keep > 0 then
-    local before = redis.call('GET', KEYS[4])
-    if before and before:find('[ \n\r]') then return {'reused'} end
-    if before then return {'ok', tonumber(before)} end
-end
-local time = redis.call('TIME')
-local now = time[1] * 1000000 + time[2]
+-- {'version', version}, {'void'}, {'full'}, {'reused'}, {'gone'}.
+local before, is_gone = recall(ARGV[12], ARGV[14])
+if is_gone then return {'gone'} end
+if before and before:find('[ \n\r]') then return {'reused'} end
+if before then return {'ok', tonumber(before)} end
 local old = redis.call('HMGET', KEYS[1], 'value', 'version')
 local version = old[1] and tonumber(old[2]) or 0
 if ARGV[10] ~= '' then
@@ -30,13 +23,17 @@ if ARGV[9] ~= '' then
     if not base or tonumber(ARGV[9]) < tonumber(base) then return {'void'} end
 end
 local grows = not old[1] or #ARGV[3] > #old[1]
-if grows and lacks_headroom(ARGV[13]) then return {'full'} end
+local adds_fence = ARGV[10] ~= '' and redis.call('HEXISTS', KEYS[3], ARGV[11]) == 0
+if grows and lacks_headroom(ARGV[13], ENTRIES_SHARE) or
+    adds_fence and lacks_headroom(ARGV[13], RECORDS_SHARE) or lacks_record_room(ARGV[13]) then
+    return {'full'}
+end
 
-version = math.max(now, version + 1)
+version = math.max(now_us, version + 1)
 local text = string.format('%.0f', version)
 redis.call('HSET', KEYS[1], 'value', ARGV[3], 'encoding', ARGV[4], 'version', text)
 if ARGV[6] ~= '0' then
-    redis.call('HSET', KEYS[1], 'soft', string.format('%.0f', now + tonumber(ARGV[6]) * 1000))
+    redis.call('HSET', KEYS[1], 'soft', string.format('%.0f', now_us + tonumber(ARGV[6]) * 1000))
 else
     redis.call('HDEL', KEYS[1], 'soft')
 end
@@ -50,6 +47,6 @@ if ARGV[10] ~= '' then
     redis.call('HSET', KEYS[3], ARGV[11], ARGV[10])
     redis.call('PEXPIRE', KEYS[3], 86400000)
 end
-if keep > 0 then redis.call('SET', KEYS[4], text .. '\t', 'PX', keep) end
+remember(text .. '\t')
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. ',"stored":true}')
 return {'ok', version, old[1] and 0 or 1}

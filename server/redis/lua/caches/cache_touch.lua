@@ -1,14 +1,13 @@
 -- Starts an entry's life anew.
 --
--- KEYS: entry, request.  ARGV: channel, head of the invalidation, ttl_ms, keep_ms.
--- Answer: {touched, version} or {'reused'}.
-local keep = tonumber(ARGV[4])
-if keep > 0 then
-    local before = redis.call('GET', KEYS[2])
-    if before then
-        if before:find('[ \t\n]') then return {'reused'} end -- see cache_put.lua
-        return {tonumber(string.sub(before, 1, 1)), tonumber(string.sub(before, 2))}
-    end
+-- KEYS: entry, request.
+-- ARGV: channel, head of the invalidation, ttl_ms, keep_ms, must_check, first.
+-- Answer: {touched, version}, {'reused'} or {'gone'}.
+local before, is_gone = recall(ARGV[4], ARGV[6])
+if is_gone then return {'gone'} end
+if before then
+    if before:find('[ \t\n]') then return {'reused'} end
+    return {tonumber(string.sub(before, 1, 1)), tonumber(string.sub(before, 2))}
 end
 local version = redis.call('HGET', KEYS[1], 'version')
 if version then
@@ -17,5 +16,5 @@ if version then
     redis.call('PUBLISH', ARGV[1], ARGV[2] .. version .. ',"touched":true}')
 end
 local touched = version and 1 or 0
-if keep > 0 then redis.call('SET', KEYS[2], touched .. (version or '0') .. '\r', 'PX', keep) end
+if not lacks_record_room(ARGV[5]) then remember(touched .. (version or '0') .. '\r') end
 return {touched, tonumber(version or 0)}

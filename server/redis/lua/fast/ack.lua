@@ -25,7 +25,7 @@ local function receipts_read(a, base, n, has_states)
         local attempt, its_cost, tail = '1', 0, ''
         if states and states[i] then
             attempt, its_cost, tail = states[i]:match(
-                '^F%-%-%- %d+ %d+ %d %d+ (%d+) %d+ %d+ (%d+) %d+ 0 0 0 (%z?%z?%z?)[%d ]*$')
+                '^F%-%-%- %S+ %d+ %d %d+ (%d+) %d+ %d+ (%d+) %d+ 0 0 0 (%z?%z?%z?)[%d ]*$')
         elseif states then
             packed[#packed + 1] = ids[i]
         end

@@ -19,13 +19,16 @@ local function append(a, step, last, skipped, base, s)
             local priority, ttl_ms = a[at + RK_MSG_PRIORITY] + 0, a[at + RK_MSG_TTL_MS]
             ttl_ms = ttl_ms == '0' and s[RK_SUMMARY_TTL_MS] or ttl_ms + 0
             local expires_at = ttl_ms ~= 0 and now + ttl_ms or 0
+            local lead = number + 1577836800000 - now
+            if lead ~= 0 and not has_tables(a) then lead = 0 end
             if cost + 0 <= packed_cost_max then -- see header_read
-                body = struct.pack(ttl_ms == 0 and '<BddHH' or '<BddHHd', priority +
-                    (ttl_ms == 0 and 128 or 144), number, order, cost, size, expires_at) .. body
+                local kind = priority + (ttl_ms == 0 and 128 or 144) + (lead == 0 and 0 or 32)
+                body = struct.pack(ttl_ms == 0 and '<BddHH' or '<BddHHd', kind, number, order, cost,
+                    size, expires_at) .. (lead == 0 and '' or struct.pack('<I5', lead)) .. body
             else
                 orders = with_pair(orders, text(order), id)
-                states = with_pair(states, id, format('Rl-- %.0f %s %d %s 0 0 0 %s %s 0 0 0 ',
-                    number, text(order), priority, text(expires_at), cost, size))
+                states = with_pair(states, id, format('Rl-- %s %s %d %s 0 0 0 %s %s 0 0 0 ',
+                    number_text(number, lead), text(order), priority, text(expires_at), cost, size))
             end
             if ttl_ms ~= 0 then
                 timers = with_pair(timers, text(expires_at), id)
@@ -36,8 +39,7 @@ local function append(a, step, last, skipped, base, s)
             bodies = with_pair(bodies, id, body)
             local publish_id, dedup_ms = a[at + RK_MSG_PUBLISH_ID], s[RK_SUMMARY_DEDUP_MS]
             if publish_id ~= '' and dedup_ms ~= 0 then
-                call('SET', base .. ':id:' .. publish_id, text(now + dedup_ms) .. ' ' .. id, 'PX',
-                    keep_ms(dedup_ms))
+                tables().set(a, base, 'id', publish_id, text(now + dedup_ms) .. ' ' .. id, dedup_ms)
             end
         end
     end

@@ -30,10 +30,10 @@ local function states_read(base, ids, bytes_max)
     local states, bytes, costs = {}, 0, 0
     for i, state in ipairs(call('HMGET', base .. ':state', unpack(ids))) do
         if state then
-            local number, order, priority, expires_at, cost, size =
-                state:match('^Rl%-%- (%d+) (%d+) (%d) (%d+) 0 0 0 (%d+) (%d+) 0 0 0 $')
-            states[i] = number ~= nil and
-                {number + 0, order + 0, cost + 0, size + 0, priority + 0, expires_at + 0}
+            local number, lead, order, priority, expires_at, cost, size =
+                state:match('^Rl%-%- (%d+)%-?(%d*) (%d+) (%d) (%d+) 0 0 0 (%d+) (%d+) 0 0 0 $')
+            states[i] = number ~= nil and {number + 0, order + 0, cost + 0, size + 0, priority + 0,
+                expires_at + 0, tonumber(lead) or 0}
             if not number then return states, i end
             bytes, costs = bytes + size, costs + cost
             if i > 1 and (bytes > bytes_max or costs > 4 * bytes_max) then return states, i - 1 end
@@ -50,8 +50,8 @@ local function deliveries_add(response, base, s, ids, bytes_max, has_details)
     local bytes, costs, orders, states = 0, 0, nil, nil
     for i, body in ipairs(call('HMGET', base .. ':msg', unpack(ids, 1, count))) do
         local id, state = ids[i], known and known[i]
-        local at, number, order, cost, size, priority, expires_at = header_read(body or '')
-        if state then number, order, cost, size, priority, expires_at = unpack(state) end
+        local at, number, order, cost, size, priority, expires_at, lead = header_read(body or '')
+        if state then number, order, cost, size, priority, expires_at, lead = unpack(state) end
         if state == false or not number or (has_details and number < 2 ^ 34) then -- see CLOCK_MIN
             return nil
         end
@@ -63,13 +63,14 @@ local function deliveries_add(response, base, s, ids, bytes_max, has_details)
             orders = with_pair(orders, text(order), id)
         end
         if state or has_details then
-            states = with_pair(states, id, format('F--- %.0f %s %d %s 1 1 0 %d %d 0 0 0 ', number,
-                text(order), priority, text(expires_at), cost, size) ..
+            states = with_pair(states, id, format('F--- %s %s %d %s 1 1 0 %d %d 0 0 0 ',
+                number_text(number, lead), text(order), priority, text(expires_at), cost, size) ..
                 (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
         end
         if at then body = body:sub(at) end
         response[RK_TAKEN_END + i] = not has_details and {id, 1, priority, '', body} or
-            {id, 1, priority, '', body, '', 'F', math.min(number + 1577836800000, now), 0, now, 1}
+            {id, 1, priority, '', body, '', 'F', math.min(number - lead + 1577836800000, now), 0,
+                now, 1}
     end
     return count, orders, states
 end

@@ -6,29 +6,26 @@ local WATERMARK_MS = 7 * 86400000
 -- The watermark key of each message, and key -> the highest seq. A purge also raises the
 -- watermark of stream 0, which applies to all streams of its source.
 local function marks_load()
-    local keys, distinct, marks = {}, {}, {}
+    local function seq_of(key)
+        local value = tables().get(KEYS[RK_KEYS_TOPIC], 'mark', key) or ''
+        local seq, expires_at = value:match('^(%d+) until=(%d+)$')
+        return seq and now < expires_at + 0 and seq + 0 or 0
+    end
+    local keys, marks = {}, {}
     for at = RK_ENTER_END, #ARGV - 1, RK_ORIGIN_END do
         local source = ARGV[at + RK_ORIGIN_SOURCE]
-        local key = KEYS[RK_KEYS_TOPIC] .. ':mark:' .. ARGV[at + RK_ORIGIN_STREAM] .. ':' .. source
-        if not marks[key] then
-            distinct[#distinct + 1], marks[key] = key, 0
-            distinct[#distinct + 1] = KEYS[RK_KEYS_TOPIC] .. ':mark:0:' .. source
-        end
+        local key = ARGV[at + RK_ORIGIN_STREAM] .. ':' .. source
+        marks[key] = marks[key] or math.max(seq_of(key), seq_of('0:' .. source))
         keys[#keys + 1] = key
-    end
-    for i, value in ipairs(call('MGET', unpack(distinct))) do
-        local key = distinct[i - (i - 1) % 2]
-        local seq, expires_at = (value or ''):match('^(%d+) until=(%d+)$')
-        if seq and now < expires_at + 0 then marks[key] = math.max(marks[key], seq + 0) end
     end
     return keys, marks
 end
 
 -- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
 local function marks_save(marks)
-    local suffix, ttl_ms = ' until=' .. text(now + WATERMARK_MS), keep_ms(WATERMARK_MS)
+    local base, suffix = KEYS[RK_KEYS_TOPIC], ' until=' .. text(now + WATERMARK_MS)
     for key, seq in pairs(marks) do
-        if seq ~= 0 then call('SET', key, text(seq) .. suffix, 'PX', ttl_ms) end
+        if seq ~= 0 then tables().set(ARGV, base, 'mark', key, text(seq) .. suffix, WATERMARK_MS) end
     end
 end
 
@@ -64,7 +61,7 @@ local function deliver_plain(topic)
             repeats[at] = true
         end
     end
-    begin(count > 0 and topic.bytes >= SMALL_BYTES) -- see allowed_when_full
+    begin()
     if count > 0 then
         local summary = {
             [RK_SUMMARY_LAST] = topic.last, [RK_SUMMARY_ORDER] = topic.order,
@@ -82,10 +79,12 @@ local function deliver_plain(topic)
     return {RK_OK, now_us, 0, #keys}
 end
 
+local is_full = lacks_memory()
+
 do
     local topic = topic_read(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     if topic.is_absent and topic.history == '' and ARGV[RK_MADE_NUMBER] == '' then
         return {RK_NEEDS_LISTING, now_us, 0}
     end
-    if are_plain() and is_plain(topic) then return finish(deliver_plain(topic)) end
+    if not is_full and are_plain() and is_plain(topic) then return finish(deliver_plain(topic)) end
 end

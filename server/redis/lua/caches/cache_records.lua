@@ -1,0 +1,48 @@
+-- Precedes the scripts of cache writes: the idempotency record of the request. KEYS start with the
+-- entry, and end with `<entry>:request:<client>/<seq>`.
+--
+-- A client that confirms its responses has its records trimmed, as in a topic. Any other record is
+-- an item of the table `request`.
+--
+-- The whitespace in a record identifies its operation: a tab for put, a space for add, LF for delete
+-- and CR for touch. tonumber ignores it, so older nodes read these records.
+local request, request_name, records
+
+-- keep: the TTL of the record in ms, or '0' without a request ID. first: first_unanswered, or empty
+-- before format 3. Returns the record of an earlier attempt, and whether it is confirmed.
+local function recall(keep, first)
+    if keep == '0' then return nil end
+    request_name = KEYS[#KEYS]:sub(#KEYS[1] + #':request:' + 1)
+    local client, seq = request_name:match('^(.*)/(%d+)$')
+    request = {
+        [RK_ARG_OP] = '', [RK_ARG_PREFIX] = tonumber(first) and 'tpw' or '', [RK_ARG_SEQ] = seq,
+        [RK_ARG_CLIENT] = client, [RK_ARG_FIRST_UNANSWERED] = tonumber(first) or 0,
+        [RK_ARG_KEEP_MS] = keep, is_cache = true,
+    }
+    local known = tables().get(KEYS[1], 'request', request_name)
+    if known then return known end
+    known, records = record_find(request, KEYS[1])
+    if request[RK_ARG_FIRST_UNANSWERED] == 0 or known == RK_EBUSY then records = nil end
+    return type(known) == 'string' and cmsgpack.unpack(known), known == RK_EGONE
+end
+
+-- Whether there is no memory for the record. One that replaces all of its client's needs none.
+local function lacks_record_room(must_check)
+    local replaces = records and records.kept and request[RK_ARG_SEQ] + 0 ==
+        request[RK_ARG_FIRST_UNANSWERED]
+    if not request or replaces or not lacks_headroom(must_check, RECORDS_SHARE) then return false end
+    -- Otherwise confirmed records could keep Redis full.
+    if records and records.kept then
+        call('DEL', KEYS[#KEYS]) -- a full Redis checks only the first write
+        record_store(request, records)
+    end
+    return true
+end
+
+local function remember(record)
+    if records then
+        record_store(request, records, record)
+    elseif request then
+        tables().set(request, KEYS[1], 'request', request_name, record, request[RK_ARG_KEEP_MS])
+    end
+end

@@ -1,0 +1,211 @@
+"""No sequence of requests takes Redis beyond 1.2 times maxmemory, and consumers can drain it."""
+import itertools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import Cluster, RpcError
+
+MAXMEMORY = 12 << 20
+HOUR = 3600000
+SLOW = pytest.mark.slow
+
+
+class Bounded:
+    """Sends requests to one node, and checks the memory of Redis after each."""
+
+    def __init__(self, redis: Any, rpc: Any) -> None:
+        self.redis, self.rpc, self.peak = redis, rpc, 0.0
+        self.clients = (f"client-{number:032}" for number in itertools.count())
+
+    def share(self) -> float:
+        info = self.redis("INFO", "memory")
+        used, limit = (int(info.split(f"\n{name}:")[1].split()[0])
+                       for name in ("used_memory", "maxmemory"))
+        self.peak = max(self.peak, used / limit)
+        assert self.peak <= 1.2, info
+        return used / limit
+
+    def many(self, method: str, requests: list[dict[str, Any]]) -> list[Any]:
+        """The responses, with None for a request that was rejected as full."""
+        responses = []
+        for number in [self.rpc.send(method, **fields) for fields in requests]:
+            try:
+                responses.append(self.rpc.wait(number))
+            except RpcError as error:
+                assert (error.code, error.problem["outcome"]) == ("full", "not_done")
+                responses.append(None)
+        self.share()
+        return responses
+
+    def __call__(self, method: str, **fields: Any) -> Any:
+        return self.many(method, [fields])[0]
+
+    def keyed(self, method: str, **fields: Any) -> list[Any]:
+        """Sends 100 requests that no later one confirms, as with an Idempotency-Key."""
+        return self.many(method, [{"client": next(self.clients), "seq": 1, **fields}
+                                  for _ in range(100)])
+
+    def fill(self, data: str = "x", **options: Any) -> int:
+        count = 0
+        while self("queue.publish", topic="t", messages=[{"data": data, **options}] * 100):
+            count += 100
+        return count
+
+    def batches(self, topic: str = "t", **options: Any) -> Iterator[list[str]]:
+        options = {"visibility_ms": HOUR, "max": 100, **options}
+        while messages := self("queue.consume", topic=topic, **options)["messages"]:
+            yield [message["id"] for message in messages]
+
+    def drain(self, count: int, *topics: str) -> None:
+        acked = []
+
+        def step() -> bool:
+            for topic in topics:
+                for ids in self.batches(topic):
+                    assert self("queue.ack", ids=ids)
+                    acked.extend(ids)
+            return len(acked) == count
+
+        wait_until(step, 180, "the topics drain")
+        wait_until(lambda: self("queue.publish", topic="t", data=1), 30, "a publish succeeds")
+
+
+@pytest.fixture
+def call() -> Iterator[Bounded]:
+    with (Redis(maxmemory=MAXMEMORY) as redis, redis.connect() as connection,
+          Cluster(1, ["--engine", "redis", "--redis-url", redis.url()]) as nodes,
+          nodes.wait_ready()["n1"].connect() as rpc):
+        wait_until(lambda: redis("HGET", "rukun:meta", "format") not in (None, "1"))
+        bounded = Bounded(connection, rpc)
+        yield bounded
+        print(f"peak: {bounded.peak:.2f} times maxmemory")
+
+
+def delay(call: Bounded) -> None:
+    batches = []
+    for ids in call.batches():
+        call("queue.nack", ids=ids, delay_ms=HOUR, reason="r" * 200)
+        batches.append(ids)
+    for ids in batches:
+        call("queue.redrive", topic="t", ids=ids)
+
+
+def bury(call: Bounded) -> None:
+    for ids in call.batches(details=True):
+        call("queue.nack", ids=ids, dead=True)
+
+
+def hold(call: Bounded) -> None:
+    for _ in range(3):
+        for ids in list(call.batches(consumer="c" * 200, details=True)):
+            call("queue.progress", id=ids[0], value="p" * 300)
+            call("queue.nack", ids=ids, delay_ms=0)
+
+
+def time_out(call: Bounded) -> None:
+    call("queue.configure", topic="t", deliveries_max=1)
+    wait_until(lambda: not list(call.batches(visibility_ms=100)) and
+               call("queue.info", topic="t")["in_flight"] == 0, 120)
+
+
+def keep_jobs_later(call: Bounded) -> None:
+    call("queue.configure", topic="t", keep_ms=HOUR)
+    hold(call)
+
+
+@pytest.mark.parametrize("fail, settings, options", [
+    pytest.param(delay, {}, {}, marks=pytest.mark.full),
+    *(pytest.param(*row, marks=SLOW) for row in [
+        (bury, {}, {}), (hold, {}, {}), (time_out, {}, {}), (keep_jobs_later, {}, {}),
+        (hold, {}, {"ttl_ms": HOUR}), (hold, {}, {"tenant": "a"}), (hold, {"keep_ms": HOUR}, {}),
+        (bury, {"dead_topic": "letters"}, {}), (time_out, {"dead_topic": "letters"}, {})])])
+def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded], None],
+                                         settings: dict[str, Any], options: dict[str, Any]) -> None:
+    call("queue.configure", topic="t", deliveries_max=9, **settings)
+    count = call.fill(**options)
+    fail(call)
+    call.drain(count, "t", "t/dead", "letters")
+    assert not call.redis("KEYS", "*:reserve")
+
+
+@SLOW
+def test_many_small_topics_fail(call: Bounded) -> None:
+    topics = list(itertools.takewhile(
+        lambda topic: call("queue.publish", topic=topic, messages=[{"data": 1}] * 15),
+        map(str, itertools.count())))
+    for topic in topics:
+        for ids in call.batches(topic):
+            call("queue.nack", ids=ids, dead=True)
+    call.drain(15 * len(topics), *(f"{topic}/dead" for topic in topics))
+
+
+@SLOW
+def test_subscribers_do_not_multiply_a_full_redis(call: Bounded) -> None:
+    """Batches of the relay have 1 MiB, so their buffers need a larger Redis."""
+    call.redis("CONFIG", "SET", "maxmemory", "32mb")
+    call.redis("SETRANGE", "other data", 22 << 20, "x")
+    topics = [f"subscriber-{number}" for number in range(20)]
+    for topic in topics:
+        call("queue.configure", topic=topic, messages_max=1)
+        call("queue.subscribe", topic="t", to=topic)
+    count = 0
+    while call("queue.publish", topic="t", data="x" * 20000):
+        count += 1
+    for topic in topics:
+        call("queue.configure", topic=topic, messages_max=0)
+    call.drain(count * len(topics), *topics)
+
+
+@pytest.mark.parametrize("method, fields", [
+    pytest.param("queue.resume", {"topic": "t"}, marks=SLOW),
+    pytest.param("queue.purge", {"topic": "absent"}, marks=SLOW),
+    pytest.param("cache.delete", {"key": "absent"}, marks=SLOW),
+    pytest.param("cache.touch", {"key": "k", "ttl_ms": HOUR}, marks=SLOW)])
+def test_requests_that_a_full_redis_accepts(call: Bounded, method: str,
+                                            fields: dict[str, Any]) -> None:
+    call("cache.put", key="k", value=1)
+    count = call.fill("x" * 2000)
+    for _ in range(200):
+        assert all(call.keyed(method, **fields))
+    call.drain(count, "t")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("what", ["records", "fill tokens", "fences"])
+def test_caches_leave_memory_to_queues(call: Bounded, what: str) -> None:
+    call("cache.put", key="k", value=1)
+    call.redis("SETRANGE", "other data", 6 << 20, "x")
+    while call.share() < 0.88:
+        call.redis("SETRANGE", next(call.clients), 60000, "x")
+    for _ in range(40):
+        names = [name * 5 for name in itertools.islice(call.clients, 100)]
+        if what == "records":
+            call.keyed("cache.add", key="k", delta=1)
+            call.keyed("cache.add", key="k", delta=1)
+        elif what == "fences":
+            call.many("cache.put", [{"key": "k", "value": 1, "fence": 1, "fence_name": name}
+                                    for name in names])
+        else:
+            call.many("cache.get", [{"key": name, "fill_ms": 1000} for name in names])
+    assert call.share() < 0.95
+    assert call("queue.publish", topic="t", data="x" * 5000)
+
+
+@pytest.mark.parametrize("window", [0, 5, 40])
+def test_confirmations_trim_cache_records(call: Bounded, window: int) -> None:
+    def add(seq: int) -> dict[str, Any]:
+        return {"key": "k", "delta": 1, "client": "a:{c}/1", "seq": seq,
+                "first_unanswered": max(seq - window, 1)}
+
+    for seq in range(1, 501):
+        call.rpc.call("cache.add", **add(seq))
+    keys = call.redis("KEYS", "cache:{k}*")
+    assert sum(call.redis("MEMORY", "USAGE", key) for key in keys) < 5000
+    for seq in 500 - window, 500:
+        assert call("cache.add", **add(seq))["value"] == seq
+    with pytest.raises(RpcError) as late:
+        call.rpc.call("cache.add", **add(499 - window))
+    assert late.value.code == "gone"
+    assert call("cache.get", key="k")["value"] == 500
