@@ -36,6 +36,7 @@ class Applications:
         self.fences = []
         self.cached = {}
         self.steps = collections.Counter()
+        self.longest = collections.defaultdict(float)  # seconds of a call with its retries
         self.retried, self.failures = [], []
         self.is_stopping, self.is_drained = threading.Event(), threading.Event()
         self.writers = [self._start(self._produce, self.is_stopping, topics[0::2]),
@@ -60,9 +61,13 @@ class Applications:
         return thread
 
     def _retry(self, call, *args, **options):
+        began = time.monotonic()
         while True:
             try:
-                return call(*args, **options)
+                result = call(*args, **options)
+                name = call.__name__
+                self.longest[name] = max(self.longest[name], time.monotonic() - began)
+                return result
             except (rukun.Unavailable, rukun.OutcomeUnknown) as error:
                 self.retried.append(error)
                 if self.is_drained.is_set():
@@ -214,6 +219,39 @@ def test_grow_to_six_masters_and_shrink_under_load(stack, tmp_path, first_count)
     applications.make_progress()
     applications.finish()
     assert sum(map(topic_count, redis.servers)) == len(topics)
+
+
+@pytest.mark.slow
+def test_a_full_rebalance_from_three_masters_to_four(stack, tmp_path):
+    """A quarter of all slots moves, one of them with 20,000 publish IDs and finished jobs."""
+    redis = stack.enter_context(Cluster(layout=Cluster.even_layout(3), node_timeout_ms=15000,
+                                        maxmemory="1gb"))
+    new, nodes = stack.enter_context(redis.spare()), start_nodes(stack, redis, 3, tmp_path)
+    topics = [f"topic-{n}" for n in range(40)]
+    busy = min(topics, key=redis.slot)  # each master gives its first slots away
+    rpc = stack.enter_context(nodes.wait_ready()["n1"].connect())
+    wait_until(lambda: redis.owner(redis.slot("rukun:meta"))("HGET", "rukun:meta", "format") == "3")
+    rpc.call("queue.configure", topic=busy, keep_ms=3600000, dedup_ms=3600000)
+    for batch in range(20):
+        messages = [{"data": 0, "publish_id": f"{batch}.{n}"} for n in range(1000)]
+        ids = rpc.call("queue.publish", topic=busy, messages=messages)["ids"]
+        taken = rpc.call("queue.consume", topic=busy, max=1000)["messages"]
+        rpc.call("queue.ack", ids=[message["id"] for message in taken], value="result")
+    applications = start_applications(stack, nodes, topics)
+
+    redis.add_master(new)
+    applications.longest.clear()
+    began = time.monotonic()
+    redis.rebalance()
+    print(f"the rebalance took {time.monotonic() - began:.0f} s")
+    applications.make_progress()
+    applications.finish()
+    print("longest stalls in ms:",
+          {name: round(1000 * seconds) for name, seconds in applications.longest.items()})
+    assert all(abs(slot_count(redis, server) - 4096) <= 2 for server in redis.servers)
+    assert 0 < new("CLUSTER", "COUNTKEYSINSLOT", redis.slot(busy)) < 120
+    assert rpc.call("queue.publish", topic=busy, messages=messages)["ids"] == ids
+    assert rpc.call("queue.job", id=ids[0])["result"] == "result"
 
 
 @pytest.mark.slow
