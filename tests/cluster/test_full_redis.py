@@ -137,4 +137,6 @@ def test_service_returns(nodes, masters, how):
                        for i in range(10))
 
         wait_until(has_full_service, 30, "every write is accepted")
-        assert all(pipeline.publish() for pipeline in pipelines)
+        # Results can leave less than a payload free, until the next check of their topic.
+        for pipeline in pipelines:
+            wait_until(pipeline.publish, 30, "a large publish is accepted")
