@@ -31,8 +31,8 @@ class Outboxes(Topics):
         self.run("watch", topic, token)
         return token
 
-    def seqs(self, topic, to, confirm=0):
-        return self.run("outbox_read", topic, to, 0, 1000, 1 << 20, confirm)[::2]
+    def seqs(self, topic, to):
+        return self.run("outbox_read", topic, to, 0, 1000, 1 << 20)[::2]
 
     def deliver(self, topic, *seqs, is_dead=0, stream=HISTORY, objects_max="", **fields):
         origins = [("source", stream, seq, is_dead) for seq in seqs]
@@ -193,7 +193,7 @@ def test_a_topic_is_never_marked_without_being_on_the_list(topics):
     assert topics.publish("t", BODY) is not None
 
 
-def test_repeats_and_reads_write_so_that_wait_covers_them(topics):
+def test_a_read_writes_nothing_and_a_repeat_renews_its_watermark(topics):
     def changes():
         info = topics.redis("INFO", "persistence").decode()
         return int(info.split("rdb_changes_since_last_save:")[1].split()[0])
@@ -203,8 +203,6 @@ def test_repeats_and_reads_write_so_that_wait_covers_them(topics):
     assert topics.deliver("t", 5) == 1
     before = changes()
     assert len(topics.seqs("t", "a")) == 1 and changes() == before
-    assert len(topics.seqs("t", "a", confirm=1)) == 1 and changes() > before
-    before = changes()
     assert topics.deliver("t", 5) == 1 and changes() > before
     assert topics.info("t")["published"] == 1
 
@@ -223,7 +221,7 @@ def test_a_full_redis_lets_the_relay_feed_consumers(topics):
     assert topics.settle("ack", "a", topics.take("a")) == 0
     assert topics.deliver("a", 2) == 1
     assert topics.deliver("a", 3, is_dead=1) == 1
-    assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0, 0]
+    assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a")[0]) == [0, 0]
     assert topics.info("a")["published"] == 4
 
 

@@ -50,12 +50,6 @@ function relay.outbox_read(topic)
         if bytes > bytes_max then break end
         count, bytes = count + 1, bytes + ref.size
     end
-    -- An entry that a failover can still undo must not leave: its seq could be used again.
-    -- WAIT covers it only if this script writes.
-    if ARGV[RK_LANE_WAITS] == '1' then
-        begin()
-        call('HINCRBY', topic.base .. ':info', 'reads', 1)
-    end
     local answer = answer_of()
     local entries = call('HMGET', topic.base .. ':outbox:entries', unpack(seqs, 1, count))
     for i, entry in ipairs(entries) do

@@ -149,7 +149,6 @@ void rk_outbox_read_start(struct rk_ask *call)
     rk_args_number(&args, RK_LANE_LIMIT,
                    request->limit != 0 ? request->limit : RK_BATCH_MAX);
     rk_args_number(&args, RK_LANE_BYTES, RK_OUTBOX_READ_MAX);
-    rk_args_number(&args, RK_LANE_WAITS, call->store->wait != 0);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, entries_read);
 }
 

@@ -21,7 +21,6 @@ local function marks_load()
     return keys, marks
 end
 
--- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
 local function marks_save(marks)
     local base, suffix = KEYS[RK_KEYS_TOPIC], ' until=' .. text(now + WATERMARK_MS)
     for key, seq in pairs(marks) do
