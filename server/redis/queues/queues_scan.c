@@ -193,7 +193,8 @@ static bool is_due(const struct rk_store *store, uint64_t now)
     const struct rk_scan *scan = &store->queues->scan;
     if (has_waiters(scan)) return true;
     if (now < scan->next_ms + IDLE_REST_MS) return false;
-    return scan->is_wanted ||
+    /* A node that starts may have bypassed the index just before it stopped. */
+    return scan->is_wanted || scan->began_ms == 0 ||
            rk_redis_is_missing(store->redis, store->queues->topics_keys[0]) ||
            (now >= scan->routine_ms && store->io.leads(store->io.context, 0));
 }
