@@ -13,7 +13,8 @@
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 14,      /* the newest behaviour that this build knows */
+    RK_MACHINE_VERSION = 15,      /* the newest behaviour that this build knows */
+    RK_TABLES_VERSION = 15,       /* the Redis engine may store tables and reserves */
     RK_PACKED_VERSION = 14,       /* the Redis engine may store its packed format */
     RK_WORKERS_VERSION = 13,      /* snooze, jobs that run alone, and api/dead_letter.h */
     RK_RECOVERY_VERSION = 12,     /* the calendar offset, and recovery from lost pages */
@@ -129,6 +130,11 @@ uint64_t rk_machine_object_count(const struct rk_machine *machine);
  * visibility) begins again at `now`, as it is written down: of long ones a leader
  * notes now and then how much is over (RK_OP_ELAPSED). Absolute times stay. */
 void rk_machine_lead(struct rk_machine *machine, uint64_t now);
+/* The shortest duration of which a leader records the elapsed part. */
+enum { RK_ELAPSED_FROM_MS = 120000 };
+/* Holders could not renew for `by_ms`, so sessions and leases expire that much later, but
+ * no later than after a renewal at `now`. Visits every timer. */
+void rk_machine_postpone_leases(struct rk_machine *machine, uint64_t now, uint64_t by_ms);
 /* When rk_machine_due may have something to say; UINT64_MAX if never. */
 uint64_t rk_machine_next_due(const struct rk_machine *machine);
 /* Appends to out one encoded request with up to max timers and returns how many: RK_OP_DUE

@@ -187,6 +187,7 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
                               call->request.op == RK_OP_CACHE_TOUCH,
                 .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
                 .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
+                .reply_size = (uint32_t)part->withheld_size,
                 .wait_replicas = is_write ? caches->wait : 0},
     };
     part->asked_ms = now;
@@ -296,6 +297,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
         call->request.contains.size != request->contains.size)
         return RK_ENOMEM;
     call->seq = request->seq;
+    call->request.first_unanswered = request->first_unanswered;
     call->request.traffic = request->traffic;
     uint32_t count = call->request.keys.count != 0 ? call->request.keys.count : 1;
     call->parts = rk_arena_calloc(&call->arena, count, sizeof(*call->parts));
@@ -317,7 +319,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
 static bool is_ready(const struct rk_cache_call *call)
 {
     enum rk_op op = call->request.op;
-    if (call->caches->history == 0) return false;
+    if (!call->caches->is_verified) return false;
     return call->caches->has_settings || (op != RK_OP_CACHE_PUT && op != RK_OP_CACHE_ADD);
 }
 
@@ -398,8 +400,9 @@ void rk_redis_caches_drop(struct rk_redis_caches *caches, uint64_t number)
 
 void rk_redis_caches_history(struct rk_redis_caches *caches, uint64_t history)
 {
-    if (history == caches->history) return;
-    caches->history = history;
+    if (history == (caches->is_verified ? caches->history : 0)) return;
+    caches->is_verified = history != 0;
+    if (caches->is_verified) caches->history = history;
     rk_redis_caches_reset(caches);
     rk_caches_start_ready(caches);
 }

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/heap.h"
 #include "redis/caches/caches.h"
+#include "redis/client/mirror.h"
 
 enum { RK_CACHES_WAITING = 256 /* lists of waiting calls, by hash of the key */ };
 
@@ -159,7 +160,8 @@ struct rk_redis_caches {
     char *prefix;
     uint32_t wait;
     uint64_t get_bytes;
-    uint64_t history;
+    uint64_t history; /* stays while is_verified is false, for the calls in flight */
+    bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting;
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
@@ -174,7 +176,7 @@ struct rk_redis_caches {
     uint32_t free_count;
     uint32_t filling;
     struct rk_map settings;
-    uint64_t settings_id; /* the command that reads them; 0: none */
+    struct rk_redis_mirror settings_mirror;
     uint64_t settings_ms; /* when they are read next */
     bool has_settings;
     bool is_live;
@@ -223,6 +225,9 @@ struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t
 /* How long Redis keeps an answer, in ms; 0: the call has no id under which it could come
  * again. Its client may ask with another deadline than before, or another client for it. */
 uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call);
+/* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
+ * caches->keys[0] must be the key of the entry. */
+struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call);
 /* The beginning of an invalidation, up to its version, into caches->text. */
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
                                   struct rk_slice key);

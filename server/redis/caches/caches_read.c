@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Redis buffers a whole pipeline's replies and serves nobody else meanwhile. So a get of
- * several keys asks for about this many bytes at a time: first the small values and the
+/* Redis buffers a whole pipeline's replies and serves nobody else meanwhile. So a get
+ * asks for about this many bytes at a time: first the small values and the
  * sizes of the others, then those in rounds. */
 enum { ROUND_BYTES = 8 << 20 };
 
@@ -68,7 +68,7 @@ static bool may_copy(const struct rk_redis_caches *caches, const struct rk_reque
 {
     const struct rk_position *position = &request->position;
     *after_us = 0;
-    if (!caches->is_live || caches->history == 0) return false;
+    if (!caches->is_live || !caches->is_verified) return false;
     if (request->consistency == RK_CONSISTENCY_LOCAL) return true;
     if (request->consistency == RK_CONSISTENCY_LINEARIZABLE) return false;
     if (position->history != caches->history) return false;
@@ -213,7 +213,7 @@ static void on_read(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-/* A value above size_max is withheld; 0: none is. */
+/* A value above size_max is withheld. */
 static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
 {
     struct rk_cache_call *call = part->call;
@@ -222,21 +222,22 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     char fill[24], most[24], token[24];
     uint64_t fill_ms = call->request.is_bulk ? 0 : call->request.fill_ms;
     int size = snprintf(fill, sizeof(fill), "%llu", (unsigned long long)fill_ms);
-    struct rk_slice args[5] = {rk_slice_of(fill, (size_t)size)};
+    struct rk_slice args[6] = {rk_slice_of(fill, (size_t)size)};
     size = snprintf(most, sizeof(most), "%" PRIu64, size_max);
     args[1] = rk_slice_of(most, (size_t)size);
-    uint32_t count = 2;
+    uint32_t count = 3;
     uint64_t time_us;
     if (!call->request.is_bulk && RK_HAS(&call->request, FILL_TOKEN) &&
         rk_cache_token_time(call, &time_us)) {
         size = snprintf(token, sizeof(token), "%llu", (unsigned long long)time_us);
-        args[2] = rk_slice_of(token, (size_t)size);
-        args[3] = rk_slice_of_string(caches->channel);
-        args[4] = rk_caches_message(caches, cache, part->key);
-        count = 5;
+        args[3] = rk_slice_of(token, (size_t)size);
+        args[4] = rk_slice_of_string(caches->channel);
+        args[5] = rk_caches_message(caches, cache, part->key);
+        count = 6;
     }
     (void)rk_caches_key(caches, 0, cache, part->key, "");
     (void)rk_caches_key(caches, 1, cache, part->key, ":fill");
+    args[2] = fill_ms != 0 ? rk_cache_check_flag(call) : RK_SLICE_EMPTY;
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
     return rk_cache_part_eval(part, &caches->get, 2, args, count, on_read);
 }
@@ -245,7 +246,8 @@ void rk_cache_read_start(struct rk_cache_call *call)
 {
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    uint64_t size_max = call->part_count > 1 ? ROUND_BYTES / call->part_count : 0;
+    uint64_t size_max = ROUND_BYTES / call->part_count;
+    if (size_max > RK_REDIS_REPLY_SMALL) size_max = RK_REDIS_REPLY_SMALL;
     for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++) {
         struct rk_cache_part *part = &call->parts[i];
         struct rk_entry_out *entry = &call->entries[i];
@@ -271,9 +273,9 @@ static bool withheld_ask(struct rk_cache_call *call)
         struct rk_cache_part *part = &call->parts[i];
         uint64_t size = part->withheld_size;
         if (size == 0) continue;
-        part->withheld_size = 0;
         asked += size;
         is_ok = part_ask(part, 2 * size); /* it may have been replaced meanwhile */
+        part->withheld_size = 0;
     }
     rk_cache_call_check(call);
     return true;
@@ -309,7 +311,7 @@ void rk_cache_read_wake(struct rk_cache_call *call)
     rk_heap_remove(&caches->timers, &call->timer);
     call->is_filling = false;
     caches->filling--;
-    (void)part_ask(&call->parts[0], 0);
+    (void)part_ask(&call->parts[0], RK_REDIS_REPLY_SMALL);
     rk_cache_call_check(call);
 }
 

@@ -10,6 +10,8 @@ enum {
     PAUSE_MAX_US = SECOND_US / 2,
     REDIRECTS_AT_ONCE = 5, /* in a row; then with pauses */
     ATTEMPTS_COUNTED = 16,
+    WAITING_SMALL = 2 << 10,
+    WAITING_BYTES_MAX = 4 << 20,
 };
 
 static void count_end(struct rk_redis *redis, enum rk_status status)
@@ -70,9 +72,21 @@ struct rk_redis_link *rk_redis_aim(struct rk_redis *redis, const struct rk_redis
     return NULL;
 }
 
+/* The commands for a missing shard must leave space for the others. Large requests also
+ * count against the node's connection buffers while they wait. */
+static bool may_wait(const struct rk_redis *redis, const struct rk_redis_call *call)
+{
+    return !call->is_optional && redis->stats.pending < RK_REDIS_PENDING_MAX / 2 &&
+           (call->bytes.size < WAITING_SMALL || redis->pending_bytes < WAITING_BYTES_MAX);
+}
+
 void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call)
 {
     struct rk_redis_link *link = rk_redis_aim(redis, call);
+    if (rk_redis_link_is_lost(redis, link) && !may_wait(redis, call)) {
+        call->deadline_us = rk_redis_now();
+        rk_redis_wake_at(redis, &call->timer, call->deadline_us);
+    }
     if (link != NULL) {
         rk_redis_link_give(link, call);
         return;
@@ -167,13 +181,21 @@ static void answer_error(struct rk_redis_link *link, struct rk_redis_call *call,
     size_t size = text.size < sizeof(copy) - 1 ? text.size : sizeof(copy) - 1;
     if (size > 0) memcpy(copy, text.data, size);
     copy[size] = '\0';
+    /* Some proxies put ERR before the code. */
+    if (strncmp(copy, "CROSSSLOT", 9) == 0 || strncmp(copy, "ERR CROSSSLOT", 13) == 0)
+        (void)rk_redis_use_slots(redis);
     switch (rk_redis_judge(text, &status)) {
     case RK_REDIS_ANSWER: finish_text(redis, call, status, copy); return;
     case RK_REDIS_MOVED: redirect(link, call, text, RK_REDIS_MOVED); return;
     case RK_REDIS_ASK: redirect(link, call, text, RK_REDIS_ASK); return;
     case RK_REDIS_NOSCRIPT: bring_script(link, call, text); return;
     case RK_REDIS_AGAIN: break;
-    case RK_REDIS_REFRESH: rk_redis_ask_guide(redis); break;
+    case RK_REDIS_REFRESH:
+        rk_redis_ask_guide(redis);
+        link->is_cluster_down =
+            rk_redis_is_cluster(redis) && strstr(copy, "is down") != NULL;
+        if (link->is_cluster_down && call->is_optional) call->deadline_us = rk_redis_now();
+        break;
     case RK_REDIS_LEAVE:
         rk_redis_ask_guide(redis);
         note_text(call, text);
@@ -209,6 +231,7 @@ static void hold(struct rk_redis_link *link, struct rk_redis_call *call,
 void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
                      const struct redisReply *reply)
 {
+    if (call->slot != CALL_ANY_SLOT) link->is_cluster_down = false;
     if (reply->type == REDIS_REPLY_ERROR) {
         answer_error(link, call, rk_redis_text(reply));
     } else if (call->wait_replicas == 0) {
@@ -219,9 +242,8 @@ void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
 }
 
 void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          const struct redisReply *reply)
+                          int32_t replicas)
 {
-    int32_t replicas = reply->type == REDIS_REPLY_INTEGER ? (int32_t)reply->integer : -1;
     uint64_t number = wait->sent_number;
     while (!rk_list_is_empty(&link->held)) {
         struct rk_redis_call *call =

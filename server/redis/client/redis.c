@@ -108,6 +108,8 @@ void rk_redis_flush(struct rk_redis *redis)
 {
     struct rk_list dirty;
     rk_list_init(&dirty);
+    for (uint32_t i = 0; i < redis->node_count; i++)
+        if (!rk_list_is_empty(&redis->nodes[i]->large)) rk_redis_link_pump(redis->nodes[i]);
     while (!rk_list_is_empty(&redis->dirty)) {
         struct rk_list *first = rk_list_first(&redis->dirty);
         rk_list_remove(first);
@@ -277,8 +279,10 @@ static struct rk_redis_call *begin_call(struct rk_redis *redis,
     call->may_repeat = ask->may_repeat;
     call->is_bulk = ask->is_bulk;
     call->is_urgent = ask->is_urgent;
+    call->is_optional = ask->is_optional;
     call->wait_replicas = ask->wait_replicas;
     call->node = ask->node;
+    call->large_size = ask->reply_size > RK_REDIS_REPLY_SMALL ? ask->reply_size : 0;
     return call;
 }
 
@@ -286,7 +290,7 @@ static uint64_t launch(struct rk_redis *redis, struct rk_redis_call *call,
                        struct rk_slice key)
 {
     call->slot =
-        rk_redis_is_cluster(redis) && key.size > 0 ? rk_redis_slot(key) : CALL_ANY_SLOT;
+        rk_redis_has_slots(redis) && key.size > 0 ? rk_redis_slot(key) : CALL_ANY_SLOT;
     redis->stats.commands++;
     redis->stats.pending++;
     redis->pending_bytes += call->bytes.size;
@@ -364,7 +368,7 @@ static enum rk_status make_links(struct rk_redis *redis)
     if (redis->pubsub == NULL) return RK_ENOMEM;
     if (kind == RK_REDIS_CLUSTER) {
         redis->slots = rk_calloc(RK_REDIS_SLOTS, sizeof(struct rk_redis_link *));
-        if (redis->slots == NULL) return RK_ENOMEM;
+        if (redis->slots == NULL || !rk_redis_use_slots(redis)) return RK_ENOMEM;
     } else {
         redis->nodes[0] = rk_redis_link_new(redis, &rk_redis_master_role);
         if (redis->nodes[0] == NULL) return RK_ENOMEM;
@@ -453,6 +457,7 @@ void rk_redis_free(struct rk_redis *redis)
     if (redis->timer_event != NULL) event_free(redis->timer_event);
     rk_trust_free(redis->trust);
     rk_free(redis->slots);
+    rk_free(redis->tags);
     rk_free(redis->client_name);
     rk_free(redis);
 }

@@ -20,6 +20,7 @@ struct rk_redis; /* opaque */
 enum {
     RK_REDIS_COMMAND_MAX = 64 << 20, /* bytes of one command */
     RK_REDIS_REPLY_MAX = 64 << 20,   /* bytes of one reply; more closes the link */
+    RK_REDIS_REPLY_SMALL = 64 << 10, /* see rk_redis_ask.reply_size */
     RK_REDIS_ARGS_MAX = 1 << 20,
     RK_REDIS_PENDING_MAX = 1 << 17,         /* commands not yet answered */
     RK_REDIS_PENDING_BYTES_MAX = 256 << 20, /* of them together */
@@ -27,6 +28,7 @@ enum {
     RK_REDIS_NODES_MAX = 256, /* masters of a Cluster */
     RK_REDIS_SLOTS = 16384,
     RK_REDIS_TEXT_MAX = 256, /* of errors, with NUL */
+    RK_REDIS_OWN_KEY_SIZE = RK_REDIS_PREFIX_MAX + 48,
 };
 
 enum rk_redis_level { RK_REDIS_INFO, RK_REDIS_WARN, RK_REDIS_ERROR };
@@ -64,6 +66,9 @@ struct rk_redis_io {
      * again: rk_redis_master has it. After server for a new one, and before any command
      * leaves there. May be NULL. */
     void (*facts)(void *context);
+    /* Whether the caller can take large replies now. While it cannot, it calls
+     * rk_redis_flush regularly. Called within functions of this header. May be NULL. */
+    bool (*has_space)(void *context);
 };
 
 struct rk_redis_options {
@@ -110,10 +115,14 @@ struct rk_redis_ask {
     /* Harmless when done twice: after a lost connection it is sent again, and is unknown
      * only when the deadline passes. */
     bool may_repeat;
-    bool is_bulk;           /* until it is sent, commands without this flag overtake it */
-    bool is_urgent;         /* for a while, few bulk commands are sent ahead of others */
+    bool is_bulk;     /* until it is sent, commands without this flag overtake it */
+    bool is_urgent;   /* for a while, few bulk commands are sent ahead of others */
+    bool is_optional; /* it fails instead of waiting for a missing shard; see shards.h */
     uint32_t wait_replicas; /* WAIT for so many replicas before done, 0: none */
     uint32_t node;          /* 1 to rk_redis_node_count: that master instead of the key's */
+    /* The expected size of the reply. Above RK_REDIS_REPLY_SMALL, few such commands are in
+     * flight at a time, and later commands overtake those that wait. */
+    uint32_t reply_size;
 };
 
 struct rk_redis_command {
@@ -236,6 +245,9 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server);
 bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
+/* Whether the keys of a command must share a slot: in a Cluster, and once a server has
+ * returned CROSSSLOT, as a proxy for several shards does. */
+bool rk_redis_has_slots(const struct rk_redis *redis);
 /* Masters known: 1 unless a Cluster; 0 before its map is known. The numbering for
  * rk_redis_ask.node holds until the map changes. */
 uint32_t rk_redis_node_count(const struct rk_redis *redis);
@@ -248,6 +260,9 @@ const struct rk_redis_server *rk_redis_master(const struct rk_redis *redis,
  * a cursor of SCAN, what it had acknowledged. */
 uint64_t rk_redis_masters_seen(const struct rk_redis *redis);
 void rk_redis_stats(const struct rk_redis *redis, struct rk_redis_stats *out);
+
+/* The value in a reply of alternating names and values; empty if it has none. */
+struct rk_slice rk_redis_field(const struct redisReply *pairs, const char *name);
 
 /* The slot of a key in a Cluster: CRC16 (XMODEM) of what stands in the first {...} that is
  * not empty, or of all of it. */

@@ -48,15 +48,17 @@ enum call_kind {
     CALL_MEMORY, /* INFO memory, for headroom.c */
     CALL_FSYNC,
     CALL_ROLE,
-    CALL_NAME, /* the last of the greeting */
+    CALL_NAME,   /* the last of the greeting */
+    CALL_MARKER, /* the write before WAIT */
     CALL_WAIT,
     CALL_GUIDE,
+    CALL_SENTINELS,
 };
 
 enum call_place {
     CALL_IDLE,    /* in redis->idle */
     CALL_QUEUED,  /* in redis->queue: no link for it is known */
-    CALL_WAITING, /* in `waiting` of its lane of the link */
+    CALL_WAITING, /* in `waiting` of its lane of the link, or in link->large */
     CALL_SENT,    /* in link->sent */
     CALL_HELD,    /* in link->held: answered, WAIT is not */
     CALL_PAUSED,  /* in no list: its timer sends it again */
@@ -72,7 +74,7 @@ struct rk_redis_call {
     enum call_place place;
     bool is_over; /* done was called or is not wanted: only its answer is awaited */
     bool may_repeat;
-    bool is_bulk, is_urgent;
+    bool is_bulk, is_urgent, is_optional;
     bool is_open;   /* it was sent before, and how that ended is not known */
     bool is_asking; /* ASKING goes before it */
     bool has_text;  /* a script's: sent as EVAL */
@@ -81,13 +83,14 @@ struct rk_redis_call {
     uint32_t slot;
     uint32_t node;
     uint32_t wait_replicas;
+    uint32_t large_size; /* of the expected reply; 0 if it is small */
     uint32_t arg_count;
     uint32_t batch_reply_size; /* 0: it is never part of a batch */
     uint32_t batch_count;      /* of the first call of a batch: its calls, which follow in
                                   link->sent */
     size_t args_at;            /* in bytes, of a script: where its keys end */
     uint64_t deadline_us;
-    uint64_t sent_us;     /* or, while a bulk call waits at a link, since when */
+    uint64_t sent_us;     /* or, since when a bulk or large call waits */
     uint64_t sent_number; /* among all that the link sent */
     struct rk_redis_script *script;
     rk_redis_done *done;
@@ -106,6 +109,8 @@ enum link_state {
     LINK_GREETING,
     LINK_UP,
 };
+
+enum marker_result { MARKER_WRITTEN, MARKER_REDIRECTED, MARKER_REJECTED };
 
 struct link_role {
     const char *name;      /* for logs */
@@ -165,6 +170,10 @@ struct rk_redis_link {
     } batch; /* the last calls in `sent`; `out` has room for them, but not their bytes yet
               */
     struct rk_redis_lane normal, bulk;
+    struct rk_list
+        large; /* calls that have left their lane, and wait for large_size to fall */
+    size_t large_size;      /* the sum over the sent calls */
+    bool takes_newest;      /* of `large`, the last time */
     uint64_t urgent_us;     /* when the last urgent call was sent */
     uint64_t round_trip_us; /* the shortest on this connection; 0: none yet */
     uint64_t wait_us;       /* how long WAIT takes, as a moving average */
@@ -184,7 +193,9 @@ struct rk_redis_link {
     uint64_t pinged_us; /* while pushing: when PING left, 0: answered */
     uint64_t facts_us;  /* when its configuration is read again */
     struct rk_redis_headroom headroom;
-    uint32_t wait_most; /* asked for by commands since the last flush */
+    uint32_t wait_most;        /* asked for by commands since the last flush */
+    uint32_t wait_slot;        /* of the last of them */
+    enum marker_result marker; /* for the WAIT whose response is next */
     struct {
         const struct rk_redis_script *script;
         uint64_t number; /* of the EVAL that brought its text */
@@ -194,9 +205,18 @@ struct rk_redis_link {
     char
         run_before[sizeof(((struct rk_redis_server *)0)->run_id)]; /* when it was up last */
     bool is_replica;
+    bool is_cluster_down; /* its last response to a command with a key said so */
+    uint32_t own_slot;    /* its slot with the lowest tag; CALL_ANY_SLOT: none is known */
     char reason[RK_REDIS_TEXT_MAX];
     char logged[RK_REDIS_TEXT_MAX];
     uint64_t logged_us;
+};
+
+/* A Sentinel that the URL does not list. */
+struct rk_redis_sentinel {
+    char host[RK_REDIS_HOST_MAX + 1];
+    uint16_t port;
+    bool has_failed; /* the last connection to it */
 };
 
 struct rk_redis {
@@ -233,6 +253,10 @@ struct rk_redis {
     uint32_t guide_at;           /* which address is next */
     uint64_t guided_us;          /* the last answer */
     uint64_t guide_due_us;       /* when it asks again; 0: when told to */
+    struct rk_redis_sentinel sentinels[RK_REDIS_ADDRESSES_MAX];
+    uint32_t sentinel_count;
+    uint32_t guide_failures; /* since a Sentinel last named the master */
+    uint32_t *tags;          /* by slot, if rk_redis_has_slots; see rk_redis_slot_key */
 
     struct rk_list subscriptions;
     uint32_t subscription_count;
@@ -291,9 +315,9 @@ void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call);
 /* The reply to a user's call, which is out of link->sent. */
 void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
                      const struct redisReply *reply);
-/* The reply to WAIT: completes what was held for it. */
+/* Completes the calls that were held for that WAIT. */
 void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          const struct redisReply *reply);
+                          int32_t replicas);
 /* The connection on which it was sent is gone. */
 void rk_redis_lose(struct rk_redis *redis, struct rk_redis_call *call, const char *reason);
 /* Its timer: the end of a pause, or its deadline. */
@@ -324,6 +348,25 @@ bool rk_redis_link_shout(struct rk_redis_link *link, uint32_t arg_count,
                          const char *const args[]);
 /* "host:port" into out. */
 void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *link);
+
+/* shards.c: whether the link to a Cluster's master has failed and is not up again. NULL
+ * stands for a slot without a master. */
+bool rk_redis_link_is_lost(const struct rk_redis *redis, const struct rk_redis_link *link);
+
+/* wait.c */
+/* Sends one WAIT for all earlier commands. Without memory, link->wait_most stays set. */
+void rk_redis_wait_send(struct rk_redis_link *link);
+/* Takes the reply to CALL_MARKER or CALL_WAIT. */
+void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *call,
+                        const struct redisReply *reply);
+
+/* slot.c */
+/* Computes the tags. Returns false without memory. */
+bool rk_redis_use_slots(struct rk_redis *redis);
+/* "<prefix>rukun:{<tag>}:<name>", with the lowest number that hashes to the slot. */
+struct rk_slice rk_redis_slot_key(char out[RK_REDIS_OWN_KEY_SIZE],
+                                  const struct rk_redis *redis, uint32_t slot,
+                                  const char *name);
 
 /* lanes.c */
 /* Sends the call, or lets it wait here. */
@@ -391,6 +434,8 @@ void rk_redis_pubsub_move(struct rk_redis *redis, const char *reason);
 /* sentinel.c, cluster.c */
 extern const struct link_role rk_redis_sentinel_role;
 extern const struct link_role rk_redis_cluster_role;
+/* Takes the reply to CALL_SENTINELS. */
+void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply);
 /* Asks anew, soon: what is known seems to be wrong. Nothing for a single server. */
 void rk_redis_ask_guide(struct rk_redis *redis);
 /* The slot is on that server now; its link, NULL without memory or room. */

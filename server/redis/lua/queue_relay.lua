@@ -50,12 +50,6 @@ function relay.outbox_read(topic)
         if bytes > bytes_max then break end
         count, bytes = count + 1, bytes + ref.size
     end
-    -- An entry that a failover can still undo must not leave: its seq could be used again.
-    -- WAIT covers it only if this script writes.
-    if ARGV[RK_LANE_WAITS] == '1' then
-        begin()
-        call('HINCRBY', topic.base .. ':info', 'reads', 1)
-    end
     local answer = answer_of()
     local entries = call('HMGET', topic.base .. ':outbox:entries', unpack(seqs, 1, count))
     for i, entry in ipairs(entries) do
@@ -78,10 +72,11 @@ end
 function relay.watermark(topic)
     begin()
     for _, stream in ipairs({'0', ARGV[RK_MARK_HISTORY]}) do
-        local key = topic.base .. ':mark:' .. stream .. ':' .. ARGV[RK_MARK_SOURCE]
-        local seq = math.max(ARGV[RK_MARK_SEQ] + 0, (call('GET', key) or '0'):match('^%d+') + 0)
-        call('SET', key, text(seq) .. ' until=' .. text(now + WATERMARK_MS), 'PX',
-            keep_ms(WATERMARK_MS))
+        local name = stream .. ':' .. ARGV[RK_MARK_SOURCE]
+        local known = tables().get(topic.base, 'mark', name) or '0'
+        local seq = math.max(ARGV[RK_MARK_SEQ] + 0, known:match('^%d+') + 0)
+        tables().set(ARGV, topic.base, 'mark', name,
+            text(seq) .. ' until=' .. text(now + WATERMARK_MS), WATERMARK_MS)
     end
     return answer_of()
 end

@@ -113,7 +113,7 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
         return;
     }
     if (other != NULL) keys[count++] = other->key;
-    if (call->listed != 0 && !rk_redis_is_cluster(call->store->redis)) {
+    if (call->listed != 0 && !rk_redis_has_slots(call->store->redis)) {
         keys[count++] = call->store->queues->topics_keys[0];
         keys[count++] = rk_buf_slice(&call->store->meta_key);
     }
@@ -121,45 +121,6 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
         send_batched(args, call, keys, count, answered);
     else
         rk_ask_eval(call, script, keys, count, args->items, args->count, answered);
-}
-
-/* --- the list of topics ------------------------------------------------------------ */
-
-void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answered)
-{
-    struct rk_store *store = call->store;
-    rk_arena_reset(&store->args);
-    /* A full Redis must list the relay's destination, and a dead-letter queue that exists
-     * already: see rk_topic_announce. */
-    enum rk_op op = call->request.op;
-    struct rk_slice args[] = {
-        [RK_INDEX_OP] = RK_SLICE_LITERAL("add"),
-        [RK_NAMED_TOPIC] = name,
-        [RK_NAMED_NUMBER] = rk_store_text(store, RK_STORE_TOPICS_MAX),
-        [RK_NAMED_FORCE] = rk_slice_of("1", op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_NAMED_END,
-                answered);
-}
-
-void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
-                   uint32_t limit, rk_ask_heard *answered)
-{
-    struct rk_store *store = call->store;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("page"),
-                              [RK_PAGE_PREFIX] = prefix,
-                              [RK_PAGE_AFTER] = after,
-                              [RK_PAGE_LIMIT] = rk_store_text(store, limit)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_PAGE_END,
-                answered);
-}
-
-uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply)
-{
-    if (reply->type == REDIS_REPLY_INTEGER && reply->integer > 0)
-        return (uint64_t)reply->integer;
-    rk_ask_fail(call, RK_ELIMIT, "topic", "%d topics exist already", RK_STORE_TOPICS_MAX);
-    return 0;
 }
 
 /* --- calls on one topic ------------------------------------------------------------ */
@@ -184,10 +145,9 @@ static struct rk_store_topic *made_topic(struct rk_ask *call)
         call->store, request->to.size != 0 ? request->to : rk_topic_base(request->topic));
 }
 
-static void listed(struct rk_ask *call, const struct redisReply *reply)
+static void listed(struct rk_ask *call, uint64_t number)
 {
-    call->listed = rk_topic_listed(call, reply);
-    if (call->listed == 0) return;
+    call->listed = number;
     struct rk_store_topic *topic = made_topic(call);
     if (topic != NULL) rk_topic_numbered(call->store, topic, call->listed);
     run(call);
@@ -352,6 +312,7 @@ static void peek(struct rk_ask *call)
     rk_args_number(&args, RK_PEEK_LIMIT, request->limit != 0 ? request->limit : 100);
     rk_args_number(&args, RK_PEEK_BYTES, RK_CONSUME_BYTES_MAX);
     rk_args_set(&args, RK_PEEK_STATE, rk_slice_of_string(states[request->state]));
+    call->reply_size = RK_CONSUME_BYTES_MAX;
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
@@ -455,6 +416,7 @@ void rk_queues_start(struct rk_ask *call)
 
 bool rk_queues_dropped(struct rk_ask *call)
 {
+    if (call->request.op == RK_OP_QUEUE_PEEK) return true;
     /* What was sent may be done: a consume gives back what it got then. */
     return call->redis_id == 0 && call->open_parts == 0 && call->step != RK_PUBLISH_HELD;
 }

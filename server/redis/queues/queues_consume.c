@@ -174,6 +174,7 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
             rk_message_read(store, line, true, false, &out->messages[out->message_count]);
         if (status != RK_OK) return status;
         out->message_count++;
+        call->topic->body_size = (uint32_t)rk_answer_text_at(line, RK_LINE_BODY).size;
     }
     return RK_OK;
 }
@@ -241,12 +242,18 @@ static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
 }
 
 /* One script handles a limited number of expired timers, and a message may be behind the
- * rest. A consume that cannot wait for it repeats the script for up to half of its
- * deadline. */
-static bool may_look_again(const struct rk_ask *call, uint64_t now)
+ * rest. An empty response would then be wrong, so the consume repeats the script. It stops
+ * early enough to report that it took nothing. */
+static void look_behind_timers(struct rk_ask *call, uint64_t now)
 {
-    return !call->is_dropped && call->wait_ms <= now &&
-           now < call->came_ms + (call->deadline_ms - call->came_ms) / 2;
+    if (now < call->deadline_ms - (call->deadline_ms - call->came_ms) / 8) {
+        look(call);
+        return;
+    }
+    rk_topic_look_by(call->store, call->topic, now);
+    rk_ask_fail(
+        call, RK_EUNAVAILABLE, NULL,
+        "the topic is still removing expired messages; retry, or raise deadline_ms");
 }
 
 static void looked(struct rk_ask *call, const struct redisReply *reply)
@@ -261,11 +268,12 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
         found(call, reply, rk_answer_number(reply, RK_TAKEN_LEFT));
         return;
     }
+    topic->body_size = 0;
     uint64_t now = rk_store_now();
     int64_t due =
         reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
-    if (due == 0 && may_look_again(call, now)) {
-        look(call);
+    if (due == 0 && !call->is_dropped) {
+        look_behind_timers(call, now);
         return;
     }
     if (call->is_dropped || call->wait_ms <= now) {
@@ -281,6 +289,22 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     /* A timer that ran out a moment ago is carried out by the next look. */
     if (due >= 0) look_by(store, topic, now + (uint64_t)due + 1);
     look_if_woken(store, topic);
+}
+
+/* A consume from several topics goes on without those on a missing shard. */
+static bool watch_skip(struct rk_ask *call)
+{
+    struct rk_store *store = call->store;
+    if (!rk_redis_is_missing(store->redis, call->topic->key) ||
+        rk_redis_outage(store->redis)[0] != '\0')
+        return false;
+    if (call->is_dropped || call->wait_ms <= rk_store_now()) {
+        watch_answer(call, 0, false);
+    } else {
+        park(call);
+        rk_topic_looked(call);
+    }
+    return true;
 }
 
 static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
@@ -317,6 +341,9 @@ static void look(struct rk_ask *call)
         rk_args_number(&args, RK_CONSUME_AWAIT_MS, RK_AWAIT_MS);
     char flags[3];
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
+    uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
+    call->reply_size = size < RK_CONSUME_BYTES_MAX ? (uint32_t)size : RK_CONSUME_BYTES_MAX;
+    if (is_watch(call)) call->fallback = watch_skip;
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

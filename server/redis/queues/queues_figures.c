@@ -320,7 +320,7 @@ void rk_figures_tick(struct rk_store *store, uint64_t now)
     if (now >= noting->next_ms && !is_busy(noting) &&
         (noting->count != 0 || !rk_list_is_empty(&noting->changed)))
         take_changed(store);
-    if (now >= kept->next_ms && !kept->is_asked && rk_redis_is_up(store->redis))
+    if (now >= kept->next_ms && !kept->is_asked && rk_index_is_connected(store))
         collect(store, now);
 }
 

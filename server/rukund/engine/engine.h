@@ -9,6 +9,7 @@
 #include "host/host.h"
 #include "rukund/config/config.h"
 #include "rukund/metrics/figures.h"
+#include "rukund/net/buffers.h"
 #include "rukund/net/reactor.h"
 #include "rukund/sys/log.h"
 
@@ -23,12 +24,20 @@ struct rk_engine {
     struct rk_reactor *reactor;
     struct rk_host *host;
     struct rk_random *random;
+    const struct rk_buffers *buffers;
     uint64_t memory_bound;
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
     /* An external store reports an outbox with entries in a group that this node leads. */
     void (*outbox_ready)(void *context, struct rk_slice topic, struct rk_slice to);
     void *context;
 };
+
+/* A part of an external store that does not serve. The texts are lent. */
+struct rk_missing_shard {
+    const char *address, *slots, *reason;
+    bool has_locks;
+};
+typedef void rk_missing_shard_visit(void *context, const struct rk_missing_shard *shard);
 
 struct rk_engine_ops {
     const char *name;
@@ -54,6 +63,8 @@ struct rk_engine_ops {
     /* Why the engine cannot serve although the nodes have a quorum, or "". */
     const char *(*reason)(struct rk_engine *engine);
     bool (*is_store_full)(struct rk_engine *engine);
+    void (*missing_shards)(struct rk_engine *engine, rk_missing_shard_visit *visit,
+                           void *context);
     void (*print_metrics)(struct rk_engine *engine, struct rk_buf *out);
     /* These replace rk_host_feed, rk_machine_index, rk_host_fresh_ask and
      * rk_host_fresh_seen for data groups. `feed` returns NULL if the store cannot report

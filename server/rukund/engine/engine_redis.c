@@ -10,7 +10,7 @@
 #include "redis/queues/store.h"
 #include "rukund/engine/lock_store.h"
 #include "rukund/engine/redis_events.h"
-#include "rukund/engine/redis_metrics.h"
+#include "rukund/engine/redis_health.h"
 #include "rukund/sys/problem.h"
 
 #include <stdio.h>
@@ -61,31 +61,14 @@ static void on_log(void *context, enum rk_redis_level level, const char *text)
 static void on_state(void *context, bool is_up)
 {
     struct rk_redis_engine *engine = context;
-    char text[512];
-    rk_redis_url_print(text, sizeof(text), &engine->url);
-    if (is_up)
-        rk_log_event(engine->base->log, RK_LOG_INFO, "connected to Redis",
-                     RK_LOG_TEXT("url", text));
-    else
-        rk_log_event(engine->base->log, RK_LOG_WARN,
-                     "Redis is unreachable; requests wait until it reconnects",
-                     RK_LOG_TEXT("url", text),
-                     RK_LOG_TEXT("reason", rk_redis_reason(engine->redis)));
+    rk_redis_log_state(engine->base->log, engine->redis, &engine->url, is_up);
 }
 
 /* A Redis that evicts would lose what was promised: refused, not warned of. */
 static void check_policy(struct rk_redis_engine *engine)
 {
     char why[sizeof(engine->policy)] = "";
-    for (uint32_t i = 1; i <= rk_redis_node_count(engine->redis) && why[0] == '\0'; i++) {
-        const struct rk_redis_server *server = rk_redis_master(engine->redis, i);
-        if (server != NULL && server->policy[0] != '\0' &&
-            strcmp(server->policy, "noeviction") != 0)
-            (void)snprintf(why, sizeof(why),
-                           "Redis at %s has maxmemory-policy %s, which can evict data; set "
-                           "it to noeviction",
-                           server->address, server->policy);
-    }
+    rk_redis_print_eviction(why, sizeof(why), engine->redis);
     /* A master that can not be asked now is taken for what it was. */
     if (why[0] == '\0' && !rk_redis_is_up(engine->redis)) return;
     if (strcmp(why, engine->policy) == 0) return;
@@ -102,6 +85,12 @@ static void on_facts(void *context)
     struct rk_redis_engine *engine = context;
     check_policy(engine);
     rk_store_check(engine->store);
+}
+
+static bool has_space(void *context)
+{
+    const struct rk_redis_engine *engine = context;
+    return rk_buffers_may_fetch(engine->base->buffers);
 }
 
 static void want_known(struct rk_redis_engine *engine);
@@ -327,6 +316,11 @@ static bool can_pack(void *context)
     return has_version(context, RK_PACKED_VERSION);
 }
 
+static bool has_tables(void *context)
+{
+    return has_version(context, RK_TABLES_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -382,24 +376,17 @@ static const char *reason(struct rk_engine *base)
 {
     struct rk_redis_engine *engine = base->state;
     const char *refusal = refusal_of(engine);
-    if (!rk_redis_is_up(engine->redis)) return rk_redis_reason(engine->redis);
+    const char *outage = rk_redis_outage(engine->redis);
+    if (outage[0] != '\0') return outage;
     if (refusal[0] != '\0') return refusal;
     return is_known(engine) ? ""
                             : "the node has not yet verified that the data in Redis "
                               "belongs to this cluster";
 }
 
-/* Whether any master rejects cache writes. */
 static bool is_store_full(struct rk_engine *base)
 {
-    struct rk_redis *redis = redis_of(base)->redis;
-    for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
-        const struct rk_redis_server *server = rk_redis_master(redis, i);
-        if (server != NULL && server->maxmemory != 0 &&
-            server->memory_used > rk_redis_cache_limit(server))
-            return true;
-    }
-    return false;
+    return rk_redis_is_full(redis_of(base)->redis);
 }
 
 static enum rk_status open_caches(struct rk_redis_engine *engine)
@@ -417,7 +404,7 @@ static enum rk_status open_caches(struct rk_redis_engine *engine)
         .get_bytes = base->memory_bound / 4,
         .wait = engine->url.wait,
         .io = {engine, on_reply, group_of, leads_first, on_log, on_changed, on_marked,
-               on_hears},
+               on_hears, has_tables},
     };
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);
     engine->events.caches = engine->caches;
@@ -436,7 +423,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
                on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms, can_pack},
+               has_worker_forms, can_pack, has_tables},
     };
     return rk_store_new(&engine->store, &options);
 }
@@ -516,7 +503,7 @@ static enum rk_status open_engine(struct rk_engine *base)
         .url = &engine->url,
         .client_name = engine->client_name,
         .seed = rk_random_next(base->random),
-        .io = {engine, on_log, on_state, on_server, on_facts},
+        .io = {engine, on_log, on_state, on_server, on_facts, has_space},
     };
     if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
     if (status == RK_OK) status = open_caches(engine);
@@ -567,6 +554,13 @@ static void figures(struct rk_engine *base, struct rk_figures *out, uint32_t max
     rk_redis_figures(&sources, out, max);
 }
 
+static void missing_shards(struct rk_engine *base, rk_missing_shard_visit *visit,
+                           void *context)
+{
+    const struct rk_redis_sources sources = sources_of(base);
+    rk_redis_missing_shards(&sources, visit, context);
+}
+
 static void print_metrics(struct rk_engine *base, struct rk_buf *out)
 {
     const struct rk_redis_sources sources = sources_of(base);
@@ -584,6 +578,7 @@ const struct rk_engine_ops rk_engine_redis = {
     .drop = drop,
     .reason = reason,
     .is_store_full = is_store_full,
+    .missing_shards = missing_shards,
     .print_durability = print_durability,
     .feed = feed,
     .feed_index = feed_index,
