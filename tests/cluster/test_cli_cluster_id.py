@@ -20,4 +20,4 @@ def test_commands_check_the_cluster_id(fresh: Callable[..., Cluster], tmp_path: 
     assert "different cluster" in rukun("doctor", cluster=cluster, code=1)
     assert own in rukun("cluster", "info", "--cluster", own, cluster=cluster)
     rukun(*save, "--cluster", own)
-    assert "hex digits" in rukun("queue", "list", "--cluster", "prod", cluster=cluster, code=2)
+    assert "hex digits" in rukun("queue", "list", "--cluster", "prod", cluster=cluster, code=64)
