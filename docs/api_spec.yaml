@@ -13368,6 +13368,10 @@ components:
           type: "integer"
           format: "int64"
           description: "Memory limit in bytes."
+        fragmented:
+          type: "integer"
+          format: "int64"
+          description: "Free bytes on heap pages that are partly in use."
       required:
         - "level"
         - "used"

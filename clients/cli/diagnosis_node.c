@@ -7,8 +7,9 @@
 
 enum {
     CLOCK_APART_MS = 2000,
-    BEHIND_MAX = 10000, /* entries */
-    LOW_DISK = 4,       /* times the limit at which writes are rejected */
+    BEHIND_MAX = 10000,   /* entries */
+    LOW_DISK = 4,         /* times the limit at which writes are rejected */
+    FRAGMENTED_SHARE = 8, /* of the memory limit */
 };
 
 const char *diagnosis_advice(const struct probe *probe)
@@ -298,6 +299,20 @@ static void check_memory(struct diagnosis *diagnosis, const json_t *node)
             name, strcmp(level, "full") == 0 ? "at" : "near", used, limit);
 }
 
+static void check_fragmentation(struct diagnosis *diagnosis, const char *name)
+{
+    const json_t *health = survey_probe(diagnosis->survey, name, SURVEY_HTTP)->document;
+    const json_t *memory = json_object_get(health, "memory");
+    double size = document_number(memory, "fragmented");
+    char text[SCREEN_BYTES_SIZE];
+    if (size * FRAGMENTED_SHARE <= document_number(memory, "bound")) return;
+    screen_bytes(text, size);
+    diagnosis_add(
+        diagnosis, FINDING_NOTE, name,
+        "The node defragments itself after large deletions. If this persists, restart it.",
+        "node %s loses %s of memory to fragmentation", name, text);
+}
+
 /* Offsets are relative to the node that was asked, whose own clock may be the wrong one. So
  * the reference is the clock that most nodes agree with. */
 static double usual_clock_ms(const json_t *nodes)
@@ -345,6 +360,7 @@ static void check_pace(struct diagnosis *diagnosis, const json_t *node)
 void diagnosis_check_node(struct diagnosis *diagnosis, const json_t *node)
 {
     check_state(diagnosis, node);
+    check_fragmentation(diagnosis, document_text(node, "name"));
     if (!document_is_true(node, "up")) return; /* its statistics are stale */
     check_memory(diagnosis, node);
     check_disk(diagnosis, node);

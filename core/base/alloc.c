@@ -143,6 +143,14 @@ void *rk_malloc(size_t size)
     return pointer;
 }
 
+void *rk_malloc_aligned(size_t alignment, size_t size)
+{
+    void *pointer = NULL;
+    if (must_fail() || posix_memalign(&pointer, alignment, size) != 0) return NULL;
+    live_bytes += cost(pointer);
+    return pointer;
+}
+
 void *rk_malloc_spare(size_t size)
 {
     void *pointer = warm_take(size);

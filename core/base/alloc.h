@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 void *rk_malloc(size_t size);
+void *rk_malloc_aligned(size_t alignment, size_t size); /* never takes the reserve */
 void *rk_calloc(size_t count, size_t size);
 void *rk_realloc(void *pointer, size_t size);
 void *rk_realloc_array(void *pointer, size_t count, size_t size);

@@ -125,6 +125,18 @@ enum rk_status rk_map_insert(struct rk_map *map, struct rk_map_node *node)
     return RK_OK;
 }
 
+void rk_map_replace(struct rk_map *map, struct rk_map_node *to,
+                    const struct rk_map_node *from)
+{
+    if (map->count == 0) return;
+    struct rk_map_node **at = slot_of(map, from->hash);
+    while (*at != NULL && *at != from)
+        at = &(*at)->next;
+    if (*at == NULL) return;
+    to->next = from->next;
+    *at = to;
+}
+
 void rk_map_remove(struct rk_map *map, struct rk_map_node *node)
 {
     RK_ASSERT(map->count != 0);

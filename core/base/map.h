@@ -30,6 +30,9 @@ struct rk_map_node *rk_map_find(const struct rk_map *map,
 /* node->key is set by the caller before. RK_EEXIST, RK_ENOMEM: map unchanged. */
 RK_MUST_CHECK enum rk_status rk_map_insert(struct rk_map *map, struct rk_map_node *node);
 void rk_map_remove(struct rk_map *map, struct rk_map_node *node); /* must be in it */
+/* If `from` is in the map, its copy `to` takes its place. */
+void rk_map_replace(struct rk_map *map, struct rk_map_node *to,
+                    const struct rk_map_node *from);
 
 /* Walks all members; removing the current one in the body is allowed, inserting is not. */
 struct rk_map_cursor {

@@ -6,7 +6,7 @@ rk_library(rk_state
         error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
         kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
-        kernel/calendar.c kernel/digest.c kernel/owners.c kernel/spans.c
+        kernel/calendar.c kernel/digest.c kernel/owners.c kernel/relocate.c kernel/spans.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
@@ -26,13 +26,13 @@ rk_library(rk_state
         queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
         queues/queues_publish.c queues/queues_read.c queues/queues_search.c
-        queues/queues_stats.c queues/queues_topic.c
+        queues/queues_stats.c queues/queues_topic.c queues/relocate.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
         caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
-        caches/caches_write.c caches/floors.c
+        caches/caches_relocate.c caches/caches_write.c caches/floors.c
         locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
-        locks/parties.c locks/sessions.c
+        locks/locks_relocate.c locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
         machine/growth.c machine/memories.c machine/retire.c
     DEPENDS rk_base rk_policy rk_api)

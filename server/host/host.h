@@ -426,6 +426,10 @@ const struct rk_feed *rk_host_feed(const struct rk_host *host, uint32_t group);
  * the question was asked is applied here. Look each turn, until then. */
 uint64_t rk_host_fresh_ask(struct rk_host *host, uint32_t group);
 uint64_t rk_host_fresh_seen(struct rk_host *host, uint32_t group);
+/* See rk_machine_defragment. Returns false also if the group is missing or busy. */
+struct rk_relocator;
+bool rk_host_defragment(struct rk_host *host, uint32_t group,
+                        const struct rk_relocator *relocator, uint32_t steps);
 /* The state of a group as applied here, to be read; NULL before birth. */
 const struct rk_machine *rk_host_machine(const struct rk_host *host, uint32_t group);
 /* The same for state/figures.h, with the group's time; of group 0 the machine that has the

@@ -12,7 +12,7 @@ if(RK_JEMALLOC AND NOT RK_SANITIZE AND NOT RK_FUZZ)
         message(FATAL_ERROR "jemalloc 5.2 or later was not found. Install it, or pass "
                             "-DRK_JEMALLOC=OFF to use the C library's allocator.")
     endif()
-    set(heap_source sys/heap_jemalloc.c)
+    set(heap_source sys/bare_blobs.c sys/heap_jemalloc.c)
     set(heap_library PkgConfig::JEMALLOC)
 endif()
 if(RK_SANITIZE OR RK_FUZZ)
@@ -73,7 +73,7 @@ rukund_library(rk_rukund_auth
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
-        runtime/consumers.c runtime/history.c
+        runtime/consumers.c runtime/defrag.c runtime/history.c
         runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
         ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker)

@@ -68,6 +68,8 @@ static bool arm_timer(struct rk_worker *worker)
     if (delay > most) delay = most;
     uint64_t slice_ms = slice_delay_ms(worker);
     if (delay > slice_ms) delay = slice_ms;
+    uint64_t defrag_ms = rk_defrag_delay_ms(&worker->defrag);
+    if (delay > defrag_ms) delay = defrag_ms;
     rk_alarm_set(&worker->alarm, now + (delay > 0 ? delay : most));
     return delay == 0;
 }
@@ -161,6 +163,7 @@ void rk_worker_loop(struct rk_worker *worker)
         read_buffered(worker);
         rk_listeners_prepare(worker->listeners);
         run_slices(worker);
+        rk_defrag_run(&worker->defrag, worker->host);
         rk_calls_prepare(&worker->calls);
         flush(worker);
         rk_answers_look(&worker->answers, worker->answers_most);

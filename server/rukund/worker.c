@@ -507,6 +507,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .answers = &worker->answers,
         .engine = &worker->engine,
         .calls = &worker->calls,
+        .defrag = &worker->defrag,
         .documents = &worker->documents,
         .pressure = &worker->pressure,
         .arena = &worker->arena,

@@ -32,6 +32,7 @@ struct rk_worker {
 
     struct rk_services services; /* owns its converter, broker and access control */
     struct rk_calls calls;
+    struct rk_defrag defrag;
     struct rk_documents documents;
     struct rk_pressure pressure;
     struct rk_arena arena, reply_arena;

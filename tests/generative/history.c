@@ -10,6 +10,7 @@
 #include "state/members.h"
 #include "state/resources.h"
 #include "state/outbox.h"
+#include "support/relocator.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -243,6 +244,7 @@ static void append(struct history *history, const struct rk_command *command)
     if (history->settings->is_verbose)
         printf("entry %" PRIu64 " at %" PRIu64 ": %s\n", history->index, history->now,
                rk_op_info(rk_request_op(command->request))->name);
+    relocate_some(primary);
     struct cache_marks marks = cache_marks_take(primary);
     delivery_watch_begin(&history->deliveries, primary, command->request);
     uint64_t digest = apply_to(history, primary, history->index, entry);

@@ -8,6 +8,7 @@
 #include "state/machine.h"
 #include "support/memfs.h"
 #include "support/memory_store.h"
+#include "support/relocator.h"
 
 #include <dirent.h>
 #include <setjmp.h>
@@ -143,6 +144,7 @@ static uint32_t replay(const struct release *release, uint32_t group,
     for (uint64_t index = 1; index <= count; index++) {
         struct rk_slice data = rk_read_blob(&reader);
         if (index <= from) continue;
+        relocate_some(machine);
         enum rk_status status = rk_machine_apply(machine, index, data, NULL);
         if (status != RK_OK)
             fail_msg("%s: group %u: entry %u: %s", release->name, group, (unsigned)index,

@@ -285,4 +285,9 @@ void rk_caches_init(struct rk_caches *caches);
 void rk_caches_fini(struct rk_caches *caches);
 extern const struct rk_op_handler rk_cache_handlers[];
 extern const struct rk_object_class rk_cache_classes[], rk_sweep_classes[];
+
+/* Defragmentation: see rk_object_class.relocate. */
+void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_entry_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_cache_sweeps_relink(struct rk_entry *to, const struct rk_entry *from);
 #endif

@@ -233,8 +233,9 @@ static void entry_touch(struct rk_machine *machine, struct rk_object *object)
 
 const struct rk_object_class rk_cache_classes[] = {
     {RK_OBJECT_CACHE, "cache", cache_encode, cache_restore, .due = rk_cache_due,
-     .free = rk_cache_free, .touch = cache_touch},
+     .free = rk_cache_free, .touch = cache_touch, .relocate = rk_cache_relocate},
     {RK_OBJECT_ENTRY, "entry", entry_encode, entry_restore, .due = rk_entry_due,
-     .free = rk_entry_free, .restored = entries_restored, .touch = entry_touch},
+     .free = rk_entry_free, .restored = entries_restored, .touch = entry_touch,
+     .relocate = rk_entry_relocate},
     {0},
 };

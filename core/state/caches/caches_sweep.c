@@ -63,6 +63,12 @@ void rk_cache_sweeps_unlink(struct rk_cache *cache, const struct rk_entry *entry
             of_link(link)->at = entry->queue_link.prev;
 }
 
+void rk_cache_sweeps_relink(struct rk_entry *to, const struct rk_entry *from)
+{
+    rk_list_each (link, &to->cache->sweeps)
+        if (of_link(link)->at == &from->queue_link) of_link(link)->at = &to->queue_link;
+}
+
 enum rk_status rk_cache_sweeps_count(struct rk_machine *machine, struct rk_cache *cache,
                                      const struct rk_entry *entry, uint64_t now)
 {

@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "state/kernel/relocate.h"
 
 enum { FENCE_BYTES = 224 }; /* logical bytes beside the name: machine version 1 */
 
@@ -321,7 +322,17 @@ static enum rk_status fence_due(struct rk_machine *machine, struct rk_apply *app
     return RK_OK;
 }
 
+static void fence_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_fence *from = RK_CONTAINER(object, struct rk_fence, object);
+    struct rk_fence *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_map(&move->machine->fences->by_name, &to->node, &from->node);
+    rk_relink_heap(&move->machine->fences->by_use, &to->use, &from->use);
+}
+
 const struct rk_object_class rk_fence_classes[] = {
-    {RK_OBJECT_FENCE, "fence", fence_encode, fence_restore, .due = fence_due},
+    {RK_OBJECT_FENCE, "fence", fence_encode, fence_restore, .due = fence_due,
+     .relocate = fence_relocate},
     {0},
 };

@@ -7,6 +7,7 @@
 #include "base/slot.h"
 #include "state/kernel/owners.h"
 #include "state/kernel/snapshot.h"
+#include "state/kernel/relocate.h"
 
 enum {
     DIGEST_SIZE = 16,
@@ -344,10 +345,33 @@ static enum rk_status keyed_restore(struct rk_machine *machine, struct rk_reader
     return restore(machine, body, id, RK_OBJECT_KEYED_ARCHIVE, out);
 }
 
+static void responses_relocate(struct rk_relocation *move, struct archive *archive)
+{
+    for (struct rk_archived **at = &archive->first; *at != NULL; at = &(*at)->next) {
+        struct rk_archived *from = *at, *to = rk_relocate(move, from);
+        if (to == NULL) continue;
+        rk_relink_map(&move->machine->archives->responses, &to->node, &from->node);
+        if (archive->last == from) archive->last = to;
+        *at = to;
+    }
+}
+
+static void archive_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct archive *from = RK_CONTAINER(object, struct archive, object);
+    responses_relocate(move, from);
+    struct archive *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_names(&move->machine->archives->names, &to->name_node, &from->name_node);
+    rk_relink_list(&to->keyed_link, &from->keyed_link);
+    for (struct rk_archived *at = to->first; at != NULL; at = at->next)
+        at->archive = to;
+}
+
 const struct rk_object_class rk_archive_classes[] = {
     {RK_OBJECT_ARCHIVE, "archive", archive_encode, archive_restore, .due = archive_due,
-     .free = archive_free},
+     .free = archive_free, .relocate = archive_relocate},
     {RK_OBJECT_KEYED_ARCHIVE, "keyed archive", archive_encode, keyed_restore,
-     .due = archive_due, .free = archive_free},
+     .due = archive_due, .free = archive_free, .relocate = archive_relocate},
     {0},
 };

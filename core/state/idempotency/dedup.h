@@ -200,4 +200,8 @@ RK_MUST_CHECK enum rk_status rk_answer_show(struct rk_reply *out,
  * of that history; of others what they consumed. Nothing may be pending. */
 RK_MUST_CHECK enum rk_status rk_dedup_retire(struct rk_machine *machine,
                                              struct rk_apply *apply);
+
+/* Defragmentation: see rk_object_class.relocate. */
+void rk_client_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_answer_relocate(struct rk_relocation *move, struct rk_object *object);
 #endif

@@ -6,6 +6,7 @@
 #include "state/idempotency/dedup.h"
 
 #include "base/alloc.h"
+#include "state/kernel/relocate.h"
 
 enum {
     UNPACKED_MAX = 2048, /* more than a connection has in flight */
@@ -187,7 +188,31 @@ static enum rk_status pack_restore(struct rk_machine *machine, struct rk_reader 
     return RK_OK;
 }
 
+static void pack_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_pack *from = RK_CONTAINER(object, struct rk_pack, object);
+    struct rk_pack *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_tree(&to->client->packs, &to->order, &from->order, pack_key);
+}
+
 const struct rk_object_class rk_pack_classes[] = {
-    {RK_OBJECT_PACK, "pack", pack_encode, pack_restore, .due = pack_due},
+    {RK_OBJECT_PACK, "pack", pack_encode, pack_restore, .due = pack_due,
+     .relocate = pack_relocate},
     {0},
 };
+
+void rk_client_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_client *from = RK_CONTAINER(object, struct rk_client, object);
+    if (from->bytes / PACK_BYTES > RK_RELOCATE_REFERRERS_MAX) return;
+    struct rk_client *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_map(&move->machine->clients, &to->node, &from->node);
+    for (struct rk_answer *at = rk_answer_first(to); at != NULL;
+         at = rk_answer_after(to, at->seq))
+        at->client = to;
+    for (struct rk_tree_node *at = rk_tree_first(&to->packs); at != NULL;
+         at = rk_tree_next(&to->packs, at, pack_key))
+        pack_at(at)->client = to;
+}

@@ -149,8 +149,9 @@ static enum rk_status answers_restored(struct rk_machine *machine)
 }
 
 const struct rk_object_class rk_dedup_classes[] = {
-    {RK_OBJECT_CLIENT, "client", encode_client, restore_client, .due = rk_client_due},
+    {RK_OBJECT_CLIENT, "client", encode_client, restore_client, .due = rk_client_due,
+     .relocate = rk_client_relocate},
     {RK_OBJECT_ANSWER, "answer", encode_answer, restore_answer, .due = rk_answer_due,
-     .free = free_answer, .restored = answers_restored},
+     .free = free_answer, .restored = answers_restored, .relocate = rk_answer_relocate},
     {0},
 };

@@ -4,6 +4,7 @@
 #include "state/kernel/owners.h"
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "state/kernel/relocate.h"
 
 enum {
     CLIENT_BYTES = 160, /* logical, beside the name */
@@ -137,6 +138,17 @@ void rk_answer_free(struct rk_answer *answer)
     if (answer->body != answer->own) rk_free(answer->body);
     rk_answer_held_free(answer->held);
     rk_free(answer);
+}
+
+void rk_answer_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_answer *from = RK_CONTAINER(object, struct rk_answer, object);
+    if (from->body != from->own) from->body = rk_relocate_bytes(move, from->body);
+    struct rk_answer *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    if (from->body == from->own) to->body = to->own;
+    rk_relink_tree(&to->client->answers, &to->order, &from->order, answer_key);
+    rk_relink_heap(&move->machine->kept, &to->kept, &from->kept);
 }
 
 enum rk_status rk_answer_give(struct rk_machine *machine, struct rk_answer *answer,

@@ -90,6 +90,17 @@ enum rk_status rk_object_touch(struct rk_machine *machine, struct rk_object *obj
     return RK_OK;
 }
 
+struct rk_object **rk_object_slot(const struct rk_machine *machine,
+                                  const struct rk_object *object)
+{
+    struct rk_object **at = bucket_at(machine, bucket_of(machine, object->id));
+    while (*at != object) {
+        RK_ASSERT(*at != NULL);
+        at = &(*at)->id_next;
+    }
+    return at;
+}
+
 void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
 {
     machine->work++;
@@ -97,13 +108,9 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
     if (machine->snapshot.is_running) rk_snapshot_skip(machine, object);
     rk_changes_leave(machine, object);
     if (rk_meter_has(&machine->meter, object)) rk_meter_leave(machine, object);
+    if (machine->defrag_cursor == &object->link) machine->defrag_cursor = object->link.prev;
     rk_list_remove(&object->link);
-    struct rk_object **at = bucket_at(machine, bucket_of(machine, object->id));
-    while (*at != object) {
-        RK_ASSERT(*at != NULL);
-        at = &(*at)->id_next;
-    }
-    *at = object->id_next;
+    *rk_object_slot(machine, object) = object->id_next;
     machine->bytes -= object->bytes;
     machine->kind_bytes[object->kind] -= object->bytes;
     machine->object_count--;

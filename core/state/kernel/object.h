@@ -95,6 +95,7 @@ struct rk_object {
 };
 
 struct rk_apply; /* one entry being applied */
+struct rk_relocation;
 
 /* See meter.h. */
 struct rk_account {
@@ -152,6 +153,9 @@ struct rk_object_class {
      */
     enum rk_status (*calendar_moved)(struct rk_machine *machine, struct rk_object *object,
                                      struct rk_calendar_step step);
+    /* Moves it and the memory that it owns, but no other object; see relocate.h. A new
+     * pointer to or into the object must be redirected here. */
+    void (*relocate)(struct rk_relocation *move, struct rk_object *object);
 };
 
 /* One entry being applied, and its answer. */
@@ -203,6 +207,9 @@ RK_MUST_CHECK enum rk_status rk_object_touch(struct rk_machine *machine,
                                              struct rk_object *object);
 /* Leaves list, id table and timer; counted bytes go. Call touch first. Does not free. */
 void rk_object_leave(struct rk_machine *machine, struct rk_object *object);
+/* The pointer to the object in the ID table. */
+struct rk_object **rk_object_slot(const struct rk_machine *machine,
+                                  const struct rk_object *object);
 /* NULL if there is none of that kind. */
 struct rk_object *rk_object_find(const struct rk_machine *machine, uint8_t kind,
                                  uint64_t id);
@@ -357,6 +364,7 @@ struct rk_machine {
     struct rk_snapshot_run snapshot;
     struct rk_changes changes;
     struct rk_meter meter;
+    struct rk_list *defrag_cursor; /* the next object to relocate; NULL between passes */
     const struct rk_op_handler *handlers[RK_OP_MAX];
     const struct rk_object_class *classes[RK_OBJECT_KIND_MAX];
     uint64_t doubted;       /* a fence, see rk_machine_doubt_grants */

@@ -22,6 +22,12 @@ void rk_span_remove(struct rk_tree *tree, struct rk_span *span)
     rk_tree_remove(tree, &span->node, key_of);
 }
 
+void rk_span_relink(struct rk_tree *tree, struct rk_span *to, struct rk_span *from)
+{
+    rk_span_remove(tree, from);
+    rk_tree_insert(tree, &to->node, key_of);
+}
+
 struct rk_span *rk_span_next(const struct rk_span_search *search,
                              const struct rk_span *after)
 {

@@ -24,6 +24,8 @@ struct rk_span_search {
 void rk_span_insert(struct rk_tree *tree, struct rk_span *span, uint32_t scope,
                     uint64_t first, uint64_t last);
 void rk_span_remove(struct rk_tree *tree, struct rk_span *span);
+/* Puts the copy `to` in the place of `from`. */
+void rk_span_relink(struct rk_tree *tree, struct rk_span *to, struct rk_span *from);
 /* The candidate that follows `after`, or the first one with NULL. NULL at the end. Every
  * span of the scope that overlaps the search is a candidate, and some that end before it.
  */

@@ -361,4 +361,12 @@ void rk_locks_init(struct rk_locks *locks);
 void rk_locks_fini(struct rk_locks *locks);
 extern const struct rk_op_handler rk_lock_handlers[];
 extern const struct rk_object_class rk_lock_classes[];
+
+/* Defragmentation: see rk_object_class.relocate. */
+void rk_lock_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_grant_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_wait_relocate(struct rk_relocation *move, struct rk_object *object);
+void rk_session_relocate(struct rk_relocation *move, struct rk_object *object);
+/* Indexes the hold again after the name of its owner has moved. */
+void rk_hold_reindex(struct rk_machine *machine, struct rk_hold *hold);
 #endif

@@ -318,9 +318,10 @@ static enum rk_status locks_restored(struct rk_machine *machine)
 
 const struct rk_object_class rk_lock_classes[] = {
     {RK_OBJECT_LOCK, "lock", encode_lock, restore_lock, .due = lock_due,
-     .restored = locks_restored},
-    {RK_OBJECT_GRANT, "grant", encode_grant, restore_grant, .due = grant_due},
+     .restored = locks_restored, .relocate = rk_lock_relocate},
+    {RK_OBJECT_GRANT, "grant", encode_grant, restore_grant, .due = grant_due,
+     .relocate = rk_grant_relocate},
     {RK_OBJECT_WAIT, "wait", encode_wait, restore_wait, .due = wait_due,
-     .cancel = wait_cancel, .rehome = wait_rehome},
+     .cancel = wait_cancel, .rehome = wait_rehome, .relocate = rk_wait_relocate},
     {0},
 };

@@ -260,6 +260,13 @@ static void unindex_hold(struct rk_machine *machine, struct rk_hold *hold)
     RK_ASSERT(status == RK_OK); /* in the place just left: the map does not grow */
 }
 
+void rk_hold_reindex(struct rk_machine *machine, struct rk_hold *hold)
+{
+    unindex_hold(machine, hold);
+    enum rk_status status = index_hold(machine, hold);
+    RK_ASSERT(status == RK_OK); /* the map does not grow */
+}
+
 static void link_hold(struct rk_hold *hold)
 {
     rk_list_push_back(&hold->lock->holds, &hold->link);

@@ -236,6 +236,6 @@ const struct rk_op_handler rk_session_handlers[] = {
 
 const struct rk_object_class rk_session_classes[] = {
     {RK_OBJECT_SESSION, "session", encode_session, restore_session, .due = session_due,
-     .ttl_ms = session_ttl_ms},
+     .ttl_ms = session_ttl_ms, .relocate = rk_session_relocate},
     {0},
 };

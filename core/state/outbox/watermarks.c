@@ -5,6 +5,7 @@
 #include "state/outbox/outboxes.h"
 
 #include "base/alloc.h"
+#include "state/kernel/relocate.h"
 
 _Static_assert(sizeof(struct rk_watermark) <= RK_WATERMARK_BYTES,
                "logical bytes follow memory");
@@ -169,8 +170,17 @@ static enum rk_status watermark_restore(struct rk_machine *machine, struct rk_re
     return RK_OK;
 }
 
+static void watermark_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_watermark *from = RK_CONTAINER(object, struct rk_watermark, object);
+    struct rk_watermark *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_names(&move->machine->outboxes->watermarks, &to->name_node, &from->name_node);
+    rk_relink_list(&to->use_link, &from->use_link);
+}
+
 const struct rk_object_class rk_watermark_classes[] = {
     {RK_OBJECT_WATERMARK, "watermark", watermark_encode, watermark_restore,
-     .due = watermark_due},
+     .due = watermark_due, .relocate = watermark_relocate},
     {0},
 };

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "state/kernel/snapshot.h"
+#include "state/queues/relocate.h"
 
 _Static_assert(sizeof(struct rk_run) <= RK_RUN_BYTES, "logical bytes follow memory");
 
@@ -259,7 +260,7 @@ static struct rk_account run_usage(const struct rk_object *object)
 
 const struct rk_object_class rk_run_classes[] = {
     {RK_OBJECT_RUN, "run", run_encode, rk_run_decode, .due = rk_run_due,
-     .restored = runs_restored, .usage = run_usage,
-     .calendar_moved = rk_run_calendar_moved},
+     .restored = runs_restored, .usage = run_usage, .calendar_moved = rk_run_calendar_moved,
+     .relocate = rk_run_relocate},
     {0},
 };

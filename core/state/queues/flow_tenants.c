@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "state/kernel/snapshot.h"
+#include "state/queues/relocate.h"
 
 _Static_assert(sizeof(struct rk_flow) <= RK_FLOW_BYTES, "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_tenant) <= RK_TENANT_BYTES, "logical bytes follow memory");
@@ -292,8 +293,8 @@ static enum rk_status tenant_restore(struct rk_machine *machine, struct rk_reade
 
 const struct rk_object_class rk_flow_classes[] = {
     {RK_OBJECT_FLOW, "flow control", flow_encode, flow_restore, .due = rk_flow_due,
-     .free = flow_free},
+     .free = flow_free, .relocate = rk_flow_relocate},
     {RK_OBJECT_TENANT, "tenant", tenant_encode, tenant_restore, .due = rk_tenant_due,
-     .free = tenant_free},
+     .free = tenant_free, .relocate = rk_tenant_relocate},
     {0},
 };

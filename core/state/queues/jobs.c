@@ -6,6 +6,7 @@
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/queues/cold.h"
+#include "state/queues/relocate.h"
 
 struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 {
@@ -484,6 +485,6 @@ static enum rk_status jobs_restored(struct rk_machine *machine)
 
 const struct rk_object_class rk_job_classes[] = {
     {RK_OBJECT_JOB, "job", job_encode, job_restore, .due = job_due, .free = job_free,
-     .restored = jobs_restored},
+     .restored = jobs_restored, .relocate = rk_job_relocate},
     {0},
 };

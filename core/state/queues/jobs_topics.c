@@ -2,6 +2,7 @@
  * the lists are kept by name. */
 #include "base/alloc.h"
 #include "state/queues/jobs.h"
+#include "state/queues/relocate.h"
 
 enum {
     DROP_BYTES = 256, /* logical, beside the name */
@@ -46,6 +47,33 @@ static void free_if_unused(struct rk_machine *machine, struct rk_job_topic *topi
     if (topic->is_dropping || !rk_list_is_empty(&topic->jobs)) return;
     rk_map_remove(&machine->queues->job_topics, &topic->node);
     rk_free(topic);
+}
+
+static void topic_relocate(struct rk_relocation *move, struct rk_job_topic *from)
+{
+    if (from->is_dropping ||
+        from->bytes / sizeof(struct rk_job) > RK_RELOCATE_REFERRERS_MAX)
+        return;
+    struct rk_job_topic *to = rk_relocate(move, from);
+    if (to == NULL) return;
+    rk_relink_map(&move->machine->queues->job_topics, &to->node, &from->node);
+    rk_relink_list(&to->jobs, &from->jobs);
+    rk_relink_list(&to->rank.link, &from->rank.link);
+    rk_list_each (link, &to->jobs)
+        RK_CONTAINER(link, struct rk_job, topic_link)->topic = to;
+}
+
+void rk_job_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_job *from = RK_CONTAINER(object, struct rk_job, object);
+    for (int i = 0; i < RK_JOB_TEXTS; i++)
+        from->texts[i].data = rk_relocate_blob(move, from->texts[i].data);
+    if (from->topic->jobs.next == &from->topic_link) topic_relocate(move, from->topic);
+    struct rk_job *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_map(&move->machine->queues->jobs, &to->node, &from->node);
+    rk_relink_list(&to->ended, &from->ended);
+    rk_relink_list(&to->topic_link, &from->topic_link);
 }
 
 enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,

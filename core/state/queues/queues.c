@@ -9,6 +9,7 @@
 #include "state/queues/outbox_queue.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
+#include "state/queues/relocate.h"
 
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
@@ -387,9 +388,10 @@ static struct rk_slice message_payload(const struct rk_object *object)
 
 const struct rk_object_class rk_queue_classes[] = {
     {RK_OBJECT_TOPIC, "topic", topic_encode, topic_restore, .due = rk_topic_due,
-     .free = topic_free, .touch = topic_touch},
+     .free = topic_free, .touch = topic_touch, .relocate = rk_topic_relocate},
     {RK_OBJECT_MESSAGE, "message", rk_message_encode_record, message_restore,
      .due = rk_message_due, .free = rk_message_free, .restored = messages_restored,
-     .payload = message_payload, .redeliver = rk_message_redeliver},
+     .payload = message_payload, .redeliver = rk_message_redeliver,
+     .relocate = rk_message_relocate},
     {0},
 };

@@ -1,6 +1,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "state/queues/cold.h"
+#include "state/kernel/relocate.h"
 
 enum { KEY_HEAD = 9, KEY_MAX = KEY_HEAD + RK_NAME_MAX };
 
@@ -258,8 +259,19 @@ static enum rk_status dedups_restored(struct rk_machine *machine)
     return status;
 }
 
+static void dedup_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_dedup *from = RK_CONTAINER(object, struct rk_dedup, object);
+    struct rk_dedup *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_relink_map(&move->machine->queues->dedups, &to->node, &from->node);
+    rk_relink_list(&to->window_link, &from->window_link);
+    struct rk_message *holder = holder_of(move->machine, to);
+    if (holder != NULL && holder->unique == from) holder->unique = to;
+}
+
 const struct rk_object_class rk_publish_dedup_classes[] = {
     {RK_OBJECT_DEDUP, "dedup", dedup_encode, dedup_restore, .due = dedup_due,
-     .restored = dedups_restored},
+     .restored = dedups_restored, .relocate = dedup_relocate},
     {0},
 };

@@ -3,6 +3,7 @@
 #include "state/queues/queues.h"
 
 #include "base/alloc.h"
+#include "state/queues/relocate.h"
 
 static struct rk_tree_key key_at(uint64_t order)
 {
@@ -90,6 +91,32 @@ void rk_order_remove(struct rk_message *message)
     if (group->messages.root != NULL) return;
     rk_map_remove(&topic->groups, &group->node);
     rk_free(group);
+}
+
+void rk_order_relink(struct rk_message *to, struct rk_message *from)
+{
+    rk_relink_tree(&to->topic->messages, &to->topic_node, &from->topic_node, topic_key);
+    if (to->group != NULL)
+        rk_relink_tree(&to->group->messages, &to->group_node, &from->group_node, group_key);
+    if (to->source_size == 0) return;
+    dead_letter_of(to)->message = to;
+    rk_relink_tree(&to->topic->dead_letters, &dead_letter_of(to)->node,
+                   &dead_letter_of(from)->node, dead_letter_key);
+}
+
+/* A group moves with its first message. */
+void rk_order_group_relocate(struct rk_relocation *move, struct rk_message *message)
+{
+    struct rk_order_group *from = message->group;
+    struct rk_tree_node *first = &message->group_node, *at = first;
+    if (from == NULL || rk_tree_first(&from->messages) != first) return;
+    for (int i = 0; at != NULL && i < RK_RELOCATE_REFERRERS_MAX; i++)
+        at = rk_tree_next(&from->messages, at, group_key);
+    struct rk_order_group *to = at == NULL ? rk_relocate(move, from) : NULL;
+    if (to == NULL) return;
+    rk_relink_map(&message->topic->groups, &to->node, &from->node);
+    for (at = first; at != NULL; at = rk_tree_next(&to->messages, at, group_key))
+        RK_CONTAINER(at, struct rk_message, group_node)->group = to;
 }
 
 struct rk_message *rk_topic_hot_after(const struct rk_topic *topic, uint64_t order)

@@ -2,6 +2,7 @@
 #include "state/queues/cold.h"
 
 #include "base/assert.h"
+#include "state/queues/relocate.h"
 
 static struct rk_message *message_at(struct rk_list *link)
 {
@@ -138,4 +139,9 @@ void rk_ready_remove_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t
         slot++;
     lane->first = (uint16_t)slot;
     rk_tree_insert(&ready->cold, &lane->node, lane_key);
+}
+
+void rk_ready_relink_lane(struct rk_ready *ready, struct rk_lane *to, struct rk_lane *from)
+{
+    rk_relink_tree(&ready->cold, &to->node, &from->node, lane_key);
 }

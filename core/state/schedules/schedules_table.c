@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "state/kernel/snapshot.h"
+#include "state/kernel/relocate.h"
 
 enum { SCHEDULE_OVERHEAD = 320 };
 enum { FLAG_PAUSED = 1, FLAG_HAS_SKIPPED = 2, FLAG_BLOCKED = 4 }; /* in the record */
@@ -102,12 +103,11 @@ uint64_t rk_schedule_cost(const struct rk_schedule *schedule)
            schedule->timing.timezone.size;
 }
 
-/* Points the schedule's slices at copies in one new block, which it returns. */
-static uint8_t *copy_texts(struct rk_schedule *schedule)
+/* Points the schedule's slices at copies in `texts`, which it returns. */
+static uint8_t *copy_texts_to(uint8_t *texts, struct rk_schedule *schedule)
 {
     struct rk_slice *slices[] = {&schedule->name, &schedule->topic, &schedule->message,
                                  &schedule->timing.cron, &schedule->timing.timezone};
-    uint8_t *texts = rk_malloc(rk_schedule_cost(schedule) - SCHEDULE_OVERHEAD);
     uint8_t *at = texts;
     for (size_t i = 0; texts != NULL && i < sizeof(slices) / sizeof(slices[0]); i++) {
         if (slices[i]->size != 0) memcpy(at, slices[i]->data, slices[i]->size);
@@ -115,6 +115,12 @@ static uint8_t *copy_texts(struct rk_schedule *schedule)
         at += slices[i]->size;
     }
     return texts;
+}
+
+static uint8_t *copy_texts(struct rk_schedule *schedule)
+{
+    return copy_texts_to(rk_malloc(rk_schedule_cost(schedule) - SCHEDULE_OVERHEAD),
+                         schedule);
 }
 
 static void install(struct rk_machine *machine, struct rk_schedule_object *object,
@@ -314,9 +320,29 @@ static enum rk_status schedules_restored(struct rk_machine *machine)
     return RK_OK;
 }
 
+static void texts_relocate(struct rk_relocation *move, struct rk_schedule_object *object)
+{
+    uint8_t *texts = rk_relocate(move, object->texts);
+    if (texts == NULL) return;
+    object->texts = copy_texts_to(texts, &object->schedule);
+    object->order.name = object->schedule.name;
+}
+
+static void schedule_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_schedule_object *from =
+        RK_CONTAINER(object, struct rk_schedule_object, object);
+    texts_relocate(move, from);
+    struct rk_schedule_object *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    rk_names_remove(&move->machine->schedules->names, &from->order);
+    rk_names_insert(&move->machine->schedules->names, &to->order);
+    rk_relink_heap(&move->machine->schedules->queue, &to->queued, &from->queued);
+}
+
 const struct rk_object_class rk_schedule_classes[] = {
     {RK_OBJECT_SCHEDULE, "schedule", schedule_encode, schedule_restore,
      .free = schedule_free, .restored = schedules_restored,
-     .calendar_moved = rk_schedule_calendar_moved},
+     .calendar_moved = rk_schedule_calendar_moved, .relocate = schedule_relocate},
     {0},
 };

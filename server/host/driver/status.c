@@ -191,6 +191,13 @@ struct rk_machine *rk_host_figures(struct rk_host *host, uint32_t group, uint64_
     return found == NULL ? NULL : rk_group_figures(found, now_ms);
 }
 
+bool rk_host_defragment(struct rk_host *host, uint32_t group,
+                        const struct rk_relocator *relocator, uint32_t steps)
+{
+    const struct rk_group *found = group_of(host, group);
+    return found != NULL && rk_group_defragment(found, relocator, steps);
+}
+
 const struct rk_feed *rk_host_feed(const struct rk_host *host, uint32_t group)
 {
     const struct rk_group *found = group_of(host, group);

@@ -1,5 +1,8 @@
 #include "host/shard/shard_internal.h"
 
+#include "host/shard/keeper.h"
+#include "state/defrag.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -15,6 +18,16 @@ enum rk_status rk_group_machine_new(uint32_t group, uint32_t version_max,
         .version_max = version_max,
     };
     return rk_machine_new(out, &options);
+}
+
+bool rk_group_defragment(const struct rk_group *group, const struct rk_relocator *relocator,
+                         uint32_t steps)
+{
+    const struct rk_keeper *keeper = group->id == 0 ? group->shard->keeper : NULL;
+    if (keeper == NULL || keeper->state != RK_KEEPER_SERVING)
+        return rk_machine_defragment(group->machine, relocator, steps);
+    /* A batch for the store borrows from the machine. */
+    return !keeper->has_batch && rk_machine_defragment(keeper->machine, relocator, steps);
 }
 
 void rk_group_entry_fatal(struct rk_group *group, const struct rk_raft_entry *entry,

@@ -203,6 +203,8 @@ struct rk_entry_log *rk_group_log(const struct rk_group *group);
 const struct rk_raft_conf_state *rk_group_conf(const struct rk_group *group);
 /* The one for state/figures.h, and its time: where locks are in a store, that has them. */
 struct rk_machine *rk_group_figures(const struct rk_group *group, uint64_t *now_ms);
+bool rk_group_defragment(const struct rk_group *group, const struct rk_relocator *relocator,
+                         uint32_t steps);
 const struct rk_feed *rk_group_feed(const struct rk_group *group);
 bool rk_group_is_leader(const struct rk_group *group);
 bool rk_group_is_serving(const struct rk_group *group); /* and its no-op is applied */

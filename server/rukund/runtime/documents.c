@@ -305,10 +305,12 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     text_field(out, "node", status.name);
     text_field(out, "state", services->reactor->is_stopping ? "stopping" : status.state);
     bool_field(out, "quorum", status.has_quorum);
-    rk_buf_printf(out, ",\"memory\":{\"level\":\"%s\",\"used\":%llu,\"bound\":%llu}",
+    rk_buf_printf(out, ",\"memory\":{\"level\":\"%s\",\"used\":%llu,\"bound\":%llu",
                   level_names[pressure->memory->level],
                   (unsigned long long)pressure->memory->used,
                   (unsigned long long)pressure->memory->bound);
+    number_field(out, "fragmented", services->defrag->usage.fragmented_size);
+    rk_buf_append_string(out, "}");
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
     rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"", level_names[status.disk_level]);

@@ -103,6 +103,10 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     rk_metrics_print_one(out, "rukun_quorum", status.has_quorum);
     rk_metrics_print_one(out, "rukun_disk_full", status.disk_level != RK_LEVEL_CALM);
     print_pressure(out, services->pressure);
+    rk_metrics_print_one(out, "rukun_memory_fragmented_bytes",
+                         services->defrag->usage.fragmented_size);
+    rk_metrics_print_one(out, "rukun_memory_defrag_passes_total",
+                         services->defrag->pass_count);
     rk_metrics_print_one(out, "rukun_answers_held_bytes", services->answers->left_size);
     rk_metrics_print_one(out, "rukun_slow_readers_cut_total",
                          services->answers->cut_count + services->buffers->cut_count);

@@ -11,6 +11,7 @@
 #include "rukund/metrics/metrics.h"
 #include "rukund/net/answers.h"
 #include "rukund/runtime/calls.h"
+#include "rukund/runtime/defrag.h"
 #include "rukund/runtime/documents.h"
 #include "rukund/runtime/pressure.h"
 
@@ -31,6 +32,7 @@ struct rk_services {
     struct rk_broker *broker; /* every request reaches the engine through it */
     struct rk_access *access;
     struct rk_calls *calls;
+    const struct rk_defrag *defrag;
     struct rk_documents *documents;
     const struct rk_pressure *pressure;
 

@@ -19,4 +19,16 @@ void rk_heap_purge(uint64_t now_us, uint64_t keep_size);
 /* While set, the allocator returns pages to the kernel as soon as they are free. */
 void rk_heap_set_eager(bool is_eager);
 
+struct rk_heap_usage {
+    uint64_t allocated_size;
+    uint64_t fragmented_size; /* of the free blocks on pages that are in use */
+};
+/* Zero if the allocator does not report it. */
+struct rk_heap_usage rk_heap_usage(void);
+/* Returns this thread's cached blocks to their pages. */
+void rk_heap_flush_cache(void);
+/* The functions of a struct rk_relocator, which moves blocks out of sparse pages. */
+void *rk_heap_copy_if_sparse(void *block);
+void rk_heap_release(void *block);
+
 #endif

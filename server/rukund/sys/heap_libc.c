@@ -1,6 +1,7 @@
 /* The fallback for sanitizer builds and for systems without jemalloc. */
 #include "rukund/sys/heap.h"
 
+#include "base/alloc.h"
 #include "rukund/sys/clock.h"
 
 #include <malloc.h>
@@ -47,4 +48,23 @@ void rk_heap_purge(uint64_t now_us, uint64_t keep_size)
 void rk_heap_set_eager(bool is_eager)
 {
     (void)is_eager;
+}
+
+/* The C library does not report how full a page is, so nothing is moved. */
+struct rk_heap_usage rk_heap_usage(void)
+{
+    return (struct rk_heap_usage){0};
+}
+
+void rk_heap_flush_cache(void) {}
+
+void *rk_heap_copy_if_sparse(void *block)
+{
+    (void)block;
+    return NULL;
+}
+
+void rk_heap_release(void *block)
+{
+    rk_free(block);
 }

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "state/resources.h"
+#include "support/relocator.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -210,6 +211,7 @@ static void apply_cold(struct twins *twins, struct rk_slice entry, struct output
     uint64_t cold_count = cold_count_of(twins);
     rk_buf_init(&copy);
     rk_buf_append_slice(&copy, entry);
+    relocate_some(twins->cold);
     memory_store_evict(&twins->store, 0);
     enum rk_status status =
         rk_machine_apply(twins->cold, twins->index, rk_buf_slice(&copy), &callbacks);
@@ -217,6 +219,7 @@ static void apply_cold(struct twins *twins, struct rk_slice entry, struct output
     rk_buf_fini(&copy);
     for (uint32_t i = 0; status == RK_PAGE_MISSING && i < RESUMES_MAX; i++) {
         check_suspended(twins, output);
+        relocate_some(twins->cold);
         memory_store_evict(&twins->store, 1);
         status = rk_machine_resume(twins->cold, &callbacks);
     }
