@@ -253,5 +253,6 @@ struct rk_request {
     bool group_batch;
     bool details;
     bool if_in_flight;
+    bool retain;
 };
 #endif

@@ -16,6 +16,7 @@ enum {
     RK_MACHINE_VERSION = 15,      /* the newest behaviour that this build knows */
     RK_TABLES_VERSION = 15,       /* the Redis engine may store tables and reserves */
     RK_PACKED_VERSION = 14,       /* the Redis engine may store its packed format */
+    RK_RETAIN_VERSION = 15,       /* `retain` in internal.outbox_trim */
     RK_WORKERS_VERSION = 13,      /* snooze, jobs that run alone, and api/dead_letter.h */
     RK_RECOVERY_VERSION = 12,     /* the calendar offset, and recovery from lost pages */
     RK_RESOURCES_VERSION = 11,    /* outboxes are queues, and records have owners */

@@ -6,7 +6,8 @@
  * it has seen that no lease existed when the delivery was complete. A message that was
  * trimmed is then in the destination's snapshot. One that is in both is dropped by its
  * watermark. The lease ends once the host has pinned the last snapshot, however slowly the
- * backup is read. */
+ * backup is read. Until then the relay marks delivered entries as retained, so that they
+ * count toward no limit. */
 #include "broker/module.h"
 
 #include "base/alloc.h"

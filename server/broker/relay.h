@@ -52,8 +52,10 @@ struct rk_relay_lane {
     uint64_t trim_request;
     uint64_t trimmed, trimming; /* seqs: removed, and being removed */
     uint64_t trimmable;         /* delivered before the last check for backups began */
-    struct rk_buf steps;        /* u64 seqs that split a long trim */
-    uint32_t unstepped_count;   /* entries delivered since the last of those */
+    uint64_t retained;          /* entries up to it stay only for a backup */
+    bool is_retaining;   /* the last check found a backup, so a trim must remove nothing */
+    struct rk_buf steps; /* u64 seqs that split a long trim */
+    uint32_t unstepped_count; /* entries delivered since the last of those */
     uint8_t key[];
 };
 

@@ -6,7 +6,7 @@
 
 enum {
     INTERVAL_MS = 10, /* between the trims of a lane, so that each covers several batches */
-    HELD_MS = 250,    /* between checks while a backup runs */
+    HELD_MS = 250,    /* before the next check, if a trim failed or must wait */
     STEP_COUNT = 2000, /* entries that one trim removes, give or take a batch */
     TRIMS_MAX = 256,   /* in flight */
 };
@@ -49,7 +49,8 @@ static void on_trimmed(void *context, const struct rk_reply *reply)
         move_to(&relay->untrimmed, lane);
         return;
     }
-    if (!reply->more) lane->trimmed = lane->trimming;
+    if (!reply->more)
+        *(lane->is_retaining ? &lane->retained : &lane->trimmed) = lane->trimming;
     if (steps->size != 0 && rk_take_u64(steps->data) <= lane->trimmed) {
         steps->size -= sizeof(uint64_t);
         memmove(steps->data, steps->data + sizeof(uint64_t), steps->size);
@@ -62,9 +63,12 @@ static void trim(struct rk_relay_lane *lane)
     struct rk_relay *relay = lane->relay;
     struct rk_request request;
     lane->trimming = lane->trimmable;
-    if (lane->steps.size != 0 && rk_take_u64(lane->steps.data) < lane->trimming)
+    if (!lane->is_retaining && lane->steps.size != 0 &&
+        rk_take_u64(lane->steps.data) < lane->trimming)
         lane->trimming = rk_take_u64(lane->steps.data);
     rk_relay_request_init(&request, RK_OP_OUTBOX_TRIM, lane, lane->trimming);
+    request.retain = lane->is_retaining;
+    if (request.retain) RK_SET(&request, RETAIN);
     lane->trim_request = rk_broker_send(relay->broker, &request, on_trimmed, lane);
     if (lane->trim_request == 0)
         move_to(&relay->untrimmed, lane);
@@ -96,8 +100,11 @@ static void check_for_backups(struct rk_relay *relay)
     if (relay->check == 0 || rk_host_fresh_seen(host, 0) < relay->check) return;
     relay->check = 0;
     bool is_held = rk_machine_has_backup_hold(rk_broker_definitions(relay->broker));
-    if (is_held) relay->check_ms = now + HELD_MS;
-    rk_list_splice_back(is_held ? &relay->untrimmed : &relay->cleared, &relay->checking);
+    bool must_wait = is_held && rk_broker_version(relay->broker) < RK_RETAIN_VERSION;
+    rk_list_each (link, &relay->checking)
+        RK_CONTAINER(link, struct rk_relay_lane, trim_link)->is_retaining = is_held;
+    if (must_wait) relay->check_ms = now + HELD_MS;
+    rk_list_splice_back(must_wait ? &relay->untrimmed : &relay->cleared, &relay->checking);
 }
 
 uint64_t rk_relay_trim_tick(struct rk_relay *relay,
@@ -108,7 +115,7 @@ uint64_t rk_relay_trim_tick(struct rk_relay *relay,
         struct rk_relay_lane *lane =
             RK_CONTAINER(relay->cleared.next, struct rk_relay_lane, trim_link);
         rk_list_remove(&lane->trim_link);
-        if (lane->trimmed < lane->trimmable)
+        if ((lane->is_retaining ? lane->retained : lane->trimmed) < lane->trimmable)
             trim(lane);
         else if (lane->trimmed < lane->delivered)
             move_to(&relay->untrimmed, lane);

@@ -374,6 +374,15 @@ def name_in_group(node, stem, group):
     raise AssertionError(f"no name is in group {group}")
 
 
+def stall_backups(node, group):
+    """Replaces the snapshot of an idle group by a pipe. A backup waits until the test opens that."""
+    assert node.get("/snapshot").status == 200
+    pipe = max(node.data.glob(f"snap/{group:05}-*.snap"))
+    pipe.unlink()
+    os.mkfifo(pipe)
+    return pipe
+
+
 def begin_backup(node):
     with socket.socket() as reader:
         reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
@@ -396,16 +405,34 @@ def test_a_stalled_backup_reader_keeps_nothing_in_outboxes(fresh):
 
 
 @pytest.mark.embedded("the data is backed up in Redis")
+@pytest.mark.parametrize("limit", ["quota", "topic"])
+def test_what_stays_for_a_backup_counts_toward_no_limit(fresh, limit):
+    (node,) = fresh(size=1, flags=["--groups", "2"]).wait_ready()
+    source, copy = name_in_group(node, "team/source", 1), name_in_group(node, "copy", 1)
+    if limit == "quota":
+        ok(node, "/quota/set", prefix="team/", bytes_max=100_000)
+    else:
+        ok(node, "/queue/configure", topic=source, messages_max=3)
+    ok(node, "/queue/subscribe", topic=source, to=copy)
+    pipe, message = stall_backups(node, 2), {"topic": source, "data": "x" * 30_000}
+    with begin_backup(node) as stream:
+        stream.read(1)
+        for _ in range(12):
+            wait_until(lambda: node.post("/queue/publish", message).status == 200)
+        assert ok(node, "/queue/info", topic=source)["outbox"] == 12
+        with open(pipe, "r+b", buffering=0):
+            stream.read()
+    drained(node, source)
+
+
+@pytest.mark.embedded("the data is backed up in Redis")
 def test_a_backup_has_messages_that_move_while_it_is_read(fresh, tmp_path):
-    """The node stalls between the snapshots of the destination and of the source, because opening
-    the snapshot of the idle group between them blocks."""
+    """The node stalls between the snapshots of the destination and of the source."""
     (node,) = fresh(size=1, flags=["--groups", "3"]).wait_ready()
     copy, source, late = (name_in_group(node, *pair) for pair in
                           [("copy", 1), ("source", 3), ("late", 3)])
-    assert node.get("/snapshot").status == 200
-    earlier, pipe = (max(node.data.glob(f"snap/0000{group}-*.snap")) for group in (1, 2))
-    pipe.unlink()
-    os.mkfifo(pipe)
+    pipe = stall_backups(node, 2)
+    earlier = max(node.data.glob("snap/00001-*.snap"))
     ok(node, "/queue/configure", topic=copy, messages_max=2)
     ok(node, "/queue/subscribe", topic=source, to=copy)
     publish(node, source, range(10))

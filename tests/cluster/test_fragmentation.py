@@ -1,12 +1,17 @@
 """Memory that deletions have freed becomes usable without a restart."""
 
+import http.server
+import json
 import pathlib
+import subprocess
+import threading
 from collections.abc import Callable, Iterator
 
 import pytest
 
 from harness.resident import LIMIT_FLAGS, MIB, pipeline, resident
 from harness.rukun_cluster import Cluster, Node, wait_until
+from test_backup import RUKUN
 
 pytestmark = pytest.mark.embedded("the data is in Redis")
 
@@ -55,3 +60,31 @@ def test_values_of_whole_pages_are_not_rounded_up(node: Node, size: int) -> None
         wait_until(lambda: resident(node) - empty < count * size * 1.2, 60)
         assert rpc.call("cache.stats")["entries"] == count
         assert rpc.call("cache.get", key="k7")["value"] == bytes([7]) * size
+
+
+def test_doctor_reports_fragmentation(node: Node) -> None:
+    """A server repeats the node's documents with another figure."""
+    documents = {path: node.get(path).data for path in ("/cluster", "/health")}
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self) -> None:
+            body = json.dumps(documents.get(self.path, {})).encode()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    def doctor(address: str) -> str:
+        return subprocess.run([RUKUN, "doctor", "--endpoints", f"http://{address}"],
+                              capture_output=True, text=True).stdout
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        address = documents["/cluster"]["nodes"][0]["http"] = f"127.0.0.1:{server.server_port}"
+        documents["/health"]["memory"]["fragmented"] = 40 * MIB
+        report = doctor(address)
+        server.shutdown()
+    assert "MiB of memory to fragmentation" in report
+    assert "to fragmentation" not in doctor(node.http)

@@ -227,10 +227,25 @@ static void check_outbox(const struct rk_machine *machine, struct rk_outbox *out
         fail("the entries do not add up to their outbox");
 }
 
+/* Returns the bytes of the entries that stay only for a backup. */
+static uint64_t check_retained(const struct rk_outbox *outbox)
+{
+    struct rk_walk walk = {.topic = outbox->queue};
+    struct rk_account sum = {0};
+    while (outbox->queue != NULL && rk_ref_exists(rk_walk_next(&walk)) &&
+           walk.order <= outbox->retained_seq) {
+        sum.objects++;
+        sum.bytes += rk_ref_cost(walk.at);
+    }
+    if (sum.objects != outbox->retained.objects || sum.bytes != outbox->retained.bytes)
+        fail("the retained entries of an outbox are miscounted");
+    return sum.bytes;
+}
+
 static uint64_t check_source(const struct rk_machine *machine,
                              const struct rk_source *source)
 {
-    uint64_t count = 0, bytes = 0;
+    uint64_t count = 0, bytes = 0, retained = 0;
     struct rk_name_node *node = rk_names_first(&source->outboxes);
     for (; node != NULL;
          node = rk_names_next(&source->outboxes, RK_SLICE_EMPTY, node->name)) {
@@ -238,8 +253,10 @@ static uint64_t check_source(const struct rk_machine *machine,
         check_outbox(machine, outbox);
         count += outbox->entry_count;
         bytes += outbox->bytes;
+        retained += check_retained(outbox);
     }
-    if (count != source->entry_count || bytes != source->bytes)
+    if (count != source->entry_count || bytes != source->bytes ||
+        retained != source->retained.bytes)
         fail("the outboxes do not add up to their topic");
     if (rk_source_is_used(source) ? rk_topic_find(machine, source->name_node.name) == NULL
                                   : !rk_timer_is_armed(&source->object))

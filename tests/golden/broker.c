@@ -84,6 +84,7 @@ void workload_broker_request(struct rk_request *out, struct workload *workload,
     out->number = workload->now * 1000;
     out->ttl_ms = is_first_kind ? 60000 : 0;
     out->if_absent = is_first_kind;
+    out->retain = workload->index % 3 == 0;
     out->name = RK_SLICE_LITERAL("source");
     out->objects_max = 2;
     out->delta = is_first_kind ? -3000 : 2000;

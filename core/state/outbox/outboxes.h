@@ -34,6 +34,7 @@ struct rk_source {
     struct rk_arena arena;
     struct rk_names outboxes; /* struct rk_outbox by destination */
     uint64_t entry_count, bytes;
+    struct rk_account retained; /* the sum of its outboxes */
     uint8_t name[];
 };
 
@@ -49,6 +50,10 @@ struct rk_outbox {
     struct rk_list unconverted; /* in rk_outboxes.unconverted while it has `entries` */
     uint64_t entry_count, bytes;
     uint64_t bookmark; /* the ID of the last entry that a read skipped */
+    /* Entries of the queue up to this seq are delivered, and stay only for a backup. It is
+     * stored in the record of the queue. */
+    uint64_t retained_seq;
+    struct rk_account retained; /* their part of entry_count and bytes */
     uint8_t to[];
 };
 

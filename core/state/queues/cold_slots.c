@@ -3,6 +3,7 @@
 
 #include "state/kernel/meter.h"
 #include "state/queues/flow.h"
+#include "state/queues/outbox_queue.h"
 #include "state/queues/jobs.h"
 
 static struct rk_lane *lane_of(struct rk_ref ref)
@@ -35,6 +36,7 @@ static void count(struct rk_ref ref, struct rk_tenant *tenant, uint64_t sign)
     struct rk_topic *topic = ref.run->topic;
     uint64_t cost = rk_run_cost(ref.run, ref.slot);
     rk_topic_count(topic, tenant, rk_ref_state(ref), sign, cost);
+    rk_outbox_count_retained(topic, ref, sign);
     topic->cold.count += sign;
     topic->cold.bytes += sign * cost;
 }

@@ -133,7 +133,38 @@ enum rk_status rk_outbox_queue_sweep(struct rk_machine *machine, struct rk_apply
     }
     rk_topic_leave(machine, queue);
     outbox->queue = NULL;
+    outbox->retained_seq = 0;
     return rk_outbox_release(machine, outbox);
+}
+
+void rk_outbox_count_retained(const struct rk_topic *topic, struct rk_ref ref,
+                              uint64_t sign)
+{
+    struct rk_outbox *outbox = topic->outbox;
+    if (outbox == NULL || rk_ref_order(ref) > outbox->retained_seq) return;
+    outbox->retained.objects += sign;
+    outbox->retained.bytes += sign * rk_ref_cost(ref);
+    outbox->source->retained.objects += sign;
+    outbox->source->retained.bytes += sign * rk_ref_cost(ref);
+}
+
+static enum rk_status retain(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_outbox *outbox)
+{
+    struct rk_topic *queue = outbox->queue;
+    if (queue == NULL || machine->version < RK_RETAIN_VERSION) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &queue->object);
+    if (status != RK_OK) return status;
+    struct rk_walk walk = {
+        .topic = queue, .scope = RK_WALK_ALL, .order = outbox->retained_seq};
+    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE); left > 0; left--) {
+        const struct rk_ref ref = rk_walk_next(&walk);
+        if (!rk_ref_exists(ref) || rk_ref_order(ref) > apply->request->number) return RK_OK;
+        outbox->retained_seq = rk_ref_order(ref);
+        rk_outbox_count_retained(queue, ref, 1);
+    }
+    apply->reply->more = true;
+    return RK_OK;
 }
 
 enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply)
@@ -143,6 +174,7 @@ enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply
         rk_outbox_find(rk_source_find(machine, request->topic), request->to);
     apply->reply->ok = true;
     if (outbox == NULL || rk_machine_has_diverged(machine)) return RK_OK;
+    if (request->retain) return retain(machine, apply, outbox);
 
     rk_list_each_safe (link, &outbox->entries) {
         struct rk_outbox_entry *entry = RK_CONTAINER(link, struct rk_outbox_entry, link);

@@ -68,4 +68,7 @@ RK_MUST_CHECK enum rk_status rk_outbox_visit(const struct rk_machine *machine,
 
 extern const struct rk_op_handler rk_outbox_handlers[];
 
+/* Counts the message if it is a retained outbox entry. sign is that of rk_topic_count. */
+void rk_outbox_count_retained(const struct rk_topic *topic, struct rk_ref ref,
+                              uint64_t sign);
 #endif

@@ -92,6 +92,8 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, topic->dropped);
     rk_buf_blob(out,
                 topic->outbox != NULL ? topic->outbox->name_node.name : RK_SLICE_EMPTY);
+    if (topic->outbox != NULL && topic->outbox->retained_seq != 0)
+        rk_buf_varint(out, topic->outbox->retained_seq);
 }
 
 static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -111,18 +113,21 @@ static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader
     bool has_more = rk_reader_left(body) != 0; /* since machine version 11 */
     uint64_t dropped = has_more ? rk_read_varint(body) : 0;
     struct rk_slice to = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    bool has_retained = to.size != 0 && rk_reader_left(body) != 0; /* since version 15 */
+    uint64_t retained_seq = has_retained ? rk_read_varint(body) : 0;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
     if (name.size == 0 || name.size > RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size ||
         is_paused > 1 || counts[1] > counts[0] || has_mark != (mark != 0 || has_keep) ||
         has_keep != (settings.keep_ms != 0 || has_more) ||
-        has_more != (dropped != 0 || to.size != 0))
+        has_more != (dropped != 0 || to.size != 0) || has_retained != (retained_seq != 0))
         return RK_EPROTO;
     struct rk_topic *topic;
     status = to.size != 0 ? rk_outbox_queue_enter(&topic, machine,
                                                   rk_source_find(machine, name), to, id)
                           : rk_topic_enter(machine, name, id, &topic);
     if (status != RK_OK) return status;
+    if (has_retained) topic->outbox->retained_seq = retained_seq;
     topic->dropped = dropped;
     topic->is_paused = is_paused;
     topic->settings = settings;

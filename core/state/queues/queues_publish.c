@@ -136,13 +136,15 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
                              NULL);
 }
 
-/* What the topic holds, including its outboxes. */
+/* What the topic holds, including the entries that wait in its outboxes. */
 static struct load load_of(const struct target *target)
 {
     const struct rk_source *source = target->source;
-    return (struct load){target->topic->message_count +
-                             (source != NULL ? source->entry_count : 0),
-                         target->topic->bytes + (source != NULL ? source->bytes : 0)};
+    return (struct load){
+        target->topic->message_count +
+            (source != NULL ? source->entry_count - source->retained.objects : 0),
+        target->topic->bytes +
+            (source != NULL ? source->bytes - source->retained.bytes : 0)};
 }
 
 /* Whether the messages are within the limits of the topic. If not, and reply is not NULL,

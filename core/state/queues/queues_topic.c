@@ -206,6 +206,7 @@ static void count(struct rk_message *message, struct rk_tenant *tenant, uint64_t
     struct rk_topic *topic = message->topic;
     rk_topic_count(topic, tenant, (enum rk_message_state)message->state, sign,
                    message->object.bytes);
+    rk_outbox_count_retained(topic, (struct rk_ref){.hot = message}, sign);
     if (message->is_spillable) topic->spillable_bytes -= message->object.bytes;
     message->is_spillable = sign == 1 && can_spill(message);
     if (message->is_spillable) topic->spillable_bytes += message->object.bytes;

@@ -170,17 +170,17 @@ static void add_outboxes(const struct rk_machine *machine, struct rk_slice prefi
         if (source->entry_count == 0 ||
             !rk_slice_has_prefix(rk_topic_base(node->name), prefix))
             continue;
-        stats->outbox += source->entry_count;
-        stats->outbox_bytes += source->bytes;
+        stats->outbox += source->entry_count - source->retained.objects;
+        stats->outbox_bytes += source->bytes - source->retained.bytes;
         rk_names_walk_begin(&outboxes, &source->outboxes, prefix, RK_SLICE_EMPTY);
         while (source->routes.count == 0 &&
                (node = rk_names_walk_next(&outboxes)) != NULL) {
             const struct rk_outbox *outbox =
                 RK_CONTAINER(node, struct rk_outbox, name_node);
-            stats->outbox -= outbox->entry_count;
-            stats->outbox_bytes -= outbox->bytes;
-            *count += outbox->entry_count;
-            stats->bytes += outbox->bytes;
+            stats->outbox -= outbox->entry_count - outbox->retained.objects;
+            stats->outbox_bytes -= outbox->bytes - outbox->retained.bytes;
+            *count += outbox->entry_count - outbox->retained.objects;
+            stats->bytes += outbox->bytes - outbox->retained.bytes;
         }
     }
 }

@@ -304,11 +304,12 @@ static void read_statistics(struct workload *work)
 }
 
 static void trim(struct workload *work, struct rk_slice topic, struct rk_slice to,
-                 uint64_t seq)
+                 uint64_t seq, bool retain)
 {
     struct rk_request request = request_on(RK_OP_OUTBOX_TRIM, topic);
     request.to = to;
     request.number = seq;
+    request.retain = retain;
     twins_call(work->twins, &request);
     twins_pass(work->twins, 0);
 }
@@ -323,7 +324,7 @@ static void read_and_trim(struct workload *work)
     request.limit = 1; /* a longer read may end at a page that is not loaded */
     twins_call(twins, &request);
     if (request.number != 0 && chance(twins, 30))
-        trim(work, request.topic, request.to, request.number);
+        trim(work, request.topic, request.to, request.number, chance(twins, 30));
 }
 
 static void retry(struct workload *work)
@@ -413,10 +414,10 @@ static void drop_all(struct workload *work)
         struct rk_request request =
             request_on(RK_OP_QUEUE_DROP, rk_slice_of_string(topic_names[i]));
         twins_call(work->twins, &request);
-        trim(work, request.topic, RK_SLICE_LITERAL("elsewhere"), UINT64_C(1) << 52);
+        trim(work, request.topic, RK_SLICE_LITERAL("elsewhere"), UINT64_C(1) << 52, false);
         for (uint32_t to = 0; to < TOPIC_COUNT; to++)
             trim(work, request.topic, rk_slice_of_string(topic_names[to]),
-                 UINT64_C(1) << 52);
+                 UINT64_C(1) << 52, false);
     }
     check_residency(work->twins);
     rk_machine_backlog_totals(work->twins->cold, &totals);
