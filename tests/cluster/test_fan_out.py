@@ -375,7 +375,7 @@ def name_in_group(node, stem, group):
 
 
 def stall_backups(node, group):
-    """Replaces the snapshot of an idle group by a pipe. A backup waits until the test opens that."""
+    """Replaces the snapshot of an idle group by a pipe. A backup waits until the test opens it."""
     assert node.get("/snapshot").status == 200
     pipe = max(node.data.glob(f"snap/{group:05}-*.snap"))
     pipe.unlink()

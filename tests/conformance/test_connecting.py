@@ -156,8 +156,9 @@ def test_a_new_client_passes_over_an_empty_node(sdk: Sdk, empty_node: Deployment
     assert sdk.holders(name) == [] and [client.lock(name).fence] == sdk.holders(name)
 
 
-@pytest.mark.parametrize("accepts", [pytest.param(True, marks=[pytest.mark.full, needs("sessions")]),
-                                     pytest.param(False, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("accepts", [
+    pytest.param(True, marks=[pytest.mark.full, needs("sessions")]),
+    pytest.param(False, marks=pytest.mark.slow)])
 def test_a_new_client_waits_for_silent_endpoints(
         sdk: Sdk, empty_node: Deployment, accepts: bool) -> None:
     """They may be stale, so the client uses the remaining node in the end."""
@@ -197,7 +198,8 @@ def id_before_restore(empty_node: Deployment) -> str:
     backup.write_bytes(node.get("/snapshot").body)
     empty_node.kill(node)
     node.wipe()
-    subprocess.run([RUKUND, "restore", backup, "--data", node.data], check=True, capture_output=True)
+    subprocess.run([RUKUND, "restore", backup, "--data", node.data], check=True,
+                   capture_output=True)
     empty_node.heal()
     assert node.map()["cluster"] != before
     return before
