@@ -2,7 +2,7 @@
 --
 -- A delivery, a delay or a failure gives a message more index entries, and a full Redis must accept
 -- all of them. If Redis has a maxmemory, the list `:reserve` therefore occupies that memory from the
--- publish on. See docs/internals/decisions/26-redis-reserves.md.
+-- publish on. See docs/internals/decisions/25-redis-reserves.md.
 
 -- Adjusts the reserve to `count` messages. It grows by at most the share of `arrivals` messages, so
 -- that a backlog without a reserve does not fill Redis at once.

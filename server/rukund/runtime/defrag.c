@@ -68,8 +68,3 @@ uint64_t rk_defrag_delay_ms(const struct rk_defrag *defrag)
 {
     return defrag->is_running ? (REST_US + 999) / 1000 : UINT64_MAX;
 }
-
-uint64_t rk_defrag_pending_size(const struct rk_defrag *defrag)
-{
-    return defrag->is_running ? defrag->usage.fragmented_size - defrag->stuck_size : 0;
-}

@@ -22,6 +22,4 @@ struct rk_defrag {
 void rk_defrag_run(struct rk_defrag *defrag, struct rk_host *host);
 /* The time until the pass continues. UINT64_MAX: there is none. */
 uint64_t rk_defrag_delay_ms(const struct rk_defrag *defrag);
-/* The resident memory that the running pass can still be expected to free, or 0. */
-uint64_t rk_defrag_pending_size(const struct rk_defrag *defrag);
 #endif
