@@ -12,6 +12,8 @@ import sys
 CORE = ("core/base", "core/api", "core/ring", "core/raft", "core/state", "core/storage",
         "core/cron", "server/host", "server/broker")
 WRITABLE = re.compile(r"^\.(?:data|bss)(?!\.rel\.ro)")
+# Process-wide hooks, which a program sets once before it starts a thread.
+SET_AT_STARTUP = {("librk_base.a", "bare"), ("librk_base.a", "replacement")}
 
 
 def _nm(path: pathlib.Path, *options: str) -> list[str]:
@@ -26,7 +28,7 @@ def mutable_globals(archive: pathlib.Path) -> list[str]:
         fields = [field.strip() for field in line.split("|")]
         if len(fields) == 7 and fields[3] == "OBJECT" and WRITABLE.match(fields[6]):
             found.append(fields[0])
-    return found
+    return [name for name in found if (archive.name, name) not in SET_AT_STARTUP]
 
 
 def foreign_exports(library: pathlib.Path) -> list[str]:
