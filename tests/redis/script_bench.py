@@ -249,6 +249,9 @@ def unpack_messages(found, base):
         kind, number, order, cost, size, expires_at = (*layout.unpack_from(value), 0)[:6]
         end = layout.size + (5 if kind & 32 else 0)
         lead, bodies[id] = int.from_bytes(value[layout.size:end], "little"), value[end:]
+        if kind & 64:
+            number, order, lead = (int.from_bytes(part, "little")
+                                   for part in (value[1:7], value[7:13], value[13:17]))
         number = b"%d-%d" % (number, lead) if lead else b"%d" % number
         taken = id in found.get(b"q:inflight:" + base[2:], {})
         assert (id in orders) == (taken or id in states)

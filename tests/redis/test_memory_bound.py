@@ -10,6 +10,7 @@ from harness.rukun_cluster import Cluster, RpcError
 MAXMEMORY = 12 << 20
 HOUR = 3600000
 SLOW = pytest.mark.slow
+with_reserves = pytest.mark.parametrize("call", ["reserve=1"], indirect=True)
 
 
 class Bounded:
@@ -73,9 +74,10 @@ class Bounded:
 
 
 @pytest.fixture
-def call() -> Iterator[Bounded]:
+def call(request: pytest.FixtureRequest) -> Iterator[Bounded]:
+    url_query = getattr(request, "param", "")
     with (Redis(maxmemory=MAXMEMORY) as redis, redis.connect() as connection,
-          Cluster(1, ["--engine", "redis", "--redis-url", redis.url()]) as nodes,
+          Cluster(1, ["--engine", "redis", "--redis-url", redis.url(query=url_query)]) as nodes,
           nodes.wait_ready()["n1"].connect() as rpc):
         wait_until(lambda: redis("HGET", "rukun:meta", "format") not in (None, "1"))
         bounded = Bounded(connection, rpc)
@@ -115,6 +117,7 @@ def keep_jobs_later(call: Bounded) -> None:
     hold(call)
 
 
+@pytest.mark.parametrize("call", ["", "reserve=1"], indirect=True)
 @pytest.mark.parametrize("fail, settings, options", [
     pytest.param(delay, {}, {}, marks=pytest.mark.full),
     *(pytest.param(*row, marks=SLOW) for row in [
@@ -130,7 +133,12 @@ def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded]
     assert not call.redis("KEYS", "*:reserve")
 
 
+def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
+    assert call.fill("x" * 50) >= 47500
+
+
 @SLOW
+@with_reserves
 def test_many_small_topics_fail(call: Bounded) -> None:
     topics = list(itertools.takewhile(
         lambda topic: call("queue.publish", topic=topic, messages=[{"data": 1}] * 15),

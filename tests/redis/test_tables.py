@@ -142,6 +142,7 @@ def test_only_new_messages_under_a_maxmemory_get_a_reserve(topics: Topics) -> No
     def reserved() -> int:
         return 2000 * topics.redis("LLEN", "q:{t}:reserve")
 
+    topics.prefix = "0rtpw"
     for _ in range(4):
         topics.publish("t", *[BODY] * 512)
     topics.redis("CONFIG", "SET", "maxmemory", "1gb")

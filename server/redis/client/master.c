@@ -74,3 +74,8 @@ const struct link_role rk_redis_master_role = {
     .reply = reply,
     .push = reply,
 };
+
+bool rk_redis_has_reserves(const struct rk_redis *redis)
+{
+    return redis->url->has_reserves;
+}

@@ -245,6 +245,7 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server);
 bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
+bool rk_redis_has_reserves(const struct rk_redis *redis); /* `reserve` in its URL */
 /* Whether the keys of a command must share a slot: in a Cluster, and once a server has
  * returned CROSSSLOT, as a proxy for several shards does. */
 bool rk_redis_has_slots(const struct rk_redis *redis);

@@ -226,6 +226,7 @@ static const struct parameter {
     {"wait-ms", IS_NUMBER, false, false, PLACE(wait_ms), 1, RK_REDIS_TIMEOUT_MS_MAX},
     {"check-ms", IS_NUMBER, false, false, PLACE(check_ms), RK_REDIS_CHECK_MS_MIN,
      RK_REDIS_CHECK_MS_MAX},
+    {"reserve", IS_FLAG, false, false, PLACE(has_reserves), 0, 1},
     {"ca", IS_TEXT, true, false, PLACE(ca), 1, RK_REDIS_URL_MAX},
     {"cert", IS_TEXT, true, false, PLACE(cert), 1, RK_REDIS_URL_MAX},
     {"key", IS_TEXT, true, false, PLACE(key), 1, RK_REDIS_URL_MAX},
@@ -285,7 +286,8 @@ static enum rk_status read_parameter(struct parsing *parsing, struct rk_slice te
     return refuse(
         parsing,
         "%.*s: unknown parameter; valid parameters: prefix, timeout-ms, wait, wait-ms, "
-        "check-ms, ca, cert, key, server-name, insecure, sentinel-user, sentinel-password",
+        "check-ms, reserve, ca, cert, key, server-name, insecure, sentinel-user, "
+        "sentinel-password",
         (int)(name.size < 40 ? name.size : 40), (const char *)name.data);
 }
 

@@ -60,6 +60,7 @@ struct rk_redis_url {
     uint32_t wait;           /* replicas that a write waits for; 0: none */
     uint32_t wait_ms;        /* how long at most */
     uint32_t check_ms;       /* between two looks at a master's configuration */
+    bool has_reserves;       /* see queue_reserve.lua */
     struct rk_arena arena;
 };
 

@@ -14,15 +14,20 @@ local function is_limited(a) return a[RK_ARG_PREFIX]:byte(-4) == 109 end
 
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
 -- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends
--- with a lead: the ms by which the number was ahead of the clock. Returns where the body starts, and
--- the number, order, cost, size, priority, expiry time and lead. nil without a header.
+-- with a lead: the ms by which the number was ahead of the clock. With 64 instead of 32, a shorter
+-- number and order make room for the lead. Returns where the body starts, and the number, order,
+-- cost, size, priority, expiry time and lead. nil without a header.
 local function header_read(value)
     local kind = value:byte()
     if not kind or kind < 128 then return nil end
     local number, order, cost, size, at = struct.unpack('<ddHH', value, 2)
     local expires_at, lead = 0, 0
     if kind % 32 >= 16 then expires_at, at = struct.unpack('<d', value, at) end
-    if kind >= 160 then lead, at = struct.unpack('<I5', value, at) end
+    if kind >= 192 then
+        number, order, lead = struct.unpack('<I6I6I4', value, 2)
+    elseif kind >= 160 then
+        lead, at = struct.unpack('<I5', value, at)
+    end
     return at, number, order, cost, size, kind % 16, expires_at, lead
 end
 

@@ -133,6 +133,26 @@ local function head_expire(topic, list)
     return count == DUE_MAX
 end
 
+-- A first delivery takes memory that only an ack frees again. Far above maxmemory, a topic therefore
+-- earns them by its acks, and by a slow trickle that finds out when its jobs succeed again.
+local THROTTLE_SHARE, CREDIT_START, CREDIT_MS, CREDIT_PER_ACK, CREDIT_POLL_MS = 1.1, 100, 5000, 1.5, 100
+local credit, is_throttled -- first deliveries that are left, or nil; and whether one had to wait
+
+local function credit_load(topic)
+    if topic.is_dead or has_reserves(ARGV) or not is_overdrawn() or not is_above(THROTTLE_SHARE) then
+        return nil
+    end
+    local value = call('GET', topic.base .. ':credit')
+    if not value then return CREDIT_START end
+    local left, acked, at = struct.unpack('<ddd', value)
+    return left + CREDIT_PER_ACK * math.max(topic.acked - acked, 0) + math.max(now - at, 0) / CREDIT_MS
+end
+
+local function credit_save(topic)
+    local value = struct.pack('<ddd', math.min(credit, 10 * CREDIT_START), topic.acked, now)
+    call('SET', topic.base .. ':credit', value, 'PX', CREDIT_START * CREDIT_MS)
+end
+
 -- True: it stopped among expired messages.
 local function consume(topic, out, visibility_ms)
     local max, bytes_max, bytes = ARGV[RK_CONSUME_MAX] + 0, ARGV[RK_CONSUME_BYTES] + 0, 0
@@ -159,6 +179,11 @@ local function consume(topic, out, visibility_ms)
         else
             bytes, cost = bytes + m.size, cost + m.cost
             if #out > 0 and (bytes > bytes_max or cost > 4 * bytes_max) then return end
+            if credit and m.attempt == 0 then
+                is_throttled = credit < 1
+                if is_throttled then return end
+                credit = credit - 1
+            end
             out[#out + 1] = hand_out(topic, m, visibility_ms)
             follower = is_group_batch and #out < max and next_in_group(topic, m)
         end
@@ -180,7 +205,9 @@ local function main()
     if has_some then
         local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
         begin()
+        credit = credit_load(topic)
         is_unfinished = consume(topic, out, visibility_ms)
+        if credit and #out > 0 then credit_save(topic) end
         if visibility_ms == 0 then due_move_all(topic) end
     end
     if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and #out == 0 and
@@ -195,6 +222,7 @@ local function main()
         -- The waiting consumers of all nodes have to learn when the rate allows more.
         if rate_wait_ms and #out > 0 then topic.wakes = true end
     end
+    if is_throttled and #out == 0 then left, rate_wait_ms = 0, CREDIT_POLL_MS end
     if #out > 0 then return remember(answer_of(left, -1, unpack(out)), names) end
     return forget(answer_of(left, is_unfinished and 0 or due_in(topic, rate_wait_ms)))
 end

@@ -1,8 +1,10 @@
 -- Part of all topic scripts: holds the memory that a topic's messages can still need.
 --
 -- A delivery, a delay or a failure gives a message more index entries, and a full Redis must accept
--- all of them. If Redis has a maxmemory, the list `:reserve` therefore occupies that memory from the
+-- all of them. With a maxmemory and `reserve=1`, the list `:reserve` occupies that memory from the
 -- publish on. See docs/internals/decisions/25-redis-reserves.md.
+
+local function has_reserves(a) return a[RK_ARG_PREFIX]:find('r', 1, true) end
 
 -- Adjusts the reserve to `count` messages. It grows by at most the share of `arrivals` messages, so
 -- that a backlog without a reserve does not fill Redis at once.
@@ -12,7 +14,7 @@ local function reserve_fit(a, base, count, arrivals)
     local key, wanted = base .. ':reserve', 0
     local held = call('LLEN', key)
     if held + arrivals == 0 then return end
-    if count >= 4 and (is_limited(a) or (select(2, memory_read()) or 0) > 0) then
+    if count >= 4 and has_reserves(a) and (is_limited(a) or (select(2, memory_read()) or 0) > 0) then
         local keep, dead_topic = unpack(call('HMGET', base .. ':info', 'keep_ms', 'dead_topic'))
         local each, used = MESSAGE_ENTRIES + ((dead_topic or '') ~= '' and LETTER_ENTRIES or 0), 0
         if (keep or '0') ~= '0' then
@@ -45,7 +47,7 @@ end
 -- A node may not know of a new maxmemory yet, so a large backlog is checked without one too.
 local function reserve_follow(a, base, old_order, old_count, old_delivered, order, count, delivered)
     local step = not is_limited(a) and 256 or count < 256 and 4 or 32
-    if count < step and old_count < step or not has_tables(a) then return end
+    if count < step and old_count < step or not has_reserves(a) then return end
     local arrivals = order - order % step - (old_order - old_order % step)
     local events, old_events = order - count + delivered, old_order - old_count + old_delivered
     if arrivals > 0 or count < step or events - events % step > old_events then

@@ -22,9 +22,15 @@ local function append(a, step, last, skipped, base, s)
             local lead = number + 1577836800000 - now
             if lead ~= 0 and not has_tables(a) then lead = 0 end
             if cost + 0 <= packed_cost_max then -- see header_read
-                local kind = priority + (ttl_ms == 0 and 128 or 144) + (lead == 0 and 0 or 32)
-                body = struct.pack(ttl_ms == 0 and '<BddHH' or '<BddHHd', kind, number, order, cost,
-                    size, expires_at) .. (lead == 0 and '' or struct.pack('<I5', lead)) .. body
+                local kind = priority + (ttl_ms == 0 and 128 or 144)
+                if lead > 0 and lead < 2 ^ 32 and order < 2 ^ 48 then
+                    body = struct.pack(ttl_ms == 0 and '<BI6I6I4HH' or '<BI6I6I4HHd', kind + 64,
+                        number, order, lead, cost, size, expires_at) .. body
+                else
+                    if lead ~= 0 then kind, body = kind + 32, struct.pack('<I5', lead) .. body end
+                    body = struct.pack(ttl_ms == 0 and '<BddHH' or '<BddHHd', kind, number, order,
+                        cost, size, expires_at) .. body
+                end
             else
                 orders = with_pair(orders, text(order), id)
                 states = with_pair(states, id, format('Rl-- %s %s %d %s 0 0 0 %s %s 0 0 0 ',
