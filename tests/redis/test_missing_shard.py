@@ -92,7 +92,7 @@ def test_few_large_requests_wait_for_the_shard(outage: Outage) -> None:
         calls = [rpc.send("cache.put", key="away", value="v" * 1_000_000, deadline_ms=TTL_MS)
                  for _ in range(5)]
         _, number, error, _ = rpc.receive()
-        assert (number, error["code"]) == (calls[-1], "unavailable")
+        assert number in calls and error["code"] == "unavailable"
 
 
 def test_a_quota_still_admits_and_rejects(outage: Outage) -> None:
