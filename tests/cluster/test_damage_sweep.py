@@ -203,7 +203,8 @@ def test_the_sweep_knows_every_kind_of_file(prepared):
     def kind_of(path):
         return path.suffix if path.suffix in (".wal", ".snap", ".seg") else path.name
 
-    files = {kind_of(path) for path in node.data.rglob("*") if path.is_file()}
+    files = {kind_of(path) for path in node.data.rglob("*")
+             if path.is_file() and path.parent.name != "reserve-inodes"}  # empty, and never read
     assert files - {"fill.tmp"} == {kind_of(find(node)[0]) for find in FILES.values()}
 
 

@@ -482,9 +482,10 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # These need a failure of a single group, a node that is catching up, or Redis. A filter
         # has the schema of any value, but is never binary. tests/sqs checks the field `sqs`,
         # test_usage_on_disk.py the problems of a backlog, and test_loading_from_disk.py `more`.
-        # test_cluster_document.py checks `restored_at`.
+        # test_cluster_document.py checks `restored_at`. Two more need an impaired node.
         assert api.unseen() <= {"cache.delete:results:code", "node.health:reason",
-                                "cluster.info:restored_at",
+                                "cluster.info:restored_at", "cluster.info:nodes:impaired",
+                                "cluster.info:nodes:inodes_low",
                                 "node.health:backlog:lost_segment", "node.health:backlog:problem",
                                 "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
                                 "queue.discard_lost:more", "node.health:missing_shards",
