@@ -209,3 +209,34 @@ def test_confirmations_trim_cache_records(call: Bounded, window: int) -> None:
         call.rpc.call("cache.add", **add(499 - window))
     assert late.value.code == "gone"
     assert call("cache.get", key="k")["value"] == 500
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("method, fields, result, key", [
+    ("queue.publish", {"topic": "t", "data": 1, "ttl_ms": 1}, "id", "q:{t}:client:c"),
+    ("cache.add", {"key": "k", "delta": 1}, "value", "cache:{k}:client:c")])
+@pytest.mark.parametrize("is_tight, count", [
+    (True, 5200), pytest.param(False, 66000, marks=SLOW)])
+def test_a_waiting_write_does_not_stop_its_client(call: Bounded, method: str, result: str, key: str,
+                                                  fields: dict[str, Any], is_tight: bool,
+                                                  count: int) -> None:
+    """Request 1 has no response yet, so the client confirms nothing."""
+    def request(seq: int, first: int = 1) -> dict[str, Any]:
+        return {**fields, "client": "c", "seq": seq, "first_unanswered": first}
+
+    call.redis("CONFIG", "SET", "maxmemory", "32mb" if is_tight else "256mb")
+    call.redis("SETRANGE", "other data", 16 << 20, "x")
+    results = []
+    for start in range(2, count + 2, 100):
+        batch = [request(seq) for seq in range(start, start + 100)]
+        results += [response[result] for response in call.many(method, batch)]
+    kept = 4096 if is_tight else 32768
+    assert kept <= call.redis("HLEN", key) < kept + 1024
+    assert call(method, **request(count + 2 - kept))[result] == results[-kept]
+    with pytest.raises(RpcError) as late:
+        call.rpc.call(method, **request(2))
+    assert (late.value.code, late.value.problem["outcome"]) == ("unknown_outcome", "unknown")
+    call("queue.publish", topic="t", data=7, priority=9)
+    assert call("queue.consume", topic="t", client="c", seq=1, first_unanswered=1)["message"] == 7
+    assert call(method, **request(count + 2, first=count + 2))
+    assert call.redis("TYPE", key) != "hash"

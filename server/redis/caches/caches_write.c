@@ -69,6 +69,13 @@ static bool write_came(struct rk_cache_part *part, const struct rk_redis_result 
                            part->call->seq);
         return false;
     }
+    if (rk_cache_reply_is(result->reply, "evicted")) {
+        rk_cache_call_fail(part->call, RK_EUNKNOWN, NULL,
+                           "request %" PRIu64 " may have been applied; later requests of "
+                           "this client have evicted its idempotency record",
+                           part->call->seq);
+        return false;
+    }
     if (!rk_cache_reply_is(result->reply, "reused")) return true;
     rk_cache_call_fail(part->call, RK_ERANGE, "seq",
                        "the request ID was already used for another cache operation; "

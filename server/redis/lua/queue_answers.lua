@@ -30,8 +30,12 @@ local function repeated_answer()
     elseif known == RK_EGONE then
         return refuse(known, '', 'the answer to request ' .. ARGV[RK_ARG_SEQ] ..
             ' was given and acknowledged')
-    elseif known == RK_EBUSY then
-        return refuse(known, 'first_unanswered', '4096 answers of this client are kept already')
+    elseif known == RK_EUNKNOWN then
+        -- A long poll can be this old at its first attempt, and a delivery is settled only once.
+        local may_repeat = {consume = true, ack = true, nack = true, extend = true}
+        if may_repeat[ARGV[RK_ARG_OP]] then return nil end
+        return refuse(known, '', 'request ' .. ARGV[RK_ARG_SEQ] .. ' may have been applied; ' ..
+            'later requests of this client have evicted its idempotency record')
     end
     -- Older nodes store no operation.
     local answer, operation, short = cmsgpack.unpack(known)

@@ -5,15 +5,16 @@
 -- of each record after their sizes. That is an item of the table `client`, with up to 16 records.
 -- Or it is a string of up to 512 bytes, which is faster: for all clients in format 2, and for
 -- up to 64 busy ones in format 3. More records are a hash of seq -> value, with first_unanswered in
--- the field `first`.
+-- the field `first`. The field `evicted` is the highest seq that records_evict has removed.
 
 -- packed: the value of the client's own key, if that is a string. The first result is the stored
--- value, an error status, or nil if the request is new. The second is for record_store: `kept` is
+-- value, an error status, or nil if the request is new. RK_EUNKNOWN means that its record may have
+-- been evicted. The second result is for record_store: `kept` is
 -- the stored first_unanswered, and `live` has the packed records that are still needed, or is false
 -- for a hash. `item` is the client's place in the table, unless it has a string. Writes nothing.
 local function record_find(a, base, packed)
     local client, seq, first = a[RK_ARG_CLIENT], a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED] + 0
-    local live, count, kept, known, item = '', 0, nil, nil, nil
+    local live, count, kept, known, item, evicted = '', 0, nil, nil, nil, nil
     if not packed then
         local bucket, sweeps = tables().bucket(base, 'client', client)
         item = {bucket = bucket, sweeps = sweeps, expires_at = false, has_room = true}
@@ -33,27 +34,45 @@ local function record_find(a, base, packed)
             at = from + size
         end
     else
-        local fields = call('HMGET', key, 'first', seq)
+        local fields = call('HMGET', key, 'first', seq, 'evicted')
+        evicted = tonumber(fields[3])
         if fields[1] then kept, known, live = fields[1] + 0, fields[2], false end
     end
     seq = seq + 0
     if seq < first or (kept and seq < kept) then return kept and RK_EGONE or RK_EINVAL end
     if known then return known end
     if count >= 16 and item then item.has_room = false end
-    return not live and first <= kept and call('HLEN', key) > 4096 and RK_EBUSY or nil,
-        {key = key, kept = kept, live = live, item = item}
+    return evicted and seq <= evicted and RK_EUNKNOWN or nil,
+        {key = key, kept = kept, live = live, item = item, evicted = evicted}
 end
 
 local function records_delete(key, from, below)
     local gap, old = below - from, {}
-    if gap <= 8 or (gap <= 64 and call('HLEN', key) > gap) then
+    if gap <= 8 or call('HLEN', key) > gap then
         for i = 1, gap do old[i] = text(from + i - 1) end
     else
         for _, field in ipairs(call('HKEYS', key)) do
-            if field ~= 'first' and field + 0 < below then old[#old + 1] = field end
+            if (tonumber(field) or below) < below then old[#old + 1] = field end
         end
     end
     for i = 1, #old, 1000 do call('HDEL', key, unpack(old, i, math.min(i + 999, #old))) end
+end
+
+-- A client confirms nothing while one of its writes waits, for example for another shard. Its other
+-- writes must neither stop nor fill Redis, so the oldest records of a large hash give way.
+local function records_evict(key, evicted)
+    local KEPT_MIN, KEPT_MAX, STEP = 4096, 65536, 1024
+    local count = call('HLEN', key)
+    if count <= KEPT_MIN or count % STEP ~= 0 then return end
+    local used, limit = memory_read()
+    local is_tight = not used or limit > 0 and used > limit / 2
+    if not is_tight and count < KEPT_MAX then return end
+    local seqs = {}
+    for _, field in ipairs(call('HKEYS', key)) do seqs[#seqs + 1] = tonumber(field) end
+    table.sort(seqs)
+    local last = seqs[#seqs - (is_tight and KEPT_MIN or KEPT_MAX / 2)]
+    call('HSET', key, 'evicted', text(math.max(last, evicted or 0)))
+    records_delete(key, seqs[1], last + 1)
 end
 
 -- Stores packed records in the table. False: the client has got a string instead. `:clients` lists
@@ -97,6 +116,7 @@ local function record_store(a, found, response, short)
         response and cmsgpack.pack(response, a[RK_ARG_OP])
     if kept and kept > first then first = kept end -- a request may arrive late
     if not live and first > kept then records_delete(key, kept, first) end
+    if found.evicted and first > found.evicted then call('HDEL', key, 'evicted') end
     local is_item = item and (item.expires_at or has_tables(a))
     local fits = not value or is_item and item.has_room or
         not is_item and (live and #live or 0) + #value <= 512
@@ -120,4 +140,5 @@ local function record_store(a, found, response, short)
     end
     call('HSET', key, unpack(fields, 1, value and #fields or 2))
     if value then call('PEXPIRE', key, a[RK_ARG_KEEP_MS]) end
+    if value and not live and has_tables(a) then records_evict(key, found.evicted) end
 end

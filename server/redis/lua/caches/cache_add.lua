@@ -8,8 +8,8 @@
 -- Answer: {'ok', version, number, whether there was none before} with the number in decimal,
 -- the last only at the first time, or a refusal: {'range'},
 -- {'full'}, {'number'}, {'reused'}, {'gone'}, {'convert', version, value, encoding}.
-local before, is_gone = recall(ARGV[6], ARGV[10])
-if is_gone then return {'gone'} end
+local before, too_late = recall(ARGV[6], ARGV[10])
+if too_late then return {too_late} end
 if before then
     local space = string.find(before, ' ', 1, true)
     if not space then return {'reused'} end

@@ -3,8 +3,8 @@
 -- KEYS: entry, fill, request.
 -- ARGV: channel, head of the invalidation, if_version, keep_ms, must_check, first.
 -- Answer: {'ok', version, deleted}, {'version', version}, {'reused'} or {'gone'}.
-local before, is_gone = recall(ARGV[4], ARGV[6])
-if is_gone then return {'gone'} end
+local before, too_late = recall(ARGV[4], ARGV[6])
+if too_late then return {too_late} end
 if before then
     if before:find('[ \t\r]') then return {'reused'} end
     return {'ok', tonumber(string.sub(before, 2)), tonumber(string.sub(before, 1, 1))}

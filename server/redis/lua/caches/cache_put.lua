@@ -6,8 +6,8 @@
 --       given; keep_ms 0: the call can not come again, so its answer is not kept.
 -- Answer: {'ok', version, whether there was none before} or a refusal: {'fence', highest}, {'exists', version},
 -- {'version', version}, {'void'}, {'full'}, {'reused'}, {'gone'}.
-local before, is_gone = recall(ARGV[12], ARGV[14])
-if is_gone then return {'gone'} end
+local before, too_late = recall(ARGV[12], ARGV[14])
+if too_late then return {too_late} end
 if before and before:find('[ \n\r]') then return {'reused'} end
 if before then return {'ok', tonumber(before)} end
 local old = redis.call('HMGET', KEYS[1], 'value', 'version')

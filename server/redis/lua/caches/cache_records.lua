@@ -9,7 +9,8 @@
 local request, request_name, records
 
 -- keep: the TTL of the record in ms, or '0' without a request ID. first: first_unanswered, or empty
--- before format 3. Returns the record of an earlier attempt, and whether it is confirmed.
+-- before format 3. Returns the record of an earlier attempt, or else a refusal: `gone` if that
+-- attempt is confirmed, and `evicted` if its record may have been evicted.
 local function recall(keep, first)
     if keep == '0' then return nil end
     request_name = KEYS[#KEYS]:sub(#KEYS[1] + #':request:' + 1)
@@ -22,8 +23,9 @@ local function recall(keep, first)
     local known = tables().get(KEYS[1], 'request', request_name)
     if known then return known end
     known, records = record_find(request, KEYS[1])
-    if request[RK_ARG_FIRST_UNANSWERED] == 0 or known == RK_EBUSY then records = nil end
-    return type(known) == 'string' and cmsgpack.unpack(known), known == RK_EGONE
+    if request[RK_ARG_FIRST_UNANSWERED] == 0 then records = nil end
+    return type(known) == 'string' and cmsgpack.unpack(known),
+        known == RK_EGONE and 'gone' or known == RK_EUNKNOWN and 'evicted'
 end
 
 -- Whether there is no memory for the record. One that replaces all of its client's needs none.
