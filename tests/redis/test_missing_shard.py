@@ -142,6 +142,31 @@ def test_the_global_keys_are_rebuilt_on_an_empty_master() -> None:
         assert outage.call("queue.ack", id=outage.delivery)["ack"]
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("then", ["restart", pytest.param("configure", marks=pytest.mark.slow)])
+def test_default_ttls_survive_a_rollback(then: str) -> None:
+    with Cluster(layout=Cluster.layout_apart(GLOBAL_TAGS), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+        wait_until(lambda: outage.lost("HGET", "cache:settings", ""), what="a version")
+        outage.call("cache.configure", cache="dropped", ttl_ms=TTL_MS)
+        before = outage.lost("HGETALL", "cache:settings")
+        outage.call("cache.drop", cache="dropped")
+        outage.call("cache.configure", ttl_ms=TTL_MS)
+        wait_until(lambda: outage.kept("HGET", "rukun:{1}:cache-settings", "default"),
+                   what="a copy of the cache settings")
+        outage.lost("EVAL", "redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], unpack(ARGV))",
+                    1, "cache:settings", *before)
+        if then == "restart":
+            outage.restart_node()
+        else:
+            outage.call("cache.configure", cache="other", ttl_ms=1, deadline_ms=18_000)
+            assert outage.lost("HGET", "cache:settings", "other") == "1"
+        assert 0 < outage.default_ttl() <= TTL_MS
+        wait_until(lambda: outage.lost("HMGET", "cache:settings", "default", "dropped") ==
+                   [str(TTL_MS), None], what="the restored settings")
+
+
 @pytest.mark.slow
 def test_a_node_is_not_ready_while_the_whole_cluster_is_down() -> None:
     with Cluster(replicas=0) as redis, \

@@ -105,9 +105,9 @@ static void on_configured(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-/* args: a hash, and then a field with its value, or for cache.drop the fields to delete. */
+/* args: a hash, and then a field with its value, or two fields to delete. */
 static void hash_send(struct rk_cache_call *call, const struct rk_slice args[3],
-                      uint32_t arg_count, rk_redis_done *done)
+                      bool is_delete, rk_redis_done *done)
 {
     struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
@@ -119,18 +119,22 @@ static void hash_send(struct rk_cache_call *call, const struct rk_slice args[3],
         .may_repeat = true,
         .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
         .wait_replicas = caches->wait};
-    if (call->request.op == RK_OP_CACHE_DROP) {
+    if (is_delete) {
         const struct rk_slice words[] = {RK_SLICE_LITERAL("HDEL"), args[0], args[1],
                                          args[2]};
         struct rk_redis_command command = {
-            .args = words, .arg_count = 1 + arg_count, .key = args[0], .ask = ask};
+            .args = words, .arg_count = 4, .key = args[0], .ask = ask};
         part->eval = rk_redis_send(caches->redis, &command);
     } else {
+        char version[24];
+        (void)snprintf(version, sizeof(version), "%" PRIu64,
+                       caches->settings_mirror.version);
+        const struct rk_slice words[] = {args[1], args[2], rk_slice_of_string(version)};
         struct rk_redis_eval eval = {.script = &caches->setting,
                                      .keys = args,
                                      .key_count = 1,
-                                     .args = args + 1,
-                                     .arg_count = 2,
+                                     .args = words,
+                                     .arg_count = 3,
                                      .ask = ask};
         part->eval = rk_redis_eval(caches->redis, &eval);
     }
@@ -156,9 +160,9 @@ static void ttl_send(struct rk_cache_call *call)
     const struct rk_slice args[] = {
         rk_slice_of_string(call->caches->settings_key),
         rk_cache_call_name(call),
-        rk_slice_of(ttl, (size_t)size),
+        rk_slice_of(ttl, is_drop ? 0 : (size_t)size),
     };
-    hash_send(call, args, is_drop ? 2 : 3, on_configured);
+    hash_send(call, args, false, on_configured);
 }
 
 static void on_carried(void *context, const struct rk_redis_result *result)
@@ -191,7 +195,7 @@ static void carried_send(struct rk_cache_call *call)
         rk_buf_slice(&fields[0]),
         is_drop ? rk_buf_slice(&fields[1]) : call->request.policy,
     };
-    hash_send(call, args, 3, on_carried);
+    hash_send(call, args, is_drop, on_carried);
 }
 
 void rk_cache_settings_forget(struct rk_cache_call *call)

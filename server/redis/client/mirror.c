@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "redis/client/reply.h"
 
+#include <stdlib.h>
+
 enum { FIELDS_MAX = 1 << 16 }; /* a larger hash gets no copies */
 
 extern const char rk_lua_mirror[];
@@ -70,9 +72,27 @@ static const struct redisReply *hash_of(const struct rk_redis_result *result)
                : NULL;
 }
 
+static bool has_versions(const struct rk_redis_mirror *mirror)
+{
+    return mirror->marker[0] == '\0';
+}
+
+static uint64_t version_parse(struct rk_slice field)
+{
+    char text[24] = "";
+    if (field.size != 0 && field.size < sizeof(text)) memcpy(text, field.data, field.size);
+    return strtoull(text, NULL, 10);
+}
+
+static uint64_t version_of(const struct redisReply *hash)
+{
+    return hash != NULL ? version_parse(rk_redis_field(hash, "")) : 0;
+}
+
 static void finish(struct rk_redis_mirror *mirror, const struct redisReply *hash)
 {
     mirror->id = 0;
+    if (hash != NULL) mirror->version = version_of(hash);
     mirror->done(mirror->context, hash);
 }
 
@@ -108,7 +128,7 @@ static void on_restored(void *context, const struct rk_redis_result *result)
 
 static void restore(struct rk_redis_mirror *mirror, const struct redisReply *copy)
 {
-    struct rk_slice *args = args_new("fill", copy);
+    struct rk_slice *args = args_new(mirror->was_lost ? "fill" : "replace", copy);
     mirror->id = args == NULL ? 0
                               : write_hash(mirror, mirror->key, args, 1 + copy->elements,
                                            on_restored);
@@ -124,24 +144,64 @@ static void on_copy(void *context, const struct rk_redis_result *result)
     const struct redisReply *copy = hash_of(result);
     if (copy == NULL || !has_marker(mirror, copy))
         read_next_copy(mirror);
-    else if (mirror->was_lost)
+    else if (!mirror->is_copy)
         restore(mirror, copy);
     else
         finish(mirror, copy);
 }
 
-static void read_next_copy(struct rk_redis_mirror *mirror)
+/* Empty after the last master. */
+static struct rk_slice next_copy_key(char text[RK_REDIS_OWN_KEY_SIZE],
+                                     struct rk_redis_mirror *mirror)
 {
-    char text[RK_REDIS_OWN_KEY_SIZE];
     struct rk_slice key = RK_SLICE_EMPTY;
     while (key.size == 0 && mirror->master < rk_redis_node_count(mirror->redis))
         key = rk_redis_shard_key(text, mirror->redis, ++mirror->master, mirror->name);
+    return key;
+}
+
+static void read_next_copy(struct rk_redis_mirror *mirror)
+{
+    char text[RK_REDIS_OWN_KEY_SIZE];
+    struct rk_slice key = next_copy_key(text, mirror);
     if (key.size != 0)
         read_hash(mirror, key, on_copy);
-    else if (mirror->was_lost)
+    else if (!mirror->is_copy)
         read_hash(mirror, mirror->key, on_last_read);
     else
         finish(mirror, NULL);
+}
+
+static void read_next_version(struct rk_redis_mirror *mirror);
+
+static void on_version(void *context, const struct rk_redis_result *result)
+{
+    struct rk_redis_mirror *mirror = context;
+    uint64_t version =
+        result->status == RK_OK ? version_parse(rk_redis_text(result->reply)) : 0;
+    if (version > mirror->latest) {
+        mirror->latest = version;
+        mirror->latest_master = mirror->master;
+    }
+    read_next_version(mirror);
+}
+
+/* After the last master, continues with the latest copy, unless the original is as recent.
+ */
+static void read_next_version(struct rk_redis_mirror *mirror)
+{
+    char text[RK_REDIS_OWN_KEY_SIZE];
+    struct rk_slice key = next_copy_key(text, mirror);
+    if (key.size == 0) {
+        if (mirror->latest_master != 0) mirror->master = mirror->latest_master - 1;
+        read_next_copy(mirror);
+        return;
+    }
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("HGET"), key, RK_SLICE_LITERAL("")};
+    const struct rk_redis_command command = {
+        .args = args, .arg_count = 3, .key = key, .ask = ask_of(mirror, on_version)};
+    mirror->id = rk_redis_send(mirror->redis, &command);
+    if (mirror->id == 0) finish(mirror, NULL);
 }
 
 static void on_original(void *context, const struct rk_redis_result *result)
@@ -150,7 +210,14 @@ static void on_original(void *context, const struct rk_redis_result *result)
     const struct redisReply *hash = hash_of(result);
     mirror->is_copy = hash == NULL;
     mirror->was_lost = hash != NULL && !has_marker(mirror, hash);
-    if (mirror->was_lost || (mirror->is_copy && mirror->may_use_copy))
+    mirror->latest = version_of(hash);
+    mirror->latest_master = 0;
+    bool needs_copy = mirror->was_lost || (mirror->is_copy && mirror->may_use_copy);
+    /* A change takes effect without waiting for the other masters. */
+    bool has_changed = mirror->version != 0 && mirror->latest > mirror->version;
+    if (has_versions(mirror) && (needs_copy || (hash != NULL && !has_changed)))
+        read_next_version(mirror);
+    else if (needs_copy)
         read_next_copy(mirror);
     else
         finish(mirror, hash);

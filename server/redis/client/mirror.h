@@ -1,7 +1,10 @@
 /* mirror.h - a small hash that requests for every shard need, with a copy on each master.
  *
  * The original is authoritative while it has its marker field. If its master has lost it, a
- * read restores it from a copy. Outside a Cluster, there is only the original. */
+ * read restores it from a copy. Outside a Cluster, there is only the original.
+ *
+ * A marker with the empty name is also a version, which each change raises. A read then
+ * replaces an original that was rolled back with the latest copy. */
 #ifndef RK_REDIS_MIRROR_H
 #define RK_REDIS_MIRROR_H
 
@@ -21,7 +24,10 @@ struct rk_redis_mirror {
     bool is_copy;  /* the last read could not reach the original */
     bool was_lost; /* the last read found the original without its marker */
     bool may_use_copy;
-    uint32_t master; /* whose copy was asked for last */
+    uint32_t master;        /* whose copy was asked for last */
+    uint64_t version;       /* of the hash that was read last; 0: none */
+    uint64_t latest;        /* the highest version that this read has seen */
+    uint32_t latest_master; /* whose copy has it; 0: the original */
     struct rk_redis_script script;
 };
 
@@ -36,6 +42,6 @@ void rk_redis_mirror_cancel(struct rk_redis_mirror *mirror);
 /* Sets fields in all copies. `pairs` has names and values in turn. */
 void rk_redis_mirror_update(struct rk_redis_mirror *mirror, const struct rk_slice *pairs,
                             uint32_t count);
-/* Makes all copies equal to the original that was just read, and adds the marker to all. */
+/* Copies the original that was just read, except over a later version. Adds the marker. */
 void rk_redis_mirror_replace(struct rk_redis_mirror *mirror, const struct redisReply *hash);
 #endif

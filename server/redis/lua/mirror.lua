@@ -1,8 +1,12 @@
 -- Writes a mirrored hash or one of its copies; see client/mirror.h. KEYS: the hash. ARGV: a mode,
 -- then fields and values. `fill` adds the missing fields, `update` also changes the others, and
--- `replace` also deletes those that are not given.
+-- `replace` also deletes those that are not given. It leaves a hash with a later version, which is
+-- the field with the empty name.
 local mode, held, list = ARGV[1], {}, redis.call('HGETALL', KEYS[1])
 for i = 1, #list, 2 do held[list[i]] = list[i + 1] end
+for i = 2, mode == 'replace' and #ARGV or 0, 2 do
+    if ARGV[i] == '' and (tonumber(held['']) or 0) > ARGV[i + 1] + 0 then return 0 end
+end
 
 redis.call('HDEL', KEYS[1], '\0') -- a full Redis checks only the first write
 for i = 2, #ARGV, 2 do

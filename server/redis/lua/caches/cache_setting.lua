@@ -1,10 +1,25 @@
--- Stores one setting of a cache. KEYS: the hash. ARGV: field, value.
+-- Stores one setting of a cache. KEYS: the hash. ARGV: field, value (empty: delete it), and the
+-- version that the node has last read. Only a mirrored hash has a version; see client/mirror.h.
 --
 -- A full Redis checks only the first write, and accepts an HDEL. It thus still changes a setting,
 -- and adds one while the hash is small. A cache need not have a setting to exist.
 local RESERVE = 4096 -- fields
 
+-- A new version would hide a rollback, so the change waits until a node has restored the hash.
+local version = tonumber(redis.call('HGET', KEYS[1], ''))
+if version and version < ARGV[3] + 0 then
+    return redis.error_reply('TRYAGAIN the cache settings are being restored')
+end
+
 if redis.call('HEXISTS', KEYS[1], ARGV[1]) == 1 or redis.call('HLEN', KEYS[1]) < RESERVE then
     redis.call('HDEL', KEYS[1], '\0')
 end
-return redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])
+if ARGV[2] == '' then
+    redis.call('HDEL', KEYS[1], ARGV[1])
+else
+    redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])
+end
+if version then
+    redis.call('HSET', KEYS[1], '', string.format('%.0f', math.max(version + 1, now_us)))
+end
+return 1
