@@ -159,6 +159,9 @@ struct rk_request {
     /* For protocol adapters; never on the wire or in the log. rk_request_check then accepts
      * a visibility_ms of 0 and header values of up to RK_VALUE_MAX bytes. */
     bool has_wide_limits;
+    /* Local too: part of a consume from several topics, which skips a failing Redis shard.
+     */
+    bool may_skip;
     uint8_t traffic; /* enum rk_traffic; set by the receiving node, and local to it */
 
     /* Names. */

@@ -210,6 +210,7 @@ static bool send_for(struct source *source, struct rk_request *request, rk_broke
     uint64_t now = rk_broker_now(broker);
     request->topic = source->topic;
     RK_SET(request, TOPIC);
+    request->may_skip = true;
     request->deadline_ms = consume->deadline_ms > now ? consume->deadline_ms - now : 1;
     source->request_id = rk_broker_send(broker, request, done, source);
     if (source->request_id != 0) return true;

@@ -167,6 +167,45 @@ def test_default_ttls_survive_a_rollback(then: str) -> None:
                    [str(TTL_MS), None], what="the restored settings")
 
 
+@pytest.mark.full
+def test_a_consume_from_several_topics_skips_a_master_that_only_reads() -> None:
+    with Cluster(layout=Cluster.layout_apart(["away"]), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+
+        def consume() -> Any:
+            return outage.call("queue.consume", topics=["away", "here"], wait_ms=18_000,
+                               visibility_ms=TTL_MS)["message"]
+
+        outage.call("queue.publish", topic="away", data=1)
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 1)
+        outage.call("queue.publish", topic="here", data=2, delay_ms=700)
+        assert consume() == 2
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 0)
+        assert consume() == 1
+
+
+@pytest.mark.slow
+def test_a_skipped_consume_requeues_what_it_took() -> None:
+    with Cluster(layout=Cluster.layout_apart(["away"]), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+        outage.call("queue.configure", topic="away", deliveries_max=1)
+        outage.call("queue.publish", topic="here", data=2, delay_ms=3000)
+        with outage.node.connect() as rpc:
+            call = rpc.send("queue.consume", topics=["away", "here"], wait_ms=18_000,
+                            visibility_ms=TTL_MS)
+            wait_until(lambda: outage.lost("EXISTS", "q:{away}:awaited"), what="the watch")
+            # The wake-up makes the node send its consume to a frozen master.
+            outage.lost.pause()
+            pending = rpc.send("queue.publish", topic="away", data=1, deadline_ms=TTL_MS)
+            outage.kept("PUBLISH", "q:wake", "q:{away}")
+            assert rpc.wait(call)["message"] == 2
+            outage.lost.resume()
+            rpc.wait(pending)
+        assert outage.call("queue.consume", topic="away", wait_ms=18_000)["message"] == 1
+
+
 @pytest.mark.slow
 def test_a_node_is_not_ready_while_the_whole_cluster_is_down() -> None:
     with Cluster(replicas=0) as redis, \

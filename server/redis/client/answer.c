@@ -189,7 +189,11 @@ static void answer_error(struct rk_redis_link *link, struct rk_redis_call *call,
     case RK_REDIS_MOVED: redirect(link, call, text, RK_REDIS_MOVED); return;
     case RK_REDIS_ASK: redirect(link, call, text, RK_REDIS_ASK); return;
     case RK_REDIS_NOSCRIPT: bring_script(link, call, text); return;
-    case RK_REDIS_AGAIN: break;
+    case RK_REDIS_AGAIN:
+        /* TRYAGAIN comes from a slot migration, which is short. */
+        if (call->is_impatient && strstr(copy, "TRYAGAIN") == NULL)
+            call->deadline_us = rk_redis_now();
+        break;
     case RK_REDIS_REFRESH:
         rk_redis_ask_guide(redis);
         link->is_cluster_down =

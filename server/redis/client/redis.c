@@ -280,6 +280,7 @@ static struct rk_redis_call *begin_call(struct rk_redis *redis,
     call->is_bulk = ask->is_bulk;
     call->is_urgent = ask->is_urgent;
     call->is_optional = ask->is_optional;
+    call->is_impatient = ask->is_impatient;
     call->wait_replicas = ask->wait_replicas;
     call->node = ask->node;
     call->large_size = ask->reply_size > RK_REDIS_REPLY_SMALL ? ask->reply_size : 0;

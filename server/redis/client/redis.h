@@ -115,9 +115,10 @@ struct rk_redis_ask {
     /* Harmless when done twice: after a lost connection it is sent again, and is unknown
      * only when the deadline passes. */
     bool may_repeat;
-    bool is_bulk;     /* until it is sent, commands without this flag overtake it */
-    bool is_urgent;   /* for a while, few bulk commands are sent ahead of others */
-    bool is_optional; /* it fails instead of waiting for a missing shard; see shards.h */
+    bool is_bulk;      /* until it is sent, commands without this flag overtake it */
+    bool is_urgent;    /* for a while, few bulk commands are sent ahead of others */
+    bool is_optional;  /* it fails instead of waiting for a missing shard; see shards.h */
+    bool is_impatient; /* it fails at the first LOADING, BUSY, MISCONF or NOREPLICAS */
     uint32_t wait_replicas; /* WAIT for so many replicas before done, 0: none */
     uint32_t node;          /* 1 to rk_redis_node_count: that master instead of the key's */
     /* The expected size of the reply. Above RK_REDIS_REPLY_SMALL, few such commands are in

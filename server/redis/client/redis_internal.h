@@ -74,7 +74,7 @@ struct rk_redis_call {
     enum call_place place;
     bool is_over; /* done was called or is not wanted: only its answer is awaited */
     bool may_repeat;
-    bool is_bulk, is_urgent, is_optional;
+    bool is_bulk, is_urgent, is_optional, is_impatient;
     bool is_open;   /* it was sent before, and how that ended is not known */
     bool is_asking; /* ASKING goes before it */
     bool has_text;  /* a script's: sent as EVAL */

@@ -256,10 +256,58 @@ static void look_behind_timers(struct rk_ask *call, uint64_t now)
         "the topic is still removing expired messages; retry, or raise deadline_ms");
 }
 
+static void watch_skip(struct rk_ask *call)
+{
+    if (call->is_dropped || call->wait_ms <= rk_store_now()) {
+        watch_answer(call, 0, false);
+    } else {
+        park(call);
+        rk_topic_looked(call);
+    }
+}
+
+/* If the script may have run, the call stays to requeue what it has taken. */
+static void consume_skip(struct rk_ask *call)
+{
+    struct rk_reply empty = {.op = RK_OP_QUEUE_CONSUME, .is_bulk = true};
+    call->topic->skipped_ms = rk_store_now() + LOOK_AGAIN_MS;
+    if (call->last_status != RK_EUNKNOWN) {
+        rk_ask_answer(call, &empty);
+        return;
+    }
+    if (!call->is_dropped) rk_ask_detach(call, &empty);
+    call->is_dropped = true;
+    call->deadline_ms = rk_store_now() + RK_DEADLINE_MAX_MS;
+    call->request.may_skip = false;
+    rk_topic_looked(call);
+    look(call);
+}
+
+/* A consume from several topics goes on without those on a shard that is missing or rejects
+ * it. */
+static bool skip(struct rk_ask *call)
+{
+    bool is_temporary =
+        call->last_status == RK_EUNAVAILABLE || call->last_status == RK_EUNKNOWN;
+    if (!is_temporary || call->deadline_ms <= rk_store_now() ||
+        rk_redis_outage(call->store->redis)[0] != '\0')
+        return false;
+    if (is_watch(call))
+        watch_skip(call);
+    else
+        consume_skip(call);
+    return true;
+}
+
 static void looked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
     struct rk_store *store = call->store;
+    if (is_watch(call) && call->request.wait_ms != 0 &&
+        rk_store_now() < topic->skipped_ms) {
+        watch_skip(call);
+        return;
+    }
     if (is_watch(call) && watch_ends(call, reply)) return;
     if (!rk_script_ok(call, reply)) return;
     call->is_looking = false;
@@ -289,22 +337,6 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     /* A timer that ran out a moment ago is carried out by the next look. */
     if (due >= 0) look_by(store, topic, now + (uint64_t)due + 1);
     look_if_woken(store, topic);
-}
-
-/* A consume from several topics goes on without those on a missing shard. */
-static bool watch_skip(struct rk_ask *call)
-{
-    struct rk_store *store = call->store;
-    if (!rk_redis_is_missing(store->redis, call->topic->key) ||
-        rk_redis_outage(store->redis)[0] != '\0')
-        return false;
-    if (call->is_dropped || call->wait_ms <= rk_store_now()) {
-        watch_answer(call, 0, false);
-    } else {
-        park(call);
-        rk_topic_looked(call);
-    }
-    return true;
 }
 
 static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
@@ -343,7 +375,7 @@ static void look(struct rk_ask *call)
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
     call->reply_size = size < RK_CONSUME_BYTES_MAX ? (uint32_t)size : RK_CONSUME_BYTES_MAX;
-    if (is_watch(call)) call->fallback = watch_skip;
+    if (request->may_skip) call->fallback = skip;
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

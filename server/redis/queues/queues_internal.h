@@ -51,6 +51,7 @@ struct rk_store_topic {
     uint32_t
         body_size; /* of the last message that this node saw; 0 after an empty consume */
     struct rk_list publishes; /* struct rk_ask, in order of arrival */
+    uint64_t skipped_ms;      /* until then, watches wait, because a consume has failed */
     uint64_t prepared_ms;     /* until then, publishes are expected to take one script */
     struct rk_slice name;     /* they stand in `bytes` */
     struct rk_slice key;      /* of its ready list: begins all its other keys */

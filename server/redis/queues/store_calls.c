@@ -68,6 +68,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
     call->request.seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
     call->request.has_wide_limits = request->has_wide_limits;
+    call->request.may_skip = request->may_skip && rk_redis_is_cluster(call->store->redis);
     call->request.traffic = request->traffic;
     call->request.consistency = request->consistency;
     if (status == RK_OK && request->scope.count > 0)
@@ -175,6 +176,17 @@ static void part_answer(struct rk_ask *part, const struct rk_reply *reply)
     whole->part_done(whole, part, reply, whole->open_parts == 0);
 }
 
+void rk_ask_detach(struct rk_ask *call, const struct rk_reply *reply)
+{
+    struct rk_store *store = call->store;
+    uint64_t number = call->number;
+    RK_ASSERT(number != 0);
+    rk_map_remove(&store->calls, &call->node);
+    call->number = 0;
+    if (reply->status != RK_OK) store->stats.failed++;
+    store->io.reply(store->io.context, number, reply);
+}
+
 void rk_ask_answer(struct rk_ask *call, struct rk_reply *reply)
 {
     struct rk_store *store = call->store;
@@ -186,11 +198,7 @@ void rk_ask_answer(struct rk_ask *call, struct rk_reply *reply)
     if (call->whole != NULL) {
         part_answer(call, reply);
     } else if (call->number != 0) {
-        uint64_t number = call->number;
-        rk_map_remove(&store->calls, &call->node);
-        call->number = 0;
-        if (reply->status != RK_OK) store->stats.failed++;
-        store->io.reply(store->io.context, number, reply);
+        rk_ask_detach(call, reply);
     } else if (call->finished != NULL) {
         call->finished(call, reply);
     }
@@ -255,6 +263,7 @@ static void heard(void *context, const struct rk_redis_result *result)
     rk_ask_fallback *fallback = call->fallback;
     call->fallback = NULL;
     call->patience_ms = 0;
+    call->last_status = result->status;
     if (fallback != NULL && is_temporary_failure(result, wait) && fallback(call)) return;
     if (result->status != RK_OK)
         fail_as(call, result);
@@ -319,6 +328,7 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
                                  .context = call,
                                  .deadline_ms = left_ms,
                                  .is_optional = call->is_optional || call->fallback != NULL,
+                                 .is_impatient = call->request.may_skip,
                                  .may_repeat = true,
                                  .reply_size = call->reply_size,
                                  .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,

@@ -83,10 +83,11 @@ struct rk_ask {
     uint32_t reply_size; /* as in rk_redis_ask */
     uint8_t begins;      /* anew */
     rk_ask_heard *answered;
-    rk_ask_fallback *fallback; /* of the next command only; may be NULL */
-    uint32_t patience_ms;      /* likewise, a shorter deadline; 0: none */
-    bool is_optional;          /* as in rk_redis_ask */
-    bool awaits_meta;          /* it begins again after the next check of the meta data */
+    rk_ask_fallback *fallback;  /* of the next command only; may be NULL */
+    uint32_t patience_ms;       /* likewise, a shorter deadline; 0: none */
+    enum rk_status last_status; /* of the last command, for its fallback */
+    bool is_optional;           /* as in rk_redis_ask */
+    bool awaits_meta;           /* it begins again after the next check of the meta data */
     void (*finished)(struct rk_ask *call, const struct rk_reply *reply); /* own calls */
     void (*known)(void *context); /* asks nothing: see rk_store_when_known */
     void *context;                /* of finished or known */
@@ -214,6 +215,8 @@ void rk_ask_again(struct rk_ask *call);
 /* At which moment rk_ask_woken is called, unless answered before. */
 void rk_ask_wake_at(struct rk_ask *call, uint64_t at_ms);
 void rk_ask_answer(struct rk_ask *call, struct rk_reply *reply); /* frees the call */
+/* Responds to the client, and leaves the call to continue without one. */
+void rk_ask_detach(struct rk_ask *call, const struct rk_reply *reply);
 __attribute__((format(printf, 4, 5))) void rk_ask_fail(struct rk_ask *call,
                                                        enum rk_status status,
                                                        const char *field,
