@@ -207,6 +207,22 @@ def test_a_skipped_consume_requeues_what_it_took() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_empty", [True, False])
+def test_a_node_starts_beside_a_master_that_only_reads(is_empty: bool) -> None:
+    with start_outage() as outage:
+        outage.lost.start()
+        wait_until(lambda: "cluster_state:ok" in outage.lost("CLUSTER", "INFO"))
+        wait_until(lambda: outage.lost("HGET", "rukun:meta", "history"), what="the metadata")
+        outage.node.kill()
+        if is_empty:
+            outage.lost("FLUSHALL")
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 1)
+        outage.restart_node()
+        assert 0 < outage.default_ttl() <= TTL_MS
+        assert outage.call("queue.ack", id=outage.delivery)["ack"]
+
+
+@pytest.mark.slow
 def test_a_node_is_not_ready_while_the_whole_cluster_is_down() -> None:
     with Cluster(replicas=0) as redis, \
             Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:

@@ -117,13 +117,20 @@ static void on_last_read(void *context, const struct rk_redis_result *result)
     finish(context, hash_of(result));
 }
 
+static void read_next_copy(struct rk_redis_mirror *mirror);
+
 static void on_restored(void *context, const struct rk_redis_result *result)
 {
     struct rk_redis_mirror *mirror = context;
-    if (result->status == RK_OK)
+    if (result->status == RK_OK) {
         read_hash(mirror, mirror->key, on_last_read);
-    else
+    } else if (mirror->may_use_copy) {
+        mirror->is_copy = true;
+        mirror->master--; /* the same copy again */
+        read_next_copy(mirror);
+    } else {
         finish(mirror, NULL);
+    }
 }
 
 static void restore(struct rk_redis_mirror *mirror, const struct redisReply *copy)
@@ -135,8 +142,6 @@ static void restore(struct rk_redis_mirror *mirror, const struct redisReply *cop
     rk_free(args);
     if (mirror->id == 0) finish(mirror, NULL);
 }
-
-static void read_next_copy(struct rk_redis_mirror *mirror);
 
 static void on_copy(void *context, const struct rk_redis_result *result)
 {

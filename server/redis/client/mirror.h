@@ -21,7 +21,7 @@ struct rk_redis_mirror {
     void *context;
 
     uint64_t id;   /* of the command in flight; 0: no read is in progress */
-    bool is_copy;  /* the last read could not reach the original */
+    bool is_copy;  /* the last read could not reach or restore the original */
     bool was_lost; /* the last read found the original without its marker */
     bool may_use_copy;
     uint32_t master;        /* whose copy was asked for last */
