@@ -142,6 +142,86 @@ def test_the_global_keys_are_rebuilt_on_an_empty_master() -> None:
         assert outage.call("queue.ack", id=outage.delivery)["ack"]
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("then", ["restart", pytest.param("configure", marks=pytest.mark.slow)])
+def test_default_ttls_survive_a_rollback(then: str) -> None:
+    with Cluster(layout=Cluster.layout_apart(GLOBAL_TAGS), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+        wait_until(lambda: outage.lost("HGET", "cache:settings", ""), what="a version")
+        outage.call("cache.configure", cache="dropped", ttl_ms=TTL_MS)
+        before = outage.lost("HGETALL", "cache:settings")
+        outage.call("cache.drop", cache="dropped")
+        outage.call("cache.configure", ttl_ms=TTL_MS)
+        wait_until(lambda: outage.kept("HGET", "rukun:{1}:cache-settings", "default"),
+                   what="a copy of the cache settings")
+        outage.lost("EVAL", "redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], unpack(ARGV))",
+                    1, "cache:settings", *before)
+        if then == "restart":
+            outage.restart_node()
+        else:
+            outage.call("cache.configure", cache="other", ttl_ms=1, deadline_ms=18_000)
+            assert outage.lost("HGET", "cache:settings", "other") == "1"
+        assert 0 < outage.default_ttl() <= TTL_MS
+        wait_until(lambda: outage.lost("HMGET", "cache:settings", "default", "dropped") ==
+                   [str(TTL_MS), None], what="the restored settings")
+
+
+@pytest.mark.full
+def test_a_consume_from_several_topics_skips_a_master_that_only_reads() -> None:
+    with Cluster(layout=Cluster.layout_apart(["away"]), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+
+        def consume() -> Any:
+            return outage.call("queue.consume", topics=["away", "here"], wait_ms=18_000,
+                               visibility_ms=TTL_MS)["message"]
+
+        outage.call("queue.publish", topic="away", data=1)
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 1)
+        outage.call("queue.publish", topic="here", data=2, delay_ms=700)
+        assert consume() == 2
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 0)
+        assert consume() == 1
+
+
+@pytest.mark.slow
+def test_a_skipped_consume_requeues_what_it_took() -> None:
+    with Cluster(layout=Cluster.layout_apart(["away"]), node_timeout_ms=600_000) as redis, \
+            Nodes(1, flags=["--engine", "redis", "--redis-url", redis.url()]) as nodes:
+        outage = Outage(nodes.wait_ready()["n1"], *redis.servers)
+        outage.call("queue.configure", topic="away", deliveries_max=1)
+        outage.call("queue.publish", topic="here", data=2, delay_ms=3000)
+        with outage.node.connect() as rpc:
+            call = rpc.send("queue.consume", topics=["away", "here"], wait_ms=18_000,
+                            visibility_ms=TTL_MS)
+            wait_until(lambda: outage.lost("EXISTS", "q:{away}:awaited"), what="the watch")
+            # The wake-up makes the node send its consume to a frozen master.
+            outage.lost.pause()
+            pending = rpc.send("queue.publish", topic="away", data=1, deadline_ms=TTL_MS)
+            outage.kept("PUBLISH", "q:wake", "q:{away}")
+            assert rpc.wait(call)["message"] == 2
+            outage.lost.resume()
+            rpc.wait(pending)
+        assert outage.call("queue.consume", topic="away", wait_ms=18_000)["message"] == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_empty", [True, False])
+def test_a_node_starts_beside_a_master_that_only_reads(is_empty: bool) -> None:
+    with start_outage() as outage:
+        outage.lost.start()
+        wait_until(lambda: "cluster_state:ok" in outage.lost("CLUSTER", "INFO"))
+        wait_until(lambda: outage.lost("HGET", "rukun:meta", "history"), what="the metadata")
+        outage.node.kill()
+        if is_empty:
+            outage.lost("FLUSHALL")
+        outage.lost("CONFIG", "SET", "min-replicas-to-write", 1)
+        outage.restart_node()
+        assert 0 < outage.default_ttl() <= TTL_MS
+        assert outage.call("queue.ack", id=outage.delivery)["ack"]
+
+
 @pytest.mark.slow
 def test_a_node_is_not_ready_while_the_whole_cluster_is_down() -> None:
     with Cluster(replicas=0) as redis, \
