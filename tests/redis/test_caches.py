@@ -248,6 +248,21 @@ def test_a_lost_invalidation_harms_no_one_who_knows_better(cluster, store):
     assert call(node, "get", headers=position, k="silent")["value"] == "new"
 
 
+@pytest.mark.parametrize("verb", ["invalidate", "drop"])
+def test_removing_many_entries_advances_the_position(cluster, verb):
+    """Otherwise the caller's next read can get a copy from another node."""
+    def indexes(response):
+        items = response.headers["Rukun-Position"].split(":")[1].split(",")
+        return dict(map(int, item.split("=")) for item in items)
+
+    written = {}
+    for key in "abcdefghijkl":
+        written |= indexes(call(cluster["n1"], "put", cache="positions", k=key, v=1))
+    removed = indexes(call(cluster["n1"], verb, cache="positions"))
+    assert list(removed) == sorted(written)
+    assert all(removed[group] > written[group] for group in written)
+
+
 def test_versions_rise_over_a_deletion(cluster):
     first = call(cluster["n1"], "put", k="again", v=1)["version"]
     gone = call(cluster["n2"], "delete", k="again")

@@ -102,6 +102,7 @@ static void call_end(struct rk_cache_call *call)
         if (call->parts[i].eval != 0) rk_redis_forget(caches->redis, call->parts[i].eval);
     if (call->scan != 0) rk_redis_forget(caches->redis, call->scan);
     rk_free(call->batch);
+    rk_free(call->removals.items);
     if (call->number != 0) rk_map_remove(&caches->calls, &call->node);
     rk_heap_remove(&caches->timers, &call->timer);
     rk_list_remove(&call->link);

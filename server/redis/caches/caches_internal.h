@@ -61,6 +61,7 @@ struct rk_cache_call {
     struct rk_reply failure; /* status RK_OK: none */
     /* cache.invalidate: one master after the other, some keys at a time. */
     struct rk_cache_part *batch; /* owned; the parts while keys are being removed */
+    struct rk_position removals; /* owns its items: the latest removal in each group */
     uint64_t removed;
     uint64_t cursor;
     uint64_t masters_seen; /* by the redis client, when the search began */

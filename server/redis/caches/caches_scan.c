@@ -69,6 +69,27 @@ struct rk_slice rk_cache_scan_key(struct rk_cache_call *call, struct rk_slice te
     return rk_buf_slice(&caches->text);
 }
 
+/* Adds a removal to the response's position, so that the caller's next read skips an older
+ * copy on another node. */
+static void position_add(struct rk_cache_call *call, struct rk_slice key, uint64_t version)
+{
+    struct rk_position *position = &call->removals;
+    uint32_t group = call->caches->io.group(call->caches->io.context, key), at = 0;
+    while (at < position->count && position->items[at].group < group) at++;
+    if (at == position->count || position->items[at].group != group) {
+        struct rk_position_item *items =
+            rk_realloc(position->items, (position->count + 1) * sizeof(*items));
+        if (items == NULL) {
+            rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+            return;
+        }
+        memmove(items + at + 1, items + at, (position->count++ - at) * sizeof(*items));
+        items[at] = (struct rk_position_item){.group = group};
+        position->items = items;
+    }
+    if (version > position->items[at].index) position->items[at].index = version;
+}
+
 static void on_removed(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
@@ -80,8 +101,10 @@ static void on_removed(void *context, const struct rk_redis_result *result)
         if (deleted != 0)
             rk_cache_tally(call->caches, rk_cache_call_cache(call),
                            &(struct rk_cache_change){.entries = -1});
+        uint64_t version = rk_cache_reply_number(result->reply, 1);
         rk_lru_invalidate(&call->caches->lru, rk_cache_call_cache(call), part->key,
-                          rk_cache_reply_number(result->reply, 1));
+                          version);
+        position_add(call, part->key, version);
     }
     rk_cache_call_check(call);
 }
@@ -255,5 +278,11 @@ void rk_cache_scan_done(struct rk_cache_call *call)
     if (call->request.op == RK_OP_CACHE_DROP)
         rk_cache_figures_drop(call->caches, rk_cache_call_cache(call));
     struct rk_reply reply = {.ok = true, .count = call->removed};
+    if (call->removals.count > 0) {
+        reply.positions = call->removals.items;
+        reply.position_count = call->removals.count;
+        reply.position_group = reply.positions[0].group;
+        reply.position_index = reply.positions[0].index;
+    }
     rk_cache_call_answer(call, &reply);
 }
