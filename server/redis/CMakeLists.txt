@@ -44,7 +44,7 @@ function(rk_redis_choice name)
     set(${name}_parts ${parts} ${stem}.end PARENT_SCOPE)
 endfunction()
 
-rk_redis_embed(lua_mirror mirror lua/mirror.lua)
+rk_redis_embed(lua_mirror mirror lua/store/mirror.lua)
 rk_library(rk_redis
     SOURCES
         client/answer.c client/batch.c client/call.c client/cluster.c client/connect.c client/greet.c client/headroom.c client/lanes.c client/link.c client/master.c client/pubsub.c client/redis.c client/reply.c
@@ -57,7 +57,7 @@ target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
 rk_redis_embed(lua_lock lock lua/lock.lua)
 rk_redis_embed(lua_clock clock lua/clock.lua)
 rk_redis_embed(lua_meta store_meta lua/meta.lua)
-rk_redis_embed(lua_grace grace lua/grace.lua)
+rk_redis_embed(lua_grace grace lua/store/grace.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua

@@ -131,8 +131,9 @@ def test_a_low_disk():
                 rpc.call("queue.publish", topic="later", messages=[{"data": bytes(MIB // 4)}] * 4)
         cluster.disk(node).fill(keep=60 * MIB)
         check_contained(node, others, "disk_low")
-        doctor = subprocess.run([paths.BUILD / "clients/cli/rukun", "--endpoints", others[0].rpc, "doctor"],
-                                capture_output=True, text=True, timeout=60)
+        doctor = subprocess.run(
+            [paths.BUILD / "clients/cli/rukun", "--endpoints", others[0].rpc, "doctor"],
+            capture_output=True, text=True, timeout=60)
         assert "redundancy is reduced" in " ".join(doctor.stdout.split())
 
         # The others cannot do without it any more.

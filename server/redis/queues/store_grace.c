@@ -1,6 +1,6 @@
 /* The grace period after an outage, in which visibility timeouts do not expire.
  *
- * Every node sends a heartbeat to lua/grace.lua, which starts a grace period when no node
+ * Every node sends a heartbeat to grace.lua, which starts a grace period when no node
  * was ready for GAP_MS. The node passes the result to each script of a topic. In a
  * Cluster, each master has its own heartbeat, in its copy of rukun:meta.
  *
