@@ -195,7 +195,7 @@ static void node_init(struct node *node, const char *query)
         .lru_bytes = 1 << 20,
         .wait = node->world.url.wait,
         .io = {node, on_reply, group_of, leads_no_cache, on_log, on_change, on_mark,
-               on_hears},
+               on_hears, NULL},
     };
     assert_int_equal(rk_store_new(&node->store, &store), RK_OK);
     assert_int_equal(rk_redis_caches_new(&node->caches, &caches), RK_OK);
