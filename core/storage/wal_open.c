@@ -64,6 +64,8 @@ static void free_list(struct rk_wal *wal, struct rk_list *list)
 void rk_wal_free(struct rk_wal *wal)
 {
     if (wal == NULL) return;
+    /* Recovery may drop the last batch, which is usually empty. */
+    if (wal->newest_noted != 0 && !wal->is_failed) rk_wal_record_end(wal, wal->durable - 1);
     free_list(wal, &wal->used);
     free_list(wal, &wal->spare);
     rk_wal_segment_free(wal, wal->fill.segment);

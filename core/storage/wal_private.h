@@ -55,6 +55,9 @@ struct rk_wal {
     struct rk_wal_stats stats;
 };
 
+/* Writes the file "newest", with the current segment and one of its durable batches. */
+void rk_wal_record_end(struct rk_wal *wal, uint64_t batch);
+
 /* Zeros are written in such pieces. Linux keeps what one write brought as one folio, and
  * ext4 walks all blocks of a folio whenever one of them is written or synced. */
 enum { RK_WAL_ZEROS = 32 << 10 };

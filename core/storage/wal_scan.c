@@ -73,7 +73,7 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
     return RK_OK;
 }
 
-uint64_t rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id)
+struct rk_wal_end rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id)
 {
     char path[RK_FS_PATH_MAX];
     struct rk_wal_segment_head head;
@@ -85,7 +85,8 @@ uint64_t rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id)
                     bytes.size == RK_WAL_SEGMENT_HEAD &&
                     rk_wal_segment_head_decode(&head, &version, bytes.data) == RK_OK;
     rk_buf_fini(&bytes);
-    return is_valid && head.id == id ? head.sequence : 0;
+    if (!is_valid || head.id != id) return (struct rk_wal_end){0};
+    return (struct rk_wal_end){head.sequence, head.first_batch};
 }
 
 static bool is_zero(const uint8_t *bytes, size_t size)
@@ -243,11 +244,24 @@ static uint64_t implied_size(const struct rk_wal_cursor *end, uint64_t first_bat
     return end->offset + rk_wal_batch_room(head.size);
 }
 
+/* Whether a header proves that the next batch was durable. Replay then reports the damage.
+ */
+static bool has_later_batch(const struct rk_wal_cursor *end)
+{
+    struct rk_wal_batch_head head;
+    for (uint64_t at = end->offset; rest(end, at).size > RK_WAL_SECTOR; at += RK_WAL_SECTOR)
+        if (rk_wal_batch_head_parse(&head, rest(end, at), end->salt) &&
+            head.durable >= end->next)
+            return true;
+    return false;
+}
+
 /* The last `oldest` that the file's batches give; 0 without a whole batch at its start.
- * RK_ECORRUPT: the file has lost its end, and with it perhaps acknowledged batches. */
+ * RK_ECORRUPT: the file is truncated, or ends before `batch`. */
 static enum rk_status last_oldest(const struct rk_wal_scan *scan,
                                   const struct rk_wal_scan_file *file, struct rk_buf *buf,
-                                  uint64_t *out, struct rk_storage_error *error)
+                                  uint64_t batch, uint64_t *out,
+                                  struct rk_storage_error *error)
 {
     *out = 0;
     enum rk_status status = rk_wal_scan_load(scan, file, buf, error);
@@ -266,11 +280,16 @@ static enum rk_status last_oldest(const struct rk_wal_scan *scan,
         rk_wal_batch_head_parse(&head, rest(&cursor, cursor.offset), cursor.salt))
         allocated = head.allocated;
     if (allocated == 0) allocated = implied_size(&cursor, file->head.first_batch);
-    if (buf->size >= allocated) return RK_OK;
+    if (buf->size < allocated)
+        return rk_storage_fail(
+            error, RK_ECORRUPT,
+            "%s: offset %zu: the file is truncated; it had at least %" PRIu64 " bytes",
+            file->path, buf->size, allocated);
+    if (*out == 0 || cursor.next > batch || has_later_batch(&cursor)) return RK_OK;
     return rk_storage_fail(error, RK_ECORRUPT,
-                           "%s: offset %zu: the file is truncated; it had at least %" PRIu64
-                           " bytes",
-                           file->path, buf->size, allocated);
+                           "%s: offset %" PRIu64
+                           ": the end of the log is missing; it had reached batch %" PRIu64,
+                           file->path, cursor.offset, batch);
 }
 
 /* One that was in use once and has no sound head now; NULL: none. */
@@ -349,9 +368,13 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
     enum rk_status status = RK_OK;
     uint32_t to = scan->count;
     uint32_t heads = 0;
+    struct rk_wal_end end = {0};
+    if (scan->has_newest) end = rk_wal_newest_read(scan->fs, scan->dir, scan->id);
     /* Only the newest can be torn at its very start: it is then no part of the log yet. */
     while (to > 0 && scan->files[to - 1].has_head && oldest == 0 && heads < 2) {
-        status = last_oldest(scan, &scan->files[--to], &buf, &oldest, error);
+        const struct rk_wal_scan_file *file = &scan->files[--to];
+        uint64_t batch = file->head.sequence == end.segment ? end.batch : 0;
+        status = last_oldest(scan, file, &buf, batch, &oldest, error);
         if (status != RK_OK) goto out;
         heads++;
     }
@@ -379,13 +402,11 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
         }
         from--;
     }
-    uint64_t noted =
-        scan->has_newest ? rk_wal_newest_read(scan->fs, scan->dir, scan->id) : 0;
-    if (noted > newest->head.sequence) {
-        status = newest_lost(scan, to, noted, error);
+    if (end.segment > newest->head.sequence) {
+        status = newest_lost(scan, to, end.segment, error);
         goto out;
     }
-    if (noted == 0) status = check_stubs(scan, error);
+    if (end.segment == 0) status = check_stubs(scan, error);
     if (status != RK_OK) goto out;
     scan->from = from;
     scan->to = to;

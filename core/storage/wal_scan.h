@@ -56,8 +56,12 @@ void rk_wal_scan_fini(struct rk_wal_scan *scan);
 /* Finds from and to. RK_ECORRUPT: a segment is missing or truncated, or none is whole. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan,
                                                struct rk_storage_error *error);
-/* The sequence number that the file "newest" has for the log with this ID, or 0. */
-uint64_t rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id);
+/* The sequence numbers of a segment and a batch that the log has reached. */
+struct rk_wal_end {
+    uint64_t segment, batch;
+};
+/* What the file "newest" has for the log with this ID, or zeros. */
+struct rk_wal_end rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id);
 /* The whole file into out (reset first). */
 RK_MUST_CHECK enum rk_status rk_wal_scan_load(const struct rk_wal_scan *scan,
                                               const struct rk_wal_scan_file *file,

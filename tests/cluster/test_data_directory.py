@@ -200,15 +200,21 @@ def test_json_output(node, tmp_path):
     assert run("verify", file, code=1)["code"] == "corrupt"
 
 
-def test_a_truncated_log_is_corrupt(fresh, tmp_path):
+@pytest.mark.parametrize("is_padded, message", [(False, "the file is truncated"),
+                                                (True, "the end of the log is missing")])
+def test_a_truncated_log_is_corrupt(fresh, tmp_path, is_padded, message):
     (node,) = fresh(size=1, flags=["--groups", "1"]).wait_ready()
-    ok(node, "/quota/set", prefix="acknowledged/", bytes_max=1 << 20)
+    for prefix in "acknowledged/", "last/":
+        ok(node, "/quota/set", prefix=prefix, bytes_max=1 << 20)
     node.stop()
     log = node.data / "wal/00000001.wal"
-    os.truncate(log, log.read_bytes().index(b"acknowledged/") // 512 * 512)
+    whole = log.read_bytes()
+    os.truncate(log, whole.index(b"acknowledged/") // 512 * 512)
+    if is_padded:
+        os.truncate(log, len(whole))
     node.start()
     node.wait_exit(1)
-    assert "the file is truncated" in node.log_text()
+    assert message in node.log_text()
     done = subprocess.run([RUKUND, "recover", node.data, "--drop-corrupt", "--to",
                            tmp_path / "backup"], capture_output=True, text=True)
     assert "the end of the log is missing" in done.stdout, done

@@ -284,8 +284,9 @@ enum rk_status rk_wal_salvage(struct rk_wal_recovered *out, struct rk_wal_losses
             status = segment_take(&salvage, &files[i]);
     for (uint32_t id = 0; status == RK_OK && id < RK_WAL_GROUPS_MAX; id++)
         status = group_end(&out->groups[id], &losses->entry_counts[id]);
-    losses->has_lost_end =
-        salvage.is_truncated || rk_wal_newest_read(fs, dir, salvage.id) > salvage.newest;
+    struct rk_wal_end end = rk_wal_newest_read(fs, dir, salvage.id);
+    losses->has_lost_end = salvage.is_truncated || end.segment > salvage.newest ||
+                           (end.batch != 0 && end.batch >= salvage.next);
     losses->has_lost_batches = losses->has_lost_end || salvage.gap > 2 * salvage.oldest;
     rk_buf_fini(&salvage.files);
     rk_buf_fini(&salvage.bytes);
