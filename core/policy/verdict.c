@@ -3,6 +3,12 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 
+bool rk_can_write(const struct rk_condition *other, const struct rk_condition *member)
+{
+    (void)member;
+    return !other->is_disk_hung;
+}
+
 /* A member that only lacks disk space still serves, unlike one that is slow. */
 bool rk_is_working(const struct rk_condition *other, const struct rk_condition *member)
 {

@@ -30,7 +30,7 @@ struct rk_condition {
 /* Whether `other` counts toward a majority that does without `member`. */
 typedef bool rk_stand_in(const struct rk_condition *other,
                          const struct rk_condition *member);
-rk_stand_in rk_is_working, rk_is_faster, rk_has_more_disk, rk_has_free_disk,
+rk_stand_in rk_can_write, rk_is_working, rk_is_faster, rk_has_more_disk, rk_has_free_disk,
     rk_has_free_memory;
 
 /* Filters a member's symptoms over time. */

@@ -76,6 +76,11 @@ def test_a_slow_disk(delay_ms, health):
         assert cached_bytes(others[0]) > before / 2
         # Clients that have no other address are served through the leader.
         wait_until(lambda: serves(node), 60)
+        if health == "disk_hung":
+            others[1].kill()
+            wait_until(lambda: view(node, others[1])["health"] == "down")
+            wait_until(lambda: not any(one.get("/cluster")["quorum"] for one in (node, others[0])))
+            others[1].start()
         disks.delay(node, 0)
         cluster.wait_ready(timeout=60)
 

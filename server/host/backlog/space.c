@@ -41,7 +41,8 @@ void rk_space_review(struct rk_backlog *backlog)
     if (is_low)
         rk_loop_log(backlog->loop, RK_LOG_WARN,
                     "disk is almost full (%" PRIu64 " bytes free, %" PRIu64
-                    " required); rejecting new messages and cache entries until consumers "
+                    " required); unless this node is set aside, new messages and cache "
+                    "entries are rejected until consumers "
                     "drain the backlog or space is added",
                     backlog->space.free_bytes, required);
     else

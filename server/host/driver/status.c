@@ -46,7 +46,7 @@ static void group_status(const struct rk_host *host, const struct rk_group *grou
 static bool has_quorum(const struct rk_host *host)
 {
     const struct rk_node *node = host->node;
-    if (!rk_shard_has_store(host->shard)) return false;
+    if (!rk_shard_has_store(host->shard) || rk_node_needs_hung_member(node)) return false;
     for (uint32_t id = 0; id <= host->loop.group_count; id++) {
         const struct rk_group *group = rk_shard_group(host->shard, id);
         const struct rk_member *leader = rk_node_leader(node, group);

@@ -55,6 +55,18 @@ void rk_node_judge_members(struct rk_node *node)
     }
 }
 
+bool rk_node_needs_hung_member(const struct rk_node *node)
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (member->condition.is_disk_hung &&
+            member->condition.impairment != RK_SYMPTOM_NONE && !member->is_aside &&
+            rk_health_hears(node, member) && !others_suffice(node, member, rk_can_write))
+            return true;
+    }
+    return false;
+}
+
 /* A node that admits writes still leads. A member with a hung disk takes no entries. */
 static bool limits_writes(const struct rk_node *node, const struct rk_member *member)
 {
@@ -118,6 +130,9 @@ static bool is_disk_low(struct rk_node *node)
 {
     const struct rk_usage *own = rk_node_usage(node);
     uint64_t required = node->loop->metrics.backlog_required_bytes;
+    node->was_disk_full = (node->was_disk_full && node->is_disk_low) ||
+                          own->levels[RK_ROOM_DISK] == RK_LEVEL_FULL;
+    if (required == 0 && node->was_disk_full) required = own->bounds[RK_ROOM_DISK];
     node->is_disk_low &= required != 0 && own->figures[RK_FIGURE_DISK_SIZE] != 0 &&
                          own->figures[RK_FIGURE_DISK_FREE] <
                              required + rk_disk_margin(own->figures[RK_FIGURE_DISK_SIZE]);

@@ -84,6 +84,8 @@ void rk_node_containment_check(struct rk_node *node);
 void rk_node_fell_behind(struct rk_node *node);
 /* Whether the cluster can do without this node if it lacks that resource. */
 bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room);
+/* Whether nothing can commit, because the majority needs a member with a hung disk. */
+bool rk_node_needs_hung_member(const struct rk_node *node);
 /* A received snapshot does not fit into memory, so the node pauses for a while. */
 void rk_node_snapshot_is_oversize(struct rk_node *node);
 void rk_node_frames_send(struct rk_node *node);

@@ -81,7 +81,7 @@ struct rk_node {
     bool is_behind; /* it needed a snapshot or paused, and has not caught up since */
     uint64_t oversize_until_ms; /* boot time; see rk_node_snapshot_is_oversize */
     struct rk_detector detector;
-    bool is_disk_low;
+    bool is_disk_low, was_disk_full;
     uint64_t observed_ms,
         iteration_ms;    /* boot times of its last input and the last flush */
     uint64_t compact_ms; /* boot time of the next compaction for paused members */
