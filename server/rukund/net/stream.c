@@ -127,6 +127,21 @@ static size_t chunk_of(const struct rk_stream *stream)
     return is_enough && room < READ_CHUNK ? room : READ_CHUNK;
 }
 
+/* realloc would also copy the unused end of the old buffer, and make it resident. */
+static enum rk_status reserve_input(struct rk_stream *stream, size_t chunk)
+{
+    struct rk_buf *in = &stream->in, larger;
+    if (stream->in_wanted <= in->size + chunk || stream->in_wanted <= in->capacity)
+        return rk_buf_reserve(in, chunk);
+    rk_buf_init(&larger);
+    enum rk_status status = rk_buf_reserve(&larger, stream->in_wanted);
+    if (status != RK_OK) return status;
+    rk_buf_append_slice(&larger, rk_buf_slice(in));
+    rk_buf_fini(in);
+    *in = larger;
+    return RK_OK;
+}
+
 static void receive(struct rk_stream *stream)
 {
     if (!shake(stream)) return;
@@ -140,10 +155,8 @@ static void receive(struct rk_stream *stream)
         rk_stream_pause(stream);
         return;
     }
-    size_t chunk = chunk_of(stream), room = chunk;
-    if (stream->in_wanted > stream->in.size + room)
-        room = stream->in_wanted - stream->in.size;
-    if (rk_buf_reserve(&stream->in, room) != RK_OK) {
+    size_t chunk = chunk_of(stream);
+    if (reserve_input(stream, chunk) != RK_OK) {
         stream->handler->gone(stream, ENOMEM);
         return;
     }

@@ -328,6 +328,10 @@ static size_t take_message(struct rk_connection *base, struct rk_slice in)
          * wait for room takes no more than he needs. */
         if (in.size >= 2 * RK_PREFAULT_LEAST && !connection->base.stream.account.is_let)
             connection->base.stream.in_wanted = RK_WAL_ENTRY_MAX;
+        /* Growing can copy the buffer. Past this size, both copies would exceed a request.
+         */
+        else if (in.size >= 2 * RK_PREFAULT_LEAST && in.size >= most / 2)
+            connection->base.stream.in_wanted = most + most / 8;
         rk_reactor_count(connection->rpc->services->reactor);
         return 0;
     }
