@@ -12,6 +12,7 @@
 enum {
     STEP_US = 100000,
     DETECTION_US = 8 * SECOND_US,
+    DISK_DETECTION_US = 4 * SECOND_US, /* a disk may first become low within the window */
     WINDOW_US = 8 * SECOND_US,
     RETURN_US = 60 * SECOND_US,
     RESPONSE_US = 3 * SECOND_US, /* within which a ready node must respond */
@@ -137,6 +138,17 @@ static bool is_ready(const struct sim_node *node)
     return status.has_quorum && status.is_caught_up;
 }
 
+static bool is_disk_low(const struct sim_node *node)
+{
+    struct rk_host_status status;
+    if (!sim_node_is_up(node)) return false;
+    rk_host_status(node->host, &status);
+    for (uint32_t i = 0; i < status.node_count; i++)
+        if (status.nodes[i].number == status.number)
+            return status.nodes[i].levels[RK_ROOM_DISK] != RK_LEVEL_CALM;
+    return false;
+}
+
 /* A linearizable read and a write under a quota, at the node client->stage. */
 static void prober(struct load_client *client)
 {
@@ -185,7 +197,11 @@ static uint32_t observe(struct sim_node *member, uint64_t duration_us, struct ha
         return_count += *is_avoided && is_ready(member);
         *is_avoided = !is_ready(member);
         if (*is_avoided) load_leave(member);
+        uint64_t rejected = sim->counts.full_refused;
         sim_run_until(sim, sim->now_us + STEP_US);
+        if (harm->disk_low_us == 0 && is_disk_low(member)) harm->disk_low_us = sim->now_us;
+        if (harm->disk_low_us == 0 || sim->now_us > harm->disk_low_us + DISK_DETECTION_US)
+            harm->rejected += sim->counts.full_refused - rejected;
         for (uint32_t id = 1; id <= sim->config.groups; id++)
             cache_bytes += rk_machine_evictable_bytes(topics_machine(sim, id, &now));
         if (cache_bytes < harm->cache_bytes_min) harm->cache_bytes_min = cache_bytes;
@@ -225,12 +241,24 @@ static void load(struct sim *sim)
     sim_run_until(sim, sim->now_us + SECOND_US);
 }
 
+/* Frames that were sent over a slow link keep their arrival times after its repair. */
+static uint64_t last_arrival_us(const struct sim_node *member)
+{
+    const struct sim *sim = member->sim;
+    uint64_t last_us = sim->now_us;
+    for (uint32_t from = 0; from < sim->config.nodes; from++)
+        for (uint32_t link = 0; link < RK_LINK_COUNT; link++)
+            if (sim->conns[from][member->at][link].arrival_us > last_us)
+                last_us = sim->conns[from][member->at][link].arrival_us;
+    return last_us;
+}
+
 static void await_return(struct sim_node *member)
 {
     struct sim *sim = member->sim;
     sim->overload->phase = PHASE_QUIET;
     repair(member);
-    for (uint64_t end_us = sim->now_us + RETURN_US; !is_ready(member);) {
+    for (uint64_t end_us = last_arrival_us(member) + RETURN_US; !is_ready(member);) {
         if (sim->now_us > end_us)
             sim_fail(sim, "containment: %s does not return by itself", member->name);
         sim_run_until(sim, sim->now_us + STEP_US);
@@ -255,13 +283,13 @@ void impaired_run(struct sim *sim)
     (void)observe(member, DETECTION_US, &harm);
 
     const struct sim_counts before = sim->counts;
+    harm.rejected = 0;
     for (uint32_t i = 0; i < sim->config.nodes; i++)
         load_client_new(sim, &sim->overload->plan.teams[LIGHT_TEAM], prober)->stage = i;
     if (observe(member, WINDOW_US, &harm) > 1)
         sim_fail(sim, "containment: %s: the readiness of %s flaps", names[impairment],
                  member->name);
     harm.served = sim->counts.ok - before.ok;
-    harm.rejected = sim->counts.full_refused - before.full_refused;
     RK_ASSERT(harm.served != 0 || !sim->is_control);
     if (sim->is_control) {
         sim->control = harm;
