@@ -12,9 +12,6 @@
 int LLVMFuzzerInitialize(int *argc, char ***argv);
 
 enum { STEPS_MAX = 40, CALLS_MAX = 64, HEADER_MAX = 128 };
-enum { SEGMENT_SIZE = 256 << 10, SPARE_SIZE = 16 << 10 };
-
-static const char wal_dir[] = "data/wal";
 
 /* One node of the cluster that was made at the start. */
 struct target {
@@ -219,30 +216,6 @@ static void keep_header(struct cluster *cluster, struct packet *packet)
     header_sizes[packet->from - 1] = size;
 }
 
-static enum rk_status shrink_file(void *context, const char *name)
-{
-    struct rk_fs *fs = context;
-    struct rk_file *file = NULL;
-    char path[RK_FS_PATH_MAX];
-    uint8_t first = 0;
-    size_t read = 0;
-    if (strstr(name, ".wal") == NULL) return RK_OK;
-    RK_ASSERT(rk_fs_join(path, wal_dir, name) == RK_OK);
-    RK_ASSERT(fs->open(fs, &file, path, RK_FS_WRITE) == RK_OK);
-    RK_ASSERT(fs->pread(file, &read, 0, &first, 1) == RK_OK);
-    RK_ASSERT(fs->truncate(file, first == 0 ? SPARE_SIZE : SEGMENT_SIZE) == RK_OK);
-    RK_ASSERT(fs->datasync(file) == RK_OK);
-    fs->close(file);
-    return RK_OK;
-}
-
-/* The log's zeros for later use only cost time here. */
-static void shrink(struct rk_memfs *disk)
-{
-    struct rk_fs *fs = rk_memfs_fs(disk);
-    RK_ASSERT(fs->list(fs, wal_dir, shrink_file, fs) == RK_OK);
-}
-
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     static struct cluster *cluster;
@@ -254,7 +227,6 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     born_ms = cluster->now_ms;
     rk_memfs_crash(cluster->nodes[0].disk, RK_MEMFS_CRASH_KEEP_ALL);
     born_disk = rk_memfs_clone(cluster->nodes[0].disk);
-    shrink(born_disk);
     RK_ASSERT(born_disk != NULL && header_sizes[0] > 0 && header_sizes[1] > 0);
     return 0;
 }

@@ -2,8 +2,8 @@
 
 struct cluster *fuzz_host_cluster(void (*spoil)(struct cluster *, struct packet *))
 {
-    struct cluster *cluster =
-        cluster_new((struct cluster_options){.nodes = 3, .groups = 2});
+    struct cluster *cluster = cluster_new(
+        (struct cluster_options){.segment_bytes = 256 << 10, .nodes = 3, .groups = 2});
     cluster->spoil = spoil;
     cluster_settle(cluster, 30000);
     (void)cluster_ask(cluster, 0, RK_OP_CACHE_PUT, "{\"key\":\"k\",\"value\":1}");
