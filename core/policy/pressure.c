@@ -3,6 +3,9 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 
+_Static_assert(RK_PAST_EVICTING < RK_HIGH - RK_HYSTERESIS, "evictions end the level high");
+_Static_assert(RK_FULL - RK_HYSTERESIS > RK_HIGH, "the levels end in order");
+
 enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
                                     uint64_t limit)
 {

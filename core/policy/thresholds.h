@@ -4,8 +4,6 @@
 #ifndef RK_POLICY_THRESHOLDS_H
 #define RK_POLICY_THRESHOLDS_H
 
-#include <assert.h>
-
 /* The levels of memory use, in percent of --memory-bytes. Work that must not cause a level
  * stops one margin before it, and work that relieves a level may go past it. */
 enum {
@@ -31,8 +29,6 @@ enum {
     RK_PAST_FULL = RK_FULL + RK_MARGIN,
     RK_DRAINING_END = RK_PAST_FULL + RK_MARGIN,
 };
-static_assert(RK_PAST_EVICTING < RK_HIGH - RK_HYSTERESIS, "evictions end the level high");
-static_assert(RK_FULL - RK_HYSTERESIS > RK_HIGH, "the levels end in order");
 
 /* Shares of --memory-bytes for one kind of data. */
 enum {
