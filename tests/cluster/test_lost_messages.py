@@ -129,7 +129,8 @@ def test_a_backup_keeps_the_loss_and_a_valid_file_ends_it(fresh):
 @embedded
 @pytest.mark.full
 def test_a_backup_that_finds_the_loss_can_be_repeated(fresh):
-    cluster = fresh(size=1, flags=damage.FLAGS).wait_ready()
+    # The scrub reads its first segment at once, and could find the loss before the backup.
+    cluster = fresh(size=1, flags=[*damage.FLAGS, "--snapshot-verify-seconds", "0"]).wait_ready()
     damage.fill(cluster["n1"])
     lose_page(cluster)
     run("rukun snapshot save saved.backup", cluster, code=69)
