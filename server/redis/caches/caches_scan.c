@@ -75,7 +75,8 @@ static void position_add(struct rk_cache_call *call, struct rk_slice key, uint64
 {
     struct rk_position *position = &call->removals;
     uint32_t group = call->caches->io.group(call->caches->io.context, key), at = 0;
-    while (at < position->count && position->items[at].group < group) at++;
+    while (at < position->count && position->items[at].group < group)
+        at++;
     if (at == position->count || position->items[at].group != group) {
         struct rk_position_item *items =
             rk_realloc(position->items, (position->count + 1) * sizeof(*items));
