@@ -2,7 +2,6 @@
 import json
 import re
 import subprocess
-import time
 
 import pytest
 from harness.redis_server import Cluster as RedisCluster
@@ -14,7 +13,7 @@ SOURCE, FULL = "ev{e}:nts", "fu{l}:l"
 WAITING = 300  # more than a page of the export
 LIMITS = {"in_flight_max": 50, "rate_max": 1000, "tenant_in_flight_max": 20, "tenant_rate_max": 99}
 BATCH = {"topic": "batch", "max": 9, "group_batch": True, "details": True}
-FILLED_MS = []  # when fill had consumed BATCH
+FIRST_DELIVERED_AT = []  # of the messages that fill has consumed with BATCH
 
 
 def info(node, topic):
@@ -38,8 +37,9 @@ def fill(node):
     ok(node, "/queue/publish", topic="work", data="bad", tenant="t")
     ok(node, "/queue/nack", id=ok(node, "/queue/consume", topic="work")["id"], dead=True)
     ok(node, "/queue/publish", topic="batch", messages=[{"data": 1, "group": "g"}] * 2)
-    wait_until(lambda: node.post("/queue/consume", BATCH).status == 200)
-    FILLED_MS.append(time.time() * 1000)
+    wait_until(lambda: node.post("/queue/consume", {**BATCH, "topic": "work"}).status == 200)
+    taken = ok(node, "/queue/consume", **BATCH)["messages"]
+    FIRST_DELIVERED_AT[:] = [line["first_delivered_at"] for line in taken]
     ok(node, "/queue/publish", topic="suspect", data=1)
     for _ in range(2):
         assert ok(node, "/queue/consume", topic="suspect", visibility_ms=100, wait_ms=15000)["id"]
@@ -85,7 +85,8 @@ def check_it_works(node):
     assert [line["tenant"] for line in taken] == ["big", "small", "big"]
     taken = ok(node, "/queue/consume", **BATCH)["messages"]
     assert [line["attempt"] for line in taken] == [2, 2]
-    assert all(line["published_at"] <= line["first_delivered_at"] <= FILLED_MS[0] for line in taken)
+    assert [line["first_delivered_at"] for line in taken] == FIRST_DELIVERED_AT
+    assert all(line["published_at"] <= line["first_delivered_at"] for line in taken)
     assert ok(node, "/queue/redrive", topic="letters")["count"] == 1
     assert ok(node, "/queue/consume", topic="work", wait_ms=20000)["message"] == "bad"
     ok(node, "/queue/publish", topic=SOURCE, data=WAITING + 1, headers={"kind": "a"})
