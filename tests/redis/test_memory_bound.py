@@ -139,14 +139,15 @@ def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
 
 @SLOW
 @with_reserves
-def test_many_small_topics_fail(call: Bounded) -> None:
+@pytest.mark.parametrize("size", [1, 15])
+def test_many_small_topics_fail(call: Bounded, size: int) -> None:
     topics = list(itertools.takewhile(
-        lambda topic: call("queue.publish", topic=topic, messages=[{"data": 1}] * 15),
+        lambda topic: call("queue.publish", topic=topic, messages=[{"data": 1}] * size),
         map(str, itertools.count())))
     for topic in topics:
         for ids in call.batches(topic):
             call("queue.nack", ids=ids, dead=True)
-    call.drain(15 * len(topics), *(f"{topic}/dead" for topic in topics))
+    call.drain(size * len(topics), *(f"{topic}/dead" for topic in topics))
 
 
 @SLOW
@@ -178,6 +179,49 @@ def test_requests_that_a_full_redis_accepts(call: Bounded, method: str,
     for _ in range(200):
         assert all(call.keyed(method, **fields))
     call.drain(count, "t")
+
+
+def test_a_retried_delete_spares_a_newer_value(call: Bounded) -> None:
+    def is_full() -> bool:
+        try:
+            return not call.rpc.call("cache.put", key="probe", value=1)
+        except RpcError as error:
+            return bool(error.code == "full")
+
+    responses = {}
+    for client in "first", "second":
+        wait_until(lambda: call("cache.put", key="k", value="old"))
+        call.redis("SETRANGE", "other data", 2 * MAXMEMORY, "x")
+        wait_until(is_full)
+        responses[client] = call.rpc.call("cache.delete", key="k", client=client, seq=1)
+        call.redis("DEL", "other data")
+    wait_until(lambda: call("cache.put", key="k", value="new"))
+    for client, response in responses.items():
+        assert call("cache.delete", key="k", client=client, seq=1)["deleted"] == response["deleted"]
+    assert call("cache.get", key="k")["value"] == "new"
+
+
+@SLOW
+def test_deletes_of_the_smallest_entries(call: Bounded) -> None:
+    count = 0
+    while all(call.many("cache.put", [{"key": str(count + i), "value": 1} for i in range(100)])):
+        count += 100
+    for start in range(0, count, 100):
+        assert all(call.many("cache.delete", [
+            {"key": str(start + i), "client": next(call.clients), "seq": 1} for i in range(100)]))
+
+
+@SLOW
+def test_keyed_consumers_drain_and_can_retry(call: Bounded) -> None:
+    def twice(method: str, requests: list[dict[str, Any]]) -> list[Any]:
+        keyed = [{**fields, "client": next(call.clients), "seq": 1} for fields in requests]
+        responses = call.many(method, keyed)
+        assert all(responses) and call.many(method, keyed[:1]) == responses[:1]
+        return responses
+
+    for _ in range(call.fill() // 100):
+        taken = twice("queue.consume", [{"topic": "t"}] * 100)
+        twice("queue.ack", [{"id": message["id"]} for message in taken])
 
 
 @pytest.mark.full

@@ -82,6 +82,17 @@ def test_writes_and_checks_delete_expired_items(topics: Topics) -> None:
     assert topics.publish("t", BODY, publish_id="live") == [id]
 
 
+def test_a_check_sweeps_buckets_whose_cursor_is_at_the_end(topics: Topics) -> None:
+    topics.redis("CONFIG", "SET", "hash-max-ziplist-entries", 0)
+    expired = [part for name in range(12) for part in (name, bytes(9))]
+    for number in range(BUCKETS):
+        topics.redis("HSET", f"q:{{t}}:table:id:{number}", "", 255, *expired)
+    for _ in range(10):
+        topics.at(topics.now + 1000)
+        topics.run("numbers", "t")
+    assert item_count(topics, "id") == 0
+
+
 def test_records_outgrow_their_item_and_return_to_it(topics: Topics) -> None:
     ids = {}
     for seq in range(1, 20):
@@ -155,13 +166,18 @@ def test_only_new_messages_under_a_maxmemory_get_a_reserve(topics: Topics) -> No
     assert reserved() == 0
 
 
-def test_an_overdrawn_redis_keeps_few_records_but_that_of_a_purge(topics: Topics) -> None:
+def test_an_overdrawn_redis_evicts_the_oldest_records_but_no_purge(topics: Topics) -> None:
     topics.prefix = "0mtpw"
-    topics.publish("t", BODY)
-    delivery = topics.take("t")
+    topics.publish("t", *[BODY] * 99)
     topics.redis("CONFIG", "SET", "maxmemory", 1)
-    for number in range(400):
-        assert topics.settle("extend", "t", delivery, visibility=99, client=number, seq=1) == 0
-    assert 3 * BUCKETS < item_count(topics) <= 4 * BUCKETS
-    for _ in range(2):
-        assert topics.run("purge", "t", "t", "", HISTORY, 0, 0, client="admin", seq=1) == [1]
+    for number in range(90):
+        delivery = topics.take("t", client=f"consume{number}", seq=1)
+        assert topics.take("t", client=f"consume{number}", seq=1) == delivery
+        for _ in range(2):
+            assert topics.settle("ack", "t", delivery, client=f"ack{number}", seq=1) == 0
+    assert item_count(topics) == 4
+    topics.take("t", client="admin", seq=1)
+    for number in range(20):
+        assert topics.run("purge", "t", "t", "", HISTORY, 0, 0, client="admin", seq=2) == [9]
+        topics.settle("ack", "t", delivery, client=number, seq=1)
+    assert item_count(topics) == 5

@@ -53,18 +53,43 @@ local function forget(answer)
     return answer
 end
 
--- An overdrawn Redis keeps a few records for a few clients of each topic.
-local function may_record()
-    local CLIENTS_MAX, RECORDS_MAX = 4, 32 -- of a bucket, and of a client
-    local item = records.item
-    if not item or item.expires_at or not is_overdrawn() then return true end
-    if records.kept then return call('HLEN', records.key) <= RECORDS_MAX end
-    return not opened[KEYS[RK_KEYS_TOPIC]].is_absent and call('HLEN', item.bucket) < CLIENTS_MAX
+-- A repeat of these would duplicate or destroy messages.
+local function is_irreversible(operation)
+    return operation == 'publish' or operation == 'purge' or operation == 'drop'
 end
 
--- is_needed: a repeat of the request could destroy data. A publish never finds Redis overdrawn.
-local function remember(answer, short, is_needed)
-    if not records or not (is_needed or may_record()) then return forget(answer) end
+local function has_irreversible(packed)
+    local at, value, _ = 9, nil, nil
+    while at <= #packed do
+        _, value, at = struct.unpack('<Bc0I4c0', packed, at)
+        if is_irreversible(select(2, cmsgpack.unpack(value))) then return true end
+    end
+    return false
+end
+
+-- A full Redis must serve any number of new clients. `:evictable` lists them, and once Redis is
+-- overdrawn, the records of the newest take the place of the oldest.
+local function evictable_add(base)
+    local key, kept = base .. ':evictable', is_above(CRITICAL_SHARE) and 4 or 256
+    local count = call('RPUSH', key, ARGV[RK_ARG_CLIENT])
+    call('PEXPIRE', key, ARGV[RK_ARG_KEEP_MS])
+    for _ = 1, math.min(count - kept, 2) do
+        local client = call('LINDEX', key, 0)
+        local bucket = tables().bucket(base, 'client', client)
+        local packed = tables().read(bucket, client)
+        if packed and not is_overdrawn() then return end
+        if not (packed and has_irreversible(packed)) then call('HDEL', bucket, client) end
+        call('LPOP', key)
+    end
+end
+
+local function remember(answer, short)
+    if not records then return answer end
+    local base, is_full = KEYS[RK_KEYS_TOPIC], is_limited(ARGV) and is_above(1)
+    if is_full and has_tables(ARGV) and not records.kept and not is_irreversible(ARGV[RK_ARG_OP]) then
+        if opened[base].is_absent and is_overdrawn() then return answer end
+        evictable_add(base)
+    end
     record_store(ARGV, records, answer, short)
     return answer
 end

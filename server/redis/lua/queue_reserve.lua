@@ -14,7 +14,7 @@ local function reserve_fit(a, base, count, arrivals)
     local key, wanted = base .. ':reserve', 0
     local held = call('LLEN', key)
     if held + arrivals == 0 then return end
-    if count >= 4 and has_reserves(a) and (is_limited(a) or (select(2, memory_read()) or 0) > 0) then
+    if count > 0 and has_reserves(a) and (is_limited(a) or (select(2, memory_read()) or 0) > 0) then
         local keep, dead_topic = unpack(call('HMGET', base .. ':info', 'keep_ms', 'dead_topic'))
         local each, used = MESSAGE_ENTRIES + ((dead_topic or '') ~= '' and LETTER_ENTRIES or 0), 0
         if (keep or '0') ~= '0' then
@@ -25,12 +25,13 @@ local function reserve_fit(a, base, count, arrivals)
         if each > MESSAGE_ENTRIES and is_above(OVERDRAWN_SHARE) then
             each, used = MESSAGE_ENTRIES, 0
         end
-        used = used + call('HLEN', base .. ':state') +
-            call('HLEN', (base:gsub('q:{', 'q:inflight:{', 1)))
+        local in_flight = call('HLEN', (base:gsub('q:{', 'q:inflight:{', 1)))
+        local for_keys = in_flight == 0 and base:sub(-5) ~= ':dead' and 1 or 0 -- of these indexes
+        used = used + call('HLEN', base .. ':state') + in_flight
         for _, index in ipairs({':order', ':due', ':since', ':back'}) do
             used = used + call('ZCARD', base .. index)
         end
-        wanted = math.min(math.floor((count * each - used) * ENTRY_BYTES / CHUNK_BYTES),
+        wanted = math.min(math.floor((count * each - used) * ENTRY_BYTES / CHUNK_BYTES) + for_keys,
             held + math.ceil(arrivals * each * ENTRY_BYTES / CHUNK_BYTES))
     end
     if wanted > held then
@@ -46,7 +47,7 @@ end
 -- Takes the topic's counters before and after a change, and adjusts the reserve every few messages.
 -- A node may not know of a new maxmemory yet, so a large backlog is checked without one too.
 local function reserve_follow(a, base, old_order, old_count, old_delivered, order, count, delivered)
-    local step = not is_limited(a) and 256 or count < 256 and 4 or 32
+    local step = not is_limited(a) and 256 or count < 4 and 1 or count < 256 and 4 or 32
     if count < step and old_count < step or not has_reserves(a) then return end
     local arrivals = order - order % step - (old_order - old_order % step)
     local events, old_events = order - count + delivered, old_order - old_count + old_delivered

@@ -62,6 +62,7 @@ end
 -- writes must neither stop nor fill Redis, so the oldest records of a large hash give way.
 local function records_evict(key, evicted)
     local KEPT_MIN, KEPT_MAX, STEP = 4096, 65536, 1024
+    if (used_share or 0) > OVERDRAWN_SHARE then KEPT_MIN, STEP = 256, 64 end
     local count = call('HLEN', key)
     if count <= KEPT_MIN or count % STEP ~= 0 then return end
     local used, limit = memory_read()

@@ -37,14 +37,18 @@ local function tables()
 
     -- Deletes the expired ones among the next items, and returns their share. The empty name holds
     -- the cursor. The check of a topic passes a `count`, and writes only if an item has expired.
-    function items.sweep(bucket, count)
-        local cursor, found =
-            unpack(call('HSCAN', bucket, call('HGET', bucket, '') or '0', 'COUNT', count or 32))
+    function items.sweep(bucket, count, from)
+        from = from or call('HGET', bucket, '') or '0'
+        local cursor, found = unpack(call('HSCAN', bucket, from, 'COUNT', count or 32))
         local names = {''}
         for i = 1, #found, 2 do
             if found[i] ~= '' and struct.unpack('<d', found[i + 1]) <= now then
                 names[#names + 1] = found[i]
             end
+        end
+        if count and cursor == '0' and from ~= '0' then
+            local share = items.sweep(bucket, count, '0')
+            if #names == 1 then return share end
         end
         if #names == 1 and count then return 0 end
         for i = 1, #names, 1000 do

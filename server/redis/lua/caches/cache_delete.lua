@@ -9,6 +9,14 @@ if before then
     if before:find('[ \t\r]') then return {'reused'} end
     return {'ok', tonumber(string.sub(before, 2)), tonumber(string.sub(before, 1, 1))}
 end
+-- A delete is never rejected, and its record can be larger than the entry. An overdrawn Redis stores
+-- a tombstone instead: a hash of the request ID, and the version.
+local tombstone = request and call('GET', KEYS[1] .. ':deleted')
+local function request_hash() return tonumber(redis.sha1hex(request_name):sub(1, 10), 16) end
+if tombstone then
+    local hash, deleted_version = struct.unpack('<I5I7', tombstone)
+    if hash == request_hash() then return {'ok', deleted_version, 1} end
+end
 local old = redis.call('HGET', KEYS[1], 'version')
 local version = tonumber(old or 0)
 if ARGV[3] ~= '' and tonumber(ARGV[3]) ~= version then return {'version', version} end
@@ -17,9 +25,11 @@ version = math.max(now_us, version + 1)
 local text = string.format('%.0f', version)
 local deleted = redis.call('DEL', KEYS[1])
 redis.call('DEL', KEYS[2])
--- A delete is never rejected. Its record takes about as much as a small entry frees.
-if old and not lacks_headroom(ARGV[5], OVERDRAWN_SHARE) or not lacks_record_room(ARGV[5]) then
+local has_room = old and not lacks_headroom(ARGV[5], OVERDRAWN_SHARE) or not lacks_record_room(ARGV[5])
+if has_room or old and tombstone then
     remember(deleted .. text .. '\n')
+elseif old then
+    call('SET', KEYS[1] .. ':deleted', struct.pack('<I5I7', request_hash(), version), 'PX', ARGV[4])
 end
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. '}')
 return {'ok', version, deleted}
