@@ -80,8 +80,7 @@ enum rk_verdict rk_admit(const struct rk_claim *claim)
 
     if (claim->used + claim->amount > ceiling)
         return claim->is_being_freed ? RK_WAIT : RK_REJECT;
-    /* Reservations are upper bounds, so only the next measurement can justify a rejection.
-     */
+    /* Reservations are upper bounds, so only a measurement can justify a rejection. */
     if (expected + claim->amount > ceiling) return RK_WAIT;
     bool is_ahead = claim->pace != 0 && expected > claim->pace;
     return is_ahead && claim->is_being_freed && claim->standing == RK_HOLDS_MUCH

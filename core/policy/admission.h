@@ -51,8 +51,7 @@ struct rk_claim {
     uint64_t reserved; /* by admitted requests that it does not include yet */
     /* While the resource is being freed, those who hold much wait above this; 0: never. */
     uint64_t pace;
-    bool is_being_freed; /* by spills or evictions, and the request can still wait for that
-                          */
+    bool is_being_freed; /* by spills or evictions that the request can wait for */
 };
 
 enum rk_verdict { RK_PROCEED, RK_WAIT, RK_REJECT }; /* the later one prevails */

@@ -51,6 +51,7 @@ enum { RK_DISK_MARGIN_DIVISOR = 8, RK_DISK_MARGIN_MAX = 256 << 20 };
 enum {
     RK_HEALTH_UNIT_MS = 1000,
     RK_SLOW_DIVISOR = 4, /* a slow log write or loop iteration takes this part of a unit */
+    RK_STARVED_CPU_PERMILLE = 100,
     RK_DETECTION_UNITS = 3,
     RK_RECOVERY_UNITS_MAX = 24,
 };

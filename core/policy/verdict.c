@@ -3,47 +3,26 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 
-bool rk_can_write(const struct rk_condition *other, const struct rk_condition *member)
+bool rk_can_replace(const struct rk_condition *other, const struct rk_condition *member,
+                    enum rk_need need)
 {
-    (void)member;
-    return !other->is_disk_hung;
-}
-
-/* A member that only lacks disk space still serves, unlike one that is slow. */
-bool rk_is_working(const struct rk_condition *other, const struct rk_condition *member)
-{
-    return !other->is_catching_up ||
-           (other->impairment == RK_SYMPTOM_DISK_LOW && !other->is_paused &&
-            member->is_slow && !member->is_paused);
-}
-
-bool rk_is_faster(const struct rk_condition *other, const struct rk_condition *member)
-{
-    return rk_is_working(other, member) && !other->is_slow && !other->is_disk_hung;
-}
-
-bool rk_has_free_disk(const struct rk_condition *other, const struct rk_condition *member)
-{
-    return rk_is_working(other, member) &&
-           other->usage.levels[RK_ROOM_DISK] < RK_LEVEL_FULL;
-}
-
-bool rk_has_free_memory(const struct rk_condition *other, const struct rk_condition *member)
-{
-    return rk_is_working(other, member) &&
-           other->usage.levels[RK_ROOM_MEMORY] < RK_LEVEL_FULL;
-}
-
-/* Disks that fill together become low at different moments. One that is less than a margin
- * ahead will soon be low too. */
-bool rk_has_more_disk(const struct rk_condition *other, const struct rk_condition *member)
-{
+    const enum rk_host_level *levels = other->usage.levels;
     const struct rk_usage *own = &member->usage;
+    /* A member that only lacks disk space still serves, unlike one that is slow. */
+    bool serves = !other->is_catching_up ||
+                  (other->impairment == RK_SYMPTOM_DISK_LOW && !other->is_paused &&
+                   member->is_slow && !member->is_paused);
+    if (need == RK_NEED_WRITES) return !other->is_disk_hung;
+    if (need == RK_NEED_SERVICE) return serves;
+    if (need == RK_NEED_SPEED) return serves && !other->is_slow && !other->is_disk_hung;
+    if (need == RK_NEED_MEMORY) return serves && levels[RK_ROOM_MEMORY] < RK_LEVEL_FULL;
+    if (need == RK_NEED_DISK || own->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
+        return serves && levels[RK_ROOM_DISK] < RK_LEVEL_FULL;
+    /* A disk that is less than a margin ahead will soon be low too. */
     uint64_t lead = rk_excess(other->usage.figures[RK_FIGURE_DISK_FREE],
                               own->figures[RK_FIGURE_DISK_FREE]);
     uint64_t margin = rk_disk_margin(own->figures[RK_FIGURE_DISK_SIZE]);
-    if (own->levels[RK_ROOM_DISK] == RK_LEVEL_FULL) return rk_has_free_disk(other, member);
-    return !other->is_catching_up && other->usage.levels[RK_ROOM_DISK] == RK_LEVEL_CALM &&
+    return !other->is_catching_up && levels[RK_ROOM_DISK] == RK_LEVEL_CALM &&
            lead >= (member->impairment != RK_SYMPTOM_NONE ? margin / 2 : margin);
 }
 

@@ -20,18 +20,24 @@ enum rk_symptom {
 struct rk_condition {
     struct rk_usage usage;
     enum rk_symptom impairment;
-    bool is_slow;      /* it has had a symptom other than a low disk for a while */
-    bool is_disk_hung; /* a log write has outlasted an election timeout */
-    bool
-        is_catching_up; /* after a start, a snapshot or a pause, and while it is impaired */
-    bool is_paused;     /* it drops log entries */
+    bool is_slow;        /* it has had a symptom other than a low disk for a while */
+    bool is_disk_hung;   /* a log write has outlasted an election timeout */
+    bool is_catching_up; /* after a start, snapshot or pause, and while impaired */
+    bool is_paused;      /* it drops log entries */
+};
+
+enum rk_need {
+    RK_NEED_DISK = RK_ROOM_DISK, /* that is not full */
+    RK_NEED_MEMORY = RK_ROOM_MEMORY,
+    RK_NEED_MORE_DISK,
+    RK_NEED_WRITES,
+    RK_NEED_SERVICE,
+    RK_NEED_SPEED,
 };
 
 /* Whether `other` counts toward a majority that does without `member`. */
-typedef bool rk_stand_in(const struct rk_condition *other,
-                         const struct rk_condition *member);
-rk_stand_in rk_can_write, rk_is_working, rk_is_faster, rk_has_more_disk, rk_has_free_disk,
-    rk_has_free_memory;
+bool rk_can_replace(const struct rk_condition *other, const struct rk_condition *member,
+                    enum rk_need need);
 
 /* Filters a member's symptoms over time. */
 struct rk_detector {

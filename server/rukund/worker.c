@@ -44,7 +44,7 @@ enum {
 static uint64_t part_of_memory(const struct rk_worker *worker, uint64_t share,
                                uint64_t least, uint64_t most)
 {
-    uint64_t part = rk_memory_bound(&worker->memory) / share;
+    uint64_t part = worker->memory.limit / share;
     if (part < least) return least;
     return part < most ? part : most;
 }
@@ -267,7 +267,7 @@ static enum rk_status open_host(struct rk_worker *worker)
         .side_bytes = part_of_memory(worker, SIDE_SHARE, SIDE_MIN, SIDE_MAX),
         .uncommitted_bytes = part_of_memory(worker, OPEN_SHARE, OPEN_MIN, OPEN_MAX),
         .bounds = {[RK_ROOM_DISK] = worker->pressure.disk_bound,
-                   [RK_ROOM_MEMORY] = rk_memory_bound(&worker->memory)},
+                   [RK_ROOM_MEMORY] = worker->memory.limit},
         .fs = rk_fs_posix(),
     };
     worker->pressure.warm_size = part_of_memory(worker, WARM_SHARE, 0, WARM_MAX);
@@ -431,7 +431,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     struct rk_engine *engine = &worker->engine;
     services->host = engine->host = worker->pressure.host = worker->host;
     worker->answers.converter = services->converter;
-    engine->memory_bound = rk_memory_bound(&worker->memory);
+    engine->memory_bound = worker->memory.limit;
     worker->pressure.disk = worker->disk;
     worker->documents.tls = worker->listeners->secure.tls;
     const struct rk_access_options access = {

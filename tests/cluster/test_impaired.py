@@ -100,11 +100,11 @@ def test_slow_disks_on_all_nodes_set_nobody_aside():
 
 
 @contextlib.contextmanager
-def throttled(node):
+def throttled(node, seconds):
     def stall():
-        while not done.wait(0.05):
+        while not done.wait(seconds / 20):
             os.kill(node.process.pid, signal.SIGSTOP)
-            time.sleep(0.4)
+            time.sleep(seconds)
             os.kill(node.process.pid, signal.SIGCONT)
 
     done, thread = threading.Event(), threading.Thread(target=stall)
@@ -117,10 +117,11 @@ def throttled(node):
 
 
 @pytest.mark.slow
-def test_a_throttled_node():
+@pytest.mark.parametrize("seconds", [0.1, 0.4])
+def test_a_throttled_node(seconds):
     with Cluster(flags=FLAGS) as cluster:
         node, others = prepare(cluster)
-        with throttled(node):
+        with throttled(node, seconds):
             check_contained(node, others, "throttled")
         cluster.wait_ready(timeout=60)
 

@@ -8,8 +8,7 @@ enum {
     THRESHOLD_MIN = 16 << 20,
     HOLD_SIZE = 64 << 20, /* of a group's log, kept for slow followers beyond that */
     ROOM_DIVISOR = 4,     /* of the space that the log has or could take */
-    EXCESS_DIVISOR =
-        16, /* of the limit: a replay may always need this much more than now */
+    EXCESS_DIVISOR = 16,  /* of the limit: what a replay may always add */
 };
 
 static const double FACTOR_MIN = 0.5;
@@ -18,8 +17,7 @@ uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes)
 {
     const struct rk_usage *own = rk_node_usage(files->node);
     uint64_t space = own->figures[RK_FIGURE_DISK_FREE] + files->loop->metrics.log_space;
-    uint64_t reserve = own->bounds[RK_ROOM_DISK];
-    uint64_t room = space > reserve ? (space - reserve) / ROOM_DIVISOR : 0;
+    uint64_t room = rk_excess(space, own->bounds[RK_ROOM_DISK]) / ROOM_DIVISOR;
     files->log_factor = RK_WAL_LIVE_FACTOR;
     if (own->figures[RK_FIGURE_DISK_SIZE] == 0 || room >= RK_WAL_LIVE_FACTOR * state_bytes)
         return state_bytes;

@@ -17,24 +17,25 @@ enum {
 /* --- the majority -------------------------------------------------------------------- */
 
 static bool has_majority(const struct rk_node *node, const struct rk_raft_members *voters,
-                         const struct rk_member *member, rk_stand_in *counts)
+                         const struct rk_member *member, enum rk_need need)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct rk_member *other = rk_node_member_by_number(node, voters->ids[i]);
         count += other != NULL && other != member && rk_health_hears(node, other) &&
-                 !other->is_deaf && counts(&other->condition, &member->condition);
+                 !other->is_deaf &&
+                 rk_can_replace(&other->condition, &member->condition, need);
     }
     return voters->count == 0 || count > voters->count / 2;
 }
 
 static bool others_suffice(const struct rk_node *node, const struct rk_member *member,
-                           rk_stand_in *counts)
+                           enum rk_need need)
 {
     for (uint32_t id = 0; id <= node->loop->group_count; id++) {
         const struct rk_raft_conf_state *conf = rk_group_conf(node->groups[id].of);
-        if (!has_majority(node, &conf->voters, member, counts) ||
-            !has_majority(node, &conf->voters_outgoing, member, counts))
+        if (!has_majority(node, &conf->voters, member, need) ||
+            !has_majority(node, &conf->voters_outgoing, member, need))
             return false;
     }
     return true;
@@ -51,7 +52,7 @@ void rk_node_judge_members(struct rk_node *node)
         /* The buffers of a slow member would evict cache entries before it is impaired. */
         member->is_aside =
             (is_unfit || member->condition.is_slow) &&
-            others_suffice(node, member, is_unfit ? rk_is_working : rk_is_faster);
+            others_suffice(node, member, is_unfit ? RK_NEED_SERVICE : RK_NEED_SPEED);
     }
 }
 
@@ -61,7 +62,7 @@ bool rk_node_needs_hung_member(const struct rk_node *node)
         const struct rk_member *member = node->members[i];
         if (member->condition.is_disk_hung &&
             member->condition.impairment != RK_SYMPTOM_NONE && !member->is_aside &&
-            rk_health_hears(node, member) && !others_suffice(node, member, rk_can_write))
+            rk_health_hears(node, member) && !others_suffice(node, member, RK_NEED_WRITES))
             return true;
     }
     return false;
@@ -90,8 +91,13 @@ struct rk_outlook rk_node_outlook(const struct rk_node *node)
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct rk_member *member = node->members[i];
         uint64_t settled = out.settled_bytes;
+        struct rk_usage usage = member->condition.usage;
+        /* Each snapshot can make a disk low, too briefly to impair the member. */
+        if (rk_disk_use_of(&usage) == RK_DISK_LOW &&
+            others_suffice(node, member, RK_NEED_MORE_DISK))
+            usage.levels[RK_ROOM_DISK] = RK_LEVEL_CALM;
         if (limits_writes(node, member))
-            rk_outlook_add(&out, member->name, &member->condition.usage, state_bytes);
+            rk_outlook_add(&out, member->name, &usage, state_bytes);
         if (member->is_aside) out.settled_bytes = settled; /* even while it still leads */
     }
     return out;
@@ -108,9 +114,7 @@ bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room)
             return false;
     for (uint32_t id = 0; id <= node->loop->group_count; id++)
         if (rk_group_is_leader(node->groups[id].of)) return false;
-    return node->self->is_aside &&
-           others_suffice(node, node->self,
-                          room == RK_ROOM_DISK ? rk_has_free_disk : rk_has_free_memory);
+    return node->self->is_aside && others_suffice(node, node->self, (enum rk_need)room);
 }
 
 void rk_node_fell_behind(struct rk_node *node)
@@ -137,7 +141,7 @@ static bool is_disk_low(struct rk_node *node)
                          own->figures[RK_FIGURE_DISK_FREE] <
                              required + rk_disk_margin(own->figures[RK_FIGURE_DISK_SIZE]);
     node->is_disk_low |= own->levels[RK_ROOM_DISK] != RK_LEVEL_CALM;
-    return node->is_disk_low && others_suffice(node, node->self, rk_has_more_disk);
+    return node->is_disk_low && others_suffice(node, node->self, RK_NEED_MORE_DISK);
 }
 
 static enum rk_symptom find_symptom(struct rk_node *node, const struct rk_observation *seen)
@@ -153,7 +157,10 @@ static enum rk_symptom find_symptom(struct rk_node *node, const struct rk_observ
         group->applying_ms = now;
     }
     if (!node->is_caught_up) return RK_SYMPTOM_NONE;
-    if (now - node->iteration_ms >= slow_ms) return RK_SYMPTOM_THROTTLED;
+    /* Shorter gaps are normal for a busy loop, but not for one that hardly runs. */
+    bool is_starved = node->self->placement.cpu.used_permille < RK_STARVED_CPU_PERMILLE;
+    uint64_t gap_ms = is_starved ? loop->tick_ms + slow_ms / RK_SLOW_DIVISOR : slow_ms;
+    if (now - node->iteration_ms >= gap_ms) return RK_SYMPTOM_THROTTLED;
     if (loop->writing != NULL &&
         (loop->last_write_ms >= slow_ms || now - loop->writing_ms >= slow_ms))
         return RK_SYMPTOM_DISK_SLOW;
@@ -171,7 +178,7 @@ static void observe(struct rk_node *node)
     node->observed_ms = rk_loop_now(loop);
     seen.symptom = find_symptom(node, &seen);
     seen.is_shared =
-        seen.symptom > RK_SYMPTOM_DISK_LOW && !others_suffice(node, self, rk_is_faster);
+        seen.symptom > RK_SYMPTOM_DISK_LOW && !others_suffice(node, self, RK_NEED_SPEED);
     rk_detect(&node->detector, &self->condition, &seen);
     for (uint32_t id = 0; id <= loop->group_count && rk_member_is_impaired(self); id++)
         rk_node_give_up_lead(&node->groups[id]);

@@ -2,7 +2,6 @@
 #include "host/shard/shard_internal.h"
 
 #include "state/backlog.h"
-#include "state/quotas.h"
 
 #include <string.h>
 
@@ -15,20 +14,6 @@ void rk_reservation_add(struct rk_reservation *sum, const struct rk_reservation 
     sum->spillable_bytes += sign * part->spillable_bytes;
     sum->in_flight_bytes += sign * part->in_flight_bytes;
     sum->route_changes += (uint32_t)sign * part->route_changes;
-}
-
-static void divide_records(struct rk_shard_account *account,
-                           const struct rk_machine *settings)
-{
-    uint64_t revision = rk_machine_quotas_revision(settings);
-    if (revision != account->quotas_revision)
-        account->quotas = rk_machine_quota_totals(settings);
-    account->quotas_revision = revision;
-    account->record_bytes =
-        rk_holdings_records(&account->holdings) - account->holdings.bytes[RK_HOLDS_JOBS];
-    account->record_share =
-        rk_record_share(account->outlook.limit_bytes, account->quotas.limited_count,
-                        account->quotas.bytes_max);
 }
 
 void rk_shard_forget_survey(struct rk_shard *shard)
@@ -59,7 +44,15 @@ void rk_shard_survey(struct rk_shard *shard)
     }
     account->holdings.bytes[RK_HOLDS_SETTINGS] -= table_bytes;
     RK_ASSERT(account->spillable_bytes <= account->hot_bytes);
-    divide_records(account, shard->groups[0]->machine);
+    uint64_t revision = rk_machine_quotas_revision(shard->groups[0]->machine);
+    if (revision != account->quotas_revision)
+        account->quotas = rk_machine_quota_totals(shard->groups[0]->machine);
+    account->quotas_revision = revision;
+    account->record_bytes =
+        rk_holdings_records(&account->holdings) - account->holdings.bytes[RK_HOLDS_JOBS];
+    account->record_share =
+        rk_record_share(account->outlook.limit_bytes, account->quotas.limited_count,
+                        account->quotas.bytes_max);
 }
 
 struct rk_reservation rk_group_reserved(const struct rk_group *group)

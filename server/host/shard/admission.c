@@ -95,8 +95,7 @@ static enum rk_disk_use expected_disk_use(const struct review *review)
 }
 
 /* The log and dead segments of other teams can make a disk low although all quotas fit. A
- * team that stores little then goes on. Topics are no measure, since anyone can add more.
- */
+ * team that stores little then goes on. Topics are no measure, since anyone can add one. */
 static enum rk_standing team_standing(const struct review *review)
 {
     const struct rk_group *group = review->call->group;
@@ -275,8 +274,7 @@ static void claim_records(struct review *review)
     if (!growth->ends_jobs) check_owned(review, claim, RK_HOLDS_JOBS, guarantee);
 }
 
-/* The number of copies of a message is known only when earlier route changes are applied.
- */
+/* The number of copies of a message is known only once earlier route changes apply. */
 static void claim_log(struct review *review)
 {
     struct rk_claim claim = claim_on(review, RK_RESOURCE_PROPOSED, 1, 0);
@@ -361,18 +359,19 @@ static uint64_t name_hash_of(const struct review *review)
                : 0;
 }
 
-static void start_waiting(struct review *review)
+static enum rk_verdict start_waiting(struct review *review)
 {
     struct rk_call *call = review->call;
     struct rk_waiters *waiters = &call->group->waiters;
     uint64_t half_ms = rk_excess(call->deadline_ms, review->now) / 2;
     if (call->memory_ms == 0)
-        call->memory_ms = review->now + (half_ms < WAIT_MAX_MS ? half_ms : WAIT_MAX_MS);
+        call->memory_ms = review->now + rk_smaller(half_ms, WAIT_MAX_MS);
     call->name_hash = name_hash_of(review);
     waiters->has_any = true;
     if (call->name_hash != 0 && waiters->count < RK_WAITING_NAMES_MAX &&
         !is_behind_waiter(call))
         waiters->hashes[waiters->count++] = call->name_hash;
+    return RK_WAIT;
 }
 
 enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
@@ -397,10 +396,7 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
         return RK_REJECT;
     }
     if (group->waiters.count != 0) call->name_hash = name_hash_of(&review);
-    if (is_behind_waiter(call)) {
-        start_waiting(&review);
-        return RK_WAIT;
-    }
+    if (is_behind_waiter(call)) return start_waiting(&review);
     do
         judge(&review);
     while (review.verdict == RK_REJECT && ask_for_less(&review));
@@ -408,8 +404,8 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     /* A request that was applied before gets its stored response, and adds nothing. */
     if (review.verdict != RK_PROCEED && rk_call_is_repeated(call, group->machine))
         review.verdict = RK_PROCEED;
-    if (review.verdict == RK_WAIT) start_waiting(&review);
-    if (review.verdict != RK_PROCEED) return review.verdict;
+    if (review.verdict == RK_WAIT) return start_waiting(&review);
+    if (review.verdict == RK_REJECT) return RK_REJECT;
     account->admitted = call;
     account->admitted_needs = review.needs;
     account->admitted_owner =

@@ -19,27 +19,22 @@ enum {
 };
 
 /* Each group may keep two segments, such as the two ends of a queue that is being drained.
- */
-static uint64_t slack_of(const struct rk_group *group)
+ * While consumers take cold messages, a sparse segment may soon be empty without any work.
+ * Compaction then starts at 7/4 of the live size instead of 3/2. */
+static uint64_t slack_of(struct rk_group *group)
 {
     const struct rk_spill_policy *policy = &group->shard->spill_policy;
-    uint32_t group_count = group->loop->group_count;
-    if (policy->slack_bytes != 0) return policy->slack_bytes / group_count;
-    uint64_t share = SLACK_SEGMENTS * policy->segment_bytes / group_count;
-    return share > policy->segment_bytes ? share : policy->segment_bytes;
-}
-
-/* While consumers take cold messages, a sparse segment may soon be empty without any work.
- * Compaction then starts at 7/4 of the live size instead of 3/2. */
-static uint64_t draining_slack(struct rk_group *group,
-                               const struct rk_backlog_totals *totals)
-{
     struct rk_compaction *compaction = &group->compaction;
-    uint64_t now = rk_loop_now(group->loop);
-    if (totals->all.cold_count < compaction->cold_count)
+    struct rk_backlog_totals totals;
+    uint64_t now = rk_loop_now(group->loop), group_count = group->loop->group_count;
+    uint64_t slack = SLACK_SEGMENTS * policy->segment_bytes / group_count;
+    if (slack < policy->segment_bytes) slack = policy->segment_bytes;
+    if (policy->slack_bytes != 0) slack = policy->slack_bytes / group_count;
+    rk_machine_backlog_totals(group->machine, &totals);
+    if (totals.all.cold_count < compaction->cold_count)
         compaction->draining_until_ms = now + DRAINING_MS;
-    compaction->cold_count = totals->all.cold_count;
-    return now < compaction->draining_until_ms ? totals->all.disk_bytes / 4 : 0;
+    compaction->cold_count = totals.all.cold_count;
+    return slack + (now < compaction->draining_until_ms ? totals.all.disk_bytes / 4 : 0);
 }
 
 /* The sparsest segment that this node can read, if more than 1/divisor of it is dead. */
@@ -63,10 +58,8 @@ static bool find_readable(const struct rk_group *group, uint64_t divisor,
 
 static bool find(struct rk_group *group, struct rk_segment_info *out)
 {
-    struct rk_backlog_totals totals;
     if (!group->is_serving || rk_group_is_stalled(group)) return false;
-    rk_machine_backlog_totals(group->machine, &totals);
-    uint64_t slack = slack_of(group) + draining_slack(group, &totals);
+    uint64_t slack = slack_of(group);
     if (group->shard->account.outlook.disk != RK_DISK_FREE)
         return find_readable(group, LOW_DEAD_DIVISOR, out);
     if (!rk_machine_sparse_segment(group->machine, slack, out)) return false;
@@ -98,11 +91,8 @@ static bool is_busy(struct rk_shard *shard)
          shard->loop->metrics.backlog_dead_bytes > account->spillable_bytes / 2);
     for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
-        if (rk_group_has_applied(group, &group->compaction.index))
-            group->compaction.index = 0;
-        if (group->is_serving && !rk_group_is_stalled(group) &&
-            group->compaction.index != 0)
-            has_work = true;
+        has_work |= !rk_group_has_applied(group, &group->compaction.index) &&
+                    !rk_group_is_stalled(group);
     }
     return has_work;
 }

@@ -13,8 +13,6 @@ enum {
     JOBS_DISK_DIVISOR = 4, /* of the free space of a low disk */
 };
 
-typedef bool eviction(struct rk_group *group, uint64_t bytes, struct rk_buf *out);
-
 static uint64_t group_share(const struct rk_group *group, uint64_t divisor)
 {
     return group->shard->account.outlook.limit_bytes / divisor / group->loop->group_count;
@@ -48,20 +46,19 @@ static bool evict_jobs(struct rk_group *group, uint64_t bytes, struct rk_buf *ou
            rk_machine_evict_jobs(group->machine, bytes, has_many_jobs, group, out);
 }
 
-/* False: no group has anything of that kind to evict. */
-static bool evict_all(struct rk_shard *shard, eviction *evict, uint64_t bytes)
+bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes)
 {
     struct rk_loop *loop = shard->loop;
     bool is_found = false;
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
         rk_buf_reset(&loop->scratch);
-        if (!evict(group, bytes / PARTS / loop->group_count + 1, &loop->scratch)) continue;
+        if (!relief(group, bytes / PARTS / loop->group_count + 1, &loop->scratch)) continue;
         is_found = true;
-        if (!group->is_serving || !rk_group_has_applied(group, &group->eviction_index))
+        if (!group->is_serving || !rk_group_has_applied(group, &group->relief_index))
             continue;
         rk_group_own(group, &loop->scratch);
-        group->eviction_index = RK_INDEX_UNKNOWN;
+        group->relief_index = RK_INDEX_UNKNOWN;
     }
     return is_found;
 }
@@ -75,7 +72,7 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
     bool is_critical = rk_outlook_reaches(&account->outlook, RK_NEAR_FULL) &&
                        total > account->outlook.limit_bytes / RK_LITTLE_DIVISOR;
     account->jobs_floor = account->record_share.guarantee;
-    while (!evict_all(shard, evict_jobs, bytes)) {
+    while (!rk_shard_relieve(shard, evict_jobs, bytes)) {
         if (account->jobs_floor == 0 ||
             (!is_critical && total <= account->record_share.bytes / 2))
             return false;
@@ -117,11 +114,12 @@ void rk_shard_evict(struct rk_shard *shard)
     evict_for_disk(shard);
     if (bytes < account->wanted_bytes) bytes = account->wanted_bytes;
     account->wanted_bytes = 0;
-    if (records != 0 && evict_all(shard, evict_records, records))
+    if (records != 0 && rk_shard_relieve(shard, evict_records, records))
         account->expiring_ms = now;
-    if (bytes != 0 && evict_all(shard, evict_caches, bytes)) account->evicting_ms = now;
+    if (bytes != 0 && rk_shard_relieve(shard, evict_caches, bytes))
+        account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */
     if (!is_short || account->can_evict) return;
-    if (evict_all(shard, evict_records, bytes) || evict_all_jobs(shard, bytes))
+    if (rk_shard_relieve(shard, evict_records, bytes) || evict_all_jobs(shard, bytes))
         account->evicting_ms = now;
 }

@@ -105,12 +105,11 @@ struct rk_pending_spill {
 struct rk_spills {
     struct rk_pending_spill pending[RK_HOST_SPILLS_PENDING];
     uint32_t count;
-    uint64_t convert_index; /* of a pending outbox_convert, see rk_group_has_applied */
 };
 
 /* A leader's compactions. */
 struct rk_compaction {
-    uint64_t index;      /* of the pending one, see rk_group_has_applied; 0: none */
+    uint64_t index;      /* of the last one, see rk_group_has_applied */
     uint64_t cold_count; /* expected at the next search if nothing is consumed */
     uint64_t draining_until_ms;
 };
@@ -160,7 +159,7 @@ struct rk_group {
     uint64_t changed_ms;        /* boot time of the last change of leader */
     uint64_t calendar_after_ms; /* the next time that it may propose a correction */
     uint64_t touched_ms;
-    uint64_t eviction_index; /* of the last eviction, see rk_group_has_applied */
+    uint64_t relief_index; /* of the last rk_relief, see rk_group_has_applied */
     struct rk_suspension suspension;
     struct rk_lookahead lookahead;
     struct rk_spills spills;
@@ -396,6 +395,10 @@ bool rk_call_awaits_locks(struct rk_call *call);
 bool rk_shard_lock_rounds_run(struct rk_shard *shard);
 
 /* eviction.c */
+/* Encodes a request that frees memory in the group. False: there is none. */
+typedef bool rk_relief(struct rk_group *group, uint64_t bytes, struct rk_buf *out);
+/* Proposes one at a time in each group that this node leads. False: no group has one. */
+bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes);
 void rk_shard_evict(struct rk_shard *shard); /* in each event loop iteration */
 
 /* parked.c */

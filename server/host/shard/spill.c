@@ -67,7 +67,7 @@ static void survey_group(struct survey *survey, struct rk_group *group)
     rk_machine_backlog_totals(group->machine, &totals);
     uint64_t spillable = totals.all.spillable_bytes, pending = pending_bytes(group);
     if (spillable > 0) rk_machine_topic_totals(group->machine, &stats, &topic_count);
-    survey->left[group->id] = spillable > pending ? spillable - pending : 0;
+    survey->left[group->id] = rk_excess(spillable, pending);
     survey->left_bytes += survey->left[group->id];
     survey->spillable_bytes += spillable;
     survey->topic_count += topic_count;
@@ -159,24 +159,11 @@ static uint64_t plan(struct rk_shard *shard, const struct survey *survey)
 }
 
 /* Outbox entries from before machine version 11 can spill only after their conversion. */
-static bool convert_outboxes(struct rk_shard *shard)
+static bool convert_outbox(struct rk_group *group, uint64_t excess, struct rk_buf *out)
 {
-    struct rk_buf *request = &shard->loop->scratch;
-    bool is_found = false;
-    for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
-        struct rk_group *group = shard->groups[id];
-        rk_buf_reset(request);
-        if (!rk_machine_convert_request(group->machine, shard->spill_policy.segment_bytes,
-                                        request))
-            continue;
-        is_found = true;
-        if (!group->is_serving ||
-            !rk_group_has_applied(group, &group->spills.convert_index))
-            continue;
-        rk_group_own(group, request);
-        group->spills.convert_index = RK_INDEX_UNKNOWN;
-    }
-    return is_found;
+    (void)excess;
+    uint64_t bytes = group->shard->spill_policy.segment_bytes;
+    return rk_machine_convert_request(group->machine, bytes, out);
 }
 
 void rk_shard_spill(struct rk_shard *shard)
@@ -194,7 +181,7 @@ void rk_shard_spill(struct rk_shard *shard)
     bool can_spill = survey.can_spill && account->outlook.disk < RK_DISK_EXHAUSTED;
     uint64_t budget_bytes = plan(shard, &survey);
     bool is_converting = survey.left_bytes <= budget_bytes + policy->segment_bytes &&
-                         convert_outboxes(shard);
+                         rk_shard_relieve(shard, convert_outbox, 0);
     if (can_spill && (is_converting || survey.spillable_bytes > budget_bytes))
         account->spilling_ms = rk_loop_now(loop);
     if (can_spill && !rk_backlog_is_behind(loop->backlog))

@@ -528,7 +528,7 @@ uint32_t rk_peers_bootstrap_wait_ms(const struct rk_config *config)
 
 static size_t pending_most(const struct rk_peers *peers, enum rk_host_link link)
 {
-    uint64_t share = rk_memory_bound(peers->services->pressure->memory) / PENDING_SHARE;
+    uint64_t share = peers->services->pressure->memory->limit / PENDING_SHARE;
     if (share < PENDING_MIN) share = PENDING_MIN;
     return share < pending_max[link] ? (size_t)share : pending_max[link];
 }

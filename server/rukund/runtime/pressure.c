@@ -13,7 +13,7 @@ enum {
 };
 
 /* The host shares these numbers with the other nodes, for /cluster. */
-static void report_usage(struct rk_pressure *pressure)
+static struct rk_fs_space report_usage(struct rk_pressure *pressure)
 {
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
@@ -25,15 +25,15 @@ static void report_usage(struct rk_pressure *pressure)
         [RK_FIGURE_DISK_LACKS_INODES] = space.lacks_inodes,
     };
     rk_host_set_figures(pressure->host, figures);
+    return space;
 }
 
 static void check_disk(struct rk_pressure *pressure)
 {
     bool is_full = rk_disk_is_full(pressure->disk);
-    struct rk_fs_space space;
     if (is_full == pressure->is_disk_full) return;
     pressure->is_disk_full = is_full;
-    rk_disk_space(pressure->disk, &space);
+    const struct rk_fs_space space = report_usage(pressure);
     rk_log_event(pressure->log, RK_LOG_WARN,
                  is_full
                      ? "disk is full; rejecting writes that add data until space is freed"
@@ -41,7 +41,6 @@ static void check_disk(struct rk_pressure *pressure)
                  RK_LOG_NUMBER("free", space.free_bytes),
                  RK_LOG_NUMBER("bound", pressure->disk_bound),
                  RK_LOG_TEXT("limited_by", space.lacks_inodes ? "inodes" : "bytes"));
-    report_usage(pressure);
     rk_host_set_level(pressure->host, RK_ROOM_DISK,
                       is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
 }
@@ -49,7 +48,7 @@ static void check_disk(struct rk_pressure *pressure)
 void rk_pressure_check_value_size(const struct rk_pressure *pressure)
 {
     uint64_t size_max = pressure->value_size_max;
-    uint64_t limit = rk_memory_bound(pressure->memory);
+    uint64_t limit = pressure->memory->limit;
     if (size_max <= limit / VALUE_SHARE) return;
     rk_log_event(pressure->log, RK_LOG_WARN,
                  "--max-value-bytes is too large for the memory limit, which many such "

@@ -75,33 +75,22 @@ static uint64_t resident_limit(uint64_t configured)
     return group < machine ? group : machine;
 }
 
-uint64_t rk_memory_bound(const struct rk_memory *memory)
-{
-    uint64_t lowest = UINT64_MAX;
-    for (int kind = 0; kind < RK_MEMORY_KINDS; kind++)
-        if (memory->limits[kind] < lowest) lowest = memory->limits[kind];
-    return lowest;
-}
-
 void rk_memory_open(struct rk_memory *memory, uint64_t configured)
 {
     memset(memory, 0, sizeof(*memory));
     memory->limits[RK_MEMORY_RESIDENT] = resident_limit(configured);
     memory->limits[RK_MEMORY_SPACE] = limit_of(RLIMIT_AS);
     memory->limits[RK_MEMORY_DATA] = limit_of(RLIMIT_DATA);
-    if (memory->limits[RK_MEMORY_SPACE] != UINT64_MAX ||
-        memory->limits[RK_MEMORY_DATA] != UINT64_MAX)
-        rk_heap_save_address_space();
+    uint64_t mapped = rk_smaller(limit_of(RLIMIT_AS), limit_of(RLIMIT_DATA));
+    if (mapped != UINT64_MAX) rk_heap_save_address_space();
+    memory->bound = memory->limit = rk_smaller(mapped, memory->limits[RK_MEMORY_RESIDENT]);
     memory->statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (held_read(memory, memory->bases)) {
         memory->bases[RK_MEMORY_SPACE] += THREADS * STACK_SIZE;
         memory->bases[RK_MEMORY_DATA] += THREADS * STACK_SIZE;
     }
-    uint64_t size = rk_memory_bound(memory) / RESERVE_SHARE;
-    if (size < RESERVE_MIN) size = RESERVE_MIN;
-    if (size > RESERVE_MAX) size = RESERVE_MAX;
-    memory->reserve_size = (size_t)size;
-    memory->bound = rk_memory_bound(memory);
+    memory->reserve_size = (size_t)rk_smaller(memory->limit / RESERVE_SHARE, RESERVE_MAX);
+    if (memory->reserve_size < RESERVE_MIN) memory->reserve_size = RESERVE_MIN;
     (void)rk_alloc_reserve(memory->reserve_size);
 }
 
@@ -118,12 +107,11 @@ void rk_memory_close(struct rk_memory *memory)
 uint64_t rk_memory_used(enum rk_memory_kind kind, uint64_t held, uint64_t needed,
                         uint64_t limit)
 {
-    uint64_t credit = held > needed ? (held - needed) / 4 * 3 : 0;
+    uint64_t credit = rk_excess(held, needed) / 4 * 3;
     if (kind != RK_MEMORY_RESIDENT) return held - credit;
-    uint64_t headroom = limit > held ? limit - held : 0;
-    uint64_t end = rk_percent(limit, RK_PAST_FULL);
-    credit = rk_smaller(credit, end > held ? end - held : 0);
-    return held - rk_smaller(credit, rk_smaller(limit / CREDIT_SHARE, headroom / 2));
+    credit = rk_smaller(credit, rk_excess(rk_percent(limit, RK_PAST_FULL), held));
+    credit = rk_smaller(credit, rk_excess(limit, held) / 2);
+    return held - rk_smaller(credit, limit / CREDIT_SHARE);
 }
 
 /* The level by one limit; the nearest one is kept for who asks. */
@@ -151,7 +139,7 @@ static void return_free_pages(const struct rk_memory *memory, uint64_t now_us,
     bool is_near = false;
     for (int kind = 0; kind < RK_MEMORY_KINDS; kind++)
         is_near |= held[kind] >= rk_percent(memory->limits[kind], RK_NEAR_EVICTING);
-    uint64_t keep_size = rk_smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX);
+    uint64_t keep_size = rk_smaller(memory->limit / KEEP_SHARE, KEEP_MAX);
     if (held[RK_MEMORY_RESIDENT] >=
         rk_percent(memory->limits[RK_MEMORY_RESIDENT], RK_NEAR_FULL))
         keep_size = 0;

@@ -18,6 +18,7 @@ enum rk_memory_kind {
 
 struct rk_memory {
     uint64_t limits[RK_MEMORY_KINDS]; /* UINT64_MAX: none */
+    uint64_t limit;                   /* the lowest of them */
     uint64_t bases[RK_MEMORY_KINDS];  /* program, libraries, stacks */
     uint64_t used, bound;             /* of the one that is nearest to its end */
     enum rk_host_level level;
@@ -43,6 +44,4 @@ uint64_t rk_memory_used(enum rk_memory_kind kind, uint64_t held, uint64_t needed
  * estimates the memory of all of that kind, and `unmeasured` the part that they have yet to
  * allocate. A few are always admitted, so that clients can delete data on a full node. */
 bool rk_memory_admits(const struct rk_memory *memory, uint64_t total, uint64_t unmeasured);
-/* The lowest of the limits. */
-uint64_t rk_memory_bound(const struct rk_memory *memory);
 #endif

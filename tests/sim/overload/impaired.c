@@ -12,7 +12,6 @@
 enum {
     STEP_US = 100000,
     DETECTION_US = 8 * SECOND_US,
-    DISK_DETECTION_US = 4 * SECOND_US, /* a disk may first become low within the window */
     WINDOW_US = 8 * SECOND_US,
     RETURN_US = 60 * SECOND_US,
     RESPONSE_US = 3 * SECOND_US, /* within which a ready node must respond */
@@ -115,8 +114,7 @@ static bool impair(struct sim_node *node, enum impairment impairment)
         break;
     default: sim_after(sim, 0, node, read_backup, NULL, 0);
     }
-    return delay_ms == 100 &&
-           (impairment == IMPAIRED_SLOW_DISK || impairment == IMPAIRED_THROTTLED);
+    return delay_ms == 100 && impairment == IMPAIRED_SLOW_DISK;
 }
 
 static void repair(struct sim_node *node)
@@ -136,17 +134,6 @@ static bool is_ready(const struct sim_node *node)
     if (!sim_node_is_up(node)) return false;
     rk_host_status(node->host, &status);
     return status.has_quorum && status.is_caught_up;
-}
-
-static bool is_disk_low(const struct sim_node *node)
-{
-    struct rk_host_status status;
-    if (!sim_node_is_up(node)) return false;
-    rk_host_status(node->host, &status);
-    for (uint32_t i = 0; i < status.node_count; i++)
-        if (status.nodes[i].number == status.number)
-            return status.nodes[i].levels[RK_ROOM_DISK] != RK_LEVEL_CALM;
-    return false;
 }
 
 /* A linearizable read and a write under a quota, at the node client->stage. */
@@ -197,11 +184,7 @@ static uint32_t observe(struct sim_node *member, uint64_t duration_us, struct ha
         return_count += *is_avoided && is_ready(member);
         *is_avoided = !is_ready(member);
         if (*is_avoided) load_leave(member);
-        uint64_t rejected = sim->counts.full_refused;
         sim_run_until(sim, sim->now_us + STEP_US);
-        if (harm->disk_low_us == 0 && is_disk_low(member)) harm->disk_low_us = sim->now_us;
-        if (harm->disk_low_us == 0 || sim->now_us > harm->disk_low_us + DISK_DETECTION_US)
-            harm->rejected += sim->counts.full_refused - rejected;
         for (uint32_t id = 1; id <= sim->config.groups; id++)
             cache_bytes += rk_machine_evictable_bytes(topics_machine(sim, id, &now));
         if (cache_bytes < harm->cache_bytes_min) harm->cache_bytes_min = cache_bytes;
@@ -283,12 +266,12 @@ void impaired_run(struct sim *sim)
     (void)observe(member, DETECTION_US, &harm);
 
     const struct sim_counts before = sim->counts;
-    harm.rejected = 0;
     for (uint32_t i = 0; i < sim->config.nodes; i++)
         load_client_new(sim, &sim->overload->plan.teams[LIGHT_TEAM], prober)->stage = i;
     if (observe(member, WINDOW_US, &harm) > 1)
         sim_fail(sim, "containment: %s: the readiness of %s flaps", names[impairment],
                  member->name);
+    harm.rejected = sim->counts.full_refused - before.full_refused;
     harm.served = sim->counts.ok - before.ok;
     RK_ASSERT(harm.served != 0 || !sim->is_control);
     if (sim->is_control) {

@@ -9,7 +9,6 @@ struct sim_node;
 
 /* What clients saw in a run with --impaired. */
 struct harm {
-    uint64_t disk_low_us; /* when the member's disk was first low, or 0 */
     uint64_t served, rejected, cache_bytes_min;
 };
 

@@ -89,11 +89,11 @@ static void test_a_disk_that_will_soon_be_low_replaces_none(void **state)
                               larger = disk(RK_LEVEL_HIGH, 400),
                               full = disk(RK_LEVEL_FULL, 1);
     (void)state;
-    assert_false(rk_has_more_disk(&close, &low));
-    assert_true(rk_has_more_disk(&far, &low));
-    assert_false(rk_has_more_disk(&larger, &low));
-    assert_true(rk_has_more_disk(&low, &full));
-    assert_false(rk_has_more_disk(&full, &full));
+    assert_false(rk_can_replace(&close, &low, RK_NEED_MORE_DISK));
+    assert_true(rk_can_replace(&far, &low, RK_NEED_MORE_DISK));
+    assert_false(rk_can_replace(&larger, &low, RK_NEED_MORE_DISK));
+    assert_true(rk_can_replace(&low, &full, RK_NEED_MORE_DISK));
+    assert_false(rk_can_replace(&full, &full, RK_NEED_MORE_DISK));
 }
 
 static void test_a_low_disk_is_better_than_a_slow_one(void **state)
@@ -103,9 +103,9 @@ static void test_a_low_disk_is_better_than_a_slow_one(void **state)
     const struct rk_condition slow = {
         .impairment = RK_SYMPTOM_DISK_SLOW, .is_slow = true, .is_catching_up = true};
     (void)state;
-    assert_true(rk_is_faster(&low, &slow));
-    assert_false(rk_is_working(&slow, &low));
-    assert_false(rk_is_working(&low, &low));
+    assert_true(rk_can_replace(&low, &slow, RK_NEED_SPEED));
+    assert_false(rk_can_replace(&slow, &low, RK_NEED_SERVICE));
+    assert_false(rk_can_replace(&low, &low, RK_NEED_SERVICE));
 }
 
 static void test_evictions_are_not_repeated_for_a_late_member(void **state)
