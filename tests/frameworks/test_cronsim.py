@@ -32,7 +32,7 @@ ZONES = {
     "Africa/Casablanca": [2027, 2041],
     "Antarctica/Troll": [2027, 2041],  # by two hours
 }
-# cronsim has two errors with wildcard expressions, which docs/concepts/schedules.md describes.
+# cronsim has two errors with wildcard expressions; see docs/internals/integration-tests.md.
 # test_firing_times_agree proves each one that it excuses, and excuses none in other zones.
 SKIPPED_MIDNIGHT, LOST_TIME = "returns a midnight that does not exist", "loses a time"
 ERRORS = {
