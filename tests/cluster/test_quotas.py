@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.rukun_cluster import RpcError, wait_until
+from harness.rukun_cluster import Rpc, RpcError, wait_until
 from test_api_calls import unique
 
 
@@ -15,6 +15,10 @@ def rpc(cluster):
 def new_quota(rpc, **limits):
     prefix = unique("team") + "/"
     rpc.call("quota.set", prefix=prefix, **limits)
+    # A node responds once it has applied the quota. An empty list starts no measurement.
+    for node in rpc.hello["nodes"]:
+        with Rpc(node["rpc"]) as other:
+            other.call("quota.list", prefix="no such quota")
     return prefix
 
 

@@ -21,6 +21,9 @@ def small_quota(sdk: Sdk) -> Iterator[None]:
     """Four follow-ups can never fit."""
     sdk.admin("quota.set", prefix=sdk.name(""), objects_max=1)
     try:
+        for node in sdk.deployment.nodes:  # each responds once it has applied the quota
+            with node.connect(token=sdk.deployment.admin_token) as rpc:
+                rpc.call("quota.list", prefix=sdk.name(""))
         yield
     finally:
         sdk.admin("quota.delete", prefix=sdk.name(""))
