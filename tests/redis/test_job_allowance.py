@@ -7,7 +7,8 @@ from harness.redis_server import wait_until
 from harness.rukun_cluster import Cluster
 
 MIB = 1 << 20
-RESULT = "r" * 20_000
+# 48 jobs fit with their overhead. With an odd number, the topic that is checked last can keep 19.
+RESULT = "r" * 20_400
 RESERVE = MIB // len(RESULT)  # results in 5% of 20 MiB
 
 
