@@ -75,6 +75,14 @@ class Probe:
     def send(self, *args, **options):
         return self.result(self.start(*args, **options))
 
+    def rejection(self, *args, **options):
+        """The result of a command that Redis keeps rejecting. The client resends it at random
+        times, so a deadline can pass while it is in flight. Such a result does not count."""
+        def result():
+            found = self.send(*args, **options)
+            return "no response arrived" not in found.get("text", "") and found
+        return wait_until(result, what="a deadline between two attempts")
+
     def eval(self, name, keys, *args, **options):
         return self.result(self.start_script(name, keys, *args, **options))
 
@@ -101,10 +109,23 @@ class Probe:
         return [line["text"] for line in self.lines if line.get("event") == "log" and
                 level in (None, line["level"])]
 
+    def wait_log(self, text):
+        self.wait(lambda line: line.get("event") == "log" and text in line["text"], what=text)
+
+    def wait_sent(self):
+        """Waits until the earlier commands are written to a connection that is up."""
+        for _ in range(2):  # the second is read in a later event loop iteration
+            self.stats()
+
     # ---- load ----
 
     def load(self, keys=50, depth=20, deadline=5000, flags="-", *more):
         self.say("load", keys, depth, deadline, flags, *more)
+
+    def wait_ok(self, count):
+        """Waits until more than `count` further commands have succeeded."""
+        count += self.stats()["ok"]
+        wait_until(lambda: self.stats()["ok"] > count, what="the load proceeds")
 
     def stop_load(self, timeout=20.0):
         return self.ask("load", "stop", timeout=timeout)

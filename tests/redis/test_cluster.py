@@ -201,7 +201,7 @@ def test_slots_without_a_master(cluster):
         for server in cluster.servers:
             server("CONFIG", "SET", "cluster-require-full-coverage", "no")
             server("CLUSTER", "DELSLOTS", slot)
-        refused = probe.send("SET", "down", "v", deadline=500)
+        refused = probe.rejection("SET", "down", "v", deadline=500)
         assert refused["status"] == "unavailable"
         tag = probe.start("SET", "down", "v", deadline=15000)
         sleep(0.5)
@@ -213,7 +213,7 @@ def test_slots_without_a_master(cluster):
 def assert_rejected(url, right, key="k"):
     with Probe(url) as probe:
         def is_advised():
-            refused = probe.send("GET", key, deadline=200)
+            refused = probe.rejection("GET", key, deadline=200)
             assert refused["status"] == "unavailable"
             return refused["text"].endswith(f"the URL must begin with {right}")
         wait_until(is_advised, what=f"{url} is rejected with {right}")

@@ -65,7 +65,9 @@ def test_calls_wait_while_redis_can_not_save(tmp_path):
             "/cache/put": {"key": "k", "value": "new"},
         }
         for path, fields in writes.items():
-            answer = post(path, SHORT, **fields)
+            # The node resends at random times. An attempt in flight at the deadline gives 504.
+            answer = wait_until(lambda: (got := post(path, SHORT, **fields)).status != 504 and got,
+                                what="a deadline between two attempts")
             assert (answer.status, answer["outcome"]) == (503, "not_done"), answer
             assert "MISCONF" in answer["detail"]
         # A batch of locks is sent until Redis has it; what comes while one is out waits for it.

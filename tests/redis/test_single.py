@@ -6,7 +6,7 @@ import threading
 import pytest
 from probe import Probe, sleep
 from harness.hangs import NEVER
-from harness.redis_server import Redis, Tap, wait_until
+from harness.redis_server import Redis, RedisError, Tap, wait_until
 
 SCRIPT = "redis.call('INCR', KEYS[1]) return {KEYS[1], ARGV[1], redis.call('GET', KEYS[1])}"
 
@@ -63,7 +63,7 @@ def test_killed_and_started_again():
         probe.wait_up()
         first = probe.server_of()["run_id"]
         probe.load(20, 20, 10000)
-        sleep(0.3)
+        probe.wait_ok(100)
         redis.kill()
         probe.wait_up(False)
         assert probe.send("GET", "k", deadline=300)["status"] == "unavailable"
@@ -71,7 +71,7 @@ def test_killed_and_started_again():
         redis.start()
         probe.wait_up(since=since)
         assert probe.server_of()["run_id"] != first
-        sleep(0.2)
+        probe.wait_ok(100)
         load = probe.stop_load()
         # What was under way when it died is unknown; everything else was done, once.
         assert load["not_done"] == 0 and 0 < load["unknown"] <= 20 and load["ok"] > 100
@@ -86,7 +86,7 @@ def test_repeats_only_what_may_be_repeated():
         redis.pause()
         plain = probe.start("INCR", "k", deadline=8000)
         again = probe.start("SET", "r", "1", deadline=8000, flags="r")
-        sleep(0.3)
+        probe.wait_sent()
         redis.kill()
         result = probe.result(plain)
         assert result["status"] == "unknown_outcome" and "command was sent" in result["text"]
@@ -96,7 +96,7 @@ def test_repeats_only_what_may_be_repeated():
         # It may have been done before the connection was lost: not done is not claimed.
         redis.pause()
         tag = probe.start("SET", "r", "2", deadline=1500, flags="r")
-        sleep(0.3)
+        probe.wait_sent()
         redis.kill()
         assert probe.result(tag)["status"] == "unknown_outcome"
 
@@ -224,7 +224,7 @@ def test_full_memory():
 def test_what_passes_is_waited_for():
     with Redis(min_replicas_to_write="1") as redis, Probe(redis.url()) as probe:
         probe.wait_up()
-        refused = probe.send("SET", "k", "v", deadline=400)
+        refused = probe.rejection("SET", "k", "v", deadline=400)
         assert refused["status"] == "unavailable" and "NOREPLICAS" in refused["text"]
         tag = probe.start("SET", "k", "v", deadline=5000)
         sleep(0.2)
@@ -233,12 +233,19 @@ def test_what_passes_is_waited_for():
 
 
 def test_a_busy_script(redis):
+    def is_busy():
+        try:
+            redis("GET", "k")
+        except RedisError as error:
+            return str(error).startswith("BUSY")
+        return False
+
     redis("CONFIG", "SET", "busy-reply-threshold", "50")
     with Probe(redis.url()) as probe:
         probe.wait_up()
         with redis.connect(timeout=30) as other:
             other.send("EVAL", "while true do end", "0")
-            sleep(0.3)
+            wait_until(is_busy, what="the script runs")
             late = probe.send("GET", "k", deadline=300)
             assert late["status"] in ("unavailable", "unknown_outcome"), late
             tag = probe.start("GET", "k", deadline=5000)
@@ -290,6 +297,7 @@ def test_wait_for_replicas(redis):
 def test_a_replica_is_no_master(redis):
     with Redis(replicaof=f"127.0.0.1 {redis.port}") as replica:
         with Probe(replica.url()) as probe:
+            probe.wait_log("replica")
             late = probe.send("SET", "k", "v", deadline=400)
             assert late["status"] == "unavailable" and "replica" in late["text"]
             since = len(probe.lines)
@@ -323,6 +331,7 @@ def test_passwords():
             sleep(1)
             assert int(redis.info("total_connections_received")) - attempts <= 6
         with Probe(f"redis://{redis.address}") as probe:
+            probe.wait_log("NOAUTH")
             refused = probe.send("GET", "k", deadline=300)
             assert refused["status"] == "unavailable" and "NOAUTH" in refused["text"]
 
