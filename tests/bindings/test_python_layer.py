@@ -210,6 +210,7 @@ def test_lost_lock_is_heard_of_at_the_end(node, client):
 def test_lease_of_its_own(node, client):
     node.answers["lock.acquire"] = lambda fields: {"granted": True, "fence": 1,
                                                    "lease_ms": fields["lease_ms"]}
+    node.answers["lock.renew"] = {"renewed": True, "lease_ms": 500}  # follows a slow grant
     lock = client.lock("a", lease=0.5).acquire()
     fields = node.asked("lock.acquire")[0]
     assert fields["lease_ms"] == 500 and "session" not in fields

@@ -14,6 +14,9 @@ from harness.hangs import HANG, NEVER
 def grants(node):
     node.answers["lock.acquire"] = lambda fields: node.grant(fields) | {
         "lease_ms": fields.get("lease_ms", 10000)}
+    # A client renews a short lease at once if its grant took more than 100 ms.
+    node.answers["lock.renew"] = lambda fields: {"renewed": True,
+                                                 "lease_ms": fields.get("lease_ms", 10000)}
     node.answers["events"] = START
     return node
 
@@ -77,9 +80,7 @@ def test_wrong_arguments(grants, client):
 
 
 def test_extend(grants, client):
-    grants.answers["lock.renew"] = lambda fields: {"renewed": True,
-                                                   "lease_ms": fields.get("lease_ms", 10000)}
-    own, tied = client.lock("a", lease=5).acquire(), client.lock("b").acquire()
+    own, tied = client.lock("a", lease=40).acquire(), client.lock("b").acquire()
     own.extend(60)
     tied.extend()
     assert own.left > 50 and tied.left < 10
