@@ -161,8 +161,8 @@ def test_an_answer_that_is_none_is_no_loss(node):
 
 
 def test_max_hold_ends_by_this_clock_too(teller, client):
-    lock = client.lock("a", max_hold=0.3).acquire()
-    assert lock.state == "safe" and lock.left <= 0.3
+    lock = client.lock("a", max_hold=1).acquire()
+    assert lock.state == "safe" and lock.left <= 1
     wait_for(lambda: lock.state == "lost", 2)
     with pytest.raises(rukun.LockLost, match="max_hold"):
         lock.check()

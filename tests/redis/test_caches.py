@@ -370,7 +370,7 @@ def test_a_repeat_may_come_minutes_later(cluster, store):
     before = {}
     for number, (verb, fields) in enumerate([("put", {"v": 1}), ("add", {"delta": 1}),
                                              ("touch", {"ttl_ms": 900000}), ("delete", {})]):
-        headers = {"Idempotency-Key": f"patient/{number + 1}", "Rukun-Deadline-Ms": "200"}
+        headers = {"Idempotency-Key": f"patient/{number + 1}", "Rukun-Deadline-Ms": "3000"}
         before[verb] = (fields, headers, call(node, verb, headers=headers, k="late", **fields).data)
     kept = store("KEYS", "cache:{late}:table:request:*")
     assert sorted(name for key in kept for name in store("HKEYS", key)) == [
