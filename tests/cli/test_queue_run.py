@@ -1,6 +1,7 @@
 """`rukun queue run`: a worker that ends when told, and keeps what it works on."""
 
 import os
+import pathlib
 import signal
 import subprocess
 import time
@@ -72,6 +73,8 @@ def test_the_second_signal_ends_the_job_and_gives_it_back(shell, topic, tmp_path
     )
     shell.await_sleeping(seconds, 2)
     worker.terminate()
+    status = pathlib.Path(f"/proc/{worker.pid}/status")  # two pending signals would merge
+    wait_until(lambda: f"ShdPnd:\t{0:016}" in status.read_text(), what="the signal is delivered")
     time.sleep(0.3 * SLOW)
     assert worker.poll() is None
     worker.terminate()

@@ -296,11 +296,11 @@ def test_large_bodies_and_those_who_leave(node, authority):
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         list(pool.map(large, range(4)))
     # A wait ends with its connection: what comes later is for somebody else.
-    dropped = metric(node, context, "rukun_calls_dropped_total")
     connection = http.client.HTTPSConnection(host, int(port), context=context)
     connection.request("POST", "/queue/consume", b'{"topic":"left","wait_ms":60000}',
                        {"Content-Type": "application/json"})
-    time.sleep(0.1)
+    # The node reads that request before it completes another handshake.
+    dropped = metric(node, context, "rukun_calls_dropped_total")
     connection.close()
     wait_until(lambda: metric(node, context, "rukun_calls_dropped_total") > dropped,
                what="the node sees that the client left")
