@@ -106,8 +106,9 @@ while not near.near_stats()["live"]:
     time.sleep(0.01)
 assert near.get("{x}") == near.get("{x}") == "old"
 print("ready", flush=True)
-end = time.monotonic() + 15
-while (found := near.get("{x}")) == "old" and time.monotonic() < end:
+for _ in range(1500):  # a deadline would pass while the process is stopped
+    if (found := near.get("{x}")) != "old":
+        break
     time.sleep(0.01)
 print(found)
 """
