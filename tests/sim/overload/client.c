@@ -310,6 +310,8 @@ void overload_node_reply(struct sim_node *node, uint64_t call, const struct rk_r
     sim->counts.refused += status != RK_OK;
     if (load_is_rejection(status)) {
         sim->counts.full_refused++;
+        overload->backlog_quota_rejections +=
+            strstr(reply->text, "quota \"a/\" exceeded") != NULL;
         (void)snprintf(overload->last_rejection, sizeof(overload->last_rejection),
                        "%s of %s: %s", name, client->name, reply->text);
     }

@@ -266,12 +266,15 @@ void impaired_run(struct sim *sim)
     (void)observe(member, DETECTION_US, &harm);
 
     const struct sim_counts before = sim->counts;
+    sim->overload->backlog_quota_rejections = 0;
     for (uint32_t i = 0; i < sim->config.nodes; i++)
         load_client_new(sim, &sim->overload->plan.teams[LIGHT_TEAM], prober)->stage = i;
     if (observe(member, WINDOW_US, &harm) > 1)
         sim_fail(sim, "containment: %s: the readiness of %s flaps", names[impairment],
                  member->name);
-    harm.rejected = sim->counts.full_refused - before.full_refused;
+    /* The plan fills that quota, and the run that serves more does so first. */
+    harm.rejected = sim->counts.full_refused - before.full_refused -
+                    sim->overload->backlog_quota_rejections;
     harm.served = sim->counts.ok - before.ok;
     RK_ASSERT(harm.served != 0 || !sim->is_control);
     if (sim->is_control) {

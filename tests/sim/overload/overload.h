@@ -153,6 +153,7 @@ struct sim_overload {
     uint64_t serial; /* makes keys and IDs unique */
     uint64_t accepted_bytes;
     uint64_t progress_us; /* when a heavy team last settled a message */
+    uint64_t backlog_quota_rejections;
     char last_rejection[400];
 };
 
