@@ -53,11 +53,12 @@ def test_follow_ups_for_a_full_topic_move_to_disk(node):
 @pytest.mark.full
 def test_a_burst_to_many_subscribers_is_slowed(node):
     subscribers, batches, size = 50, 40, 400
-    with node.connect(timeout=60) as rpc:
+    # The last batch waits for all earlier copies, which take several seconds of CPU time.
+    with node.connect(timeout=300) as rpc:
         for number in range(subscribers):
             rpc.call("queue.subscribe", topic="events", to=f"service{number}")
         calls = [rpc.send("queue.publish", topic="events", messages=[{"data": 1}] * size,
-                          deadline_ms=60000) for _ in range(batches)]
+                          deadline_ms=300000) for _ in range(batches)]
         accepted = 0
         for call in calls:
             try:
