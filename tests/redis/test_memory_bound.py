@@ -130,6 +130,7 @@ def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded]
     count = call.fill(**options)
     fail(call)
     call.drain(count, "t", "t/dead", "letters")
+    call("queue.ack", ids=next(call.batches()))  # the message that drain has published
     assert not call.redis("KEYS", "*:reserve")
 
 
@@ -199,6 +200,16 @@ def test_a_retried_delete_spares_a_newer_value(call: Bounded) -> None:
     for client, response in responses.items():
         assert call("cache.delete", key="k", client=client, seq=1)["deleted"] == response["deleted"]
     assert call("cache.get", key="k")["value"] == "new"
+
+
+def test_a_healthy_topic_keeps_its_results_in_an_overdrawn_redis(call: Bounded) -> None:
+    call.redis("CONFIG", "SET", "maxmemory", "64mb")
+    call("queue.configure", topic="t", keep_ms=HOUR)
+    ids = call("queue.publish", topic="t", messages=[{"data": 1}] * 90)["ids"]
+    call.redis("SETRANGE", "other data", 30 << 20, "x")
+    call.redis("CONFIG", "SET", "maxmemory", int(call.share() * (64 << 20) / 1.08))
+    assert call("queue.ack", ids=next(call.batches()), result=7)
+    assert [call("queue.job", id=id)["result"] for id in ids] == [7] * 90
 
 
 @SLOW

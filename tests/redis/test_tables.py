@@ -181,3 +181,12 @@ def test_an_overdrawn_redis_evicts_the_oldest_records_but_no_purge(topics: Topic
         assert topics.run("purge", "t", "t", "", HISTORY, 0, 0, client="admin", seq=2) == [9]
         topics.settle("ack", "t", delivery, client=number, seq=1)
     assert item_count(topics) == 5
+
+
+def test_an_overdrawn_redis_remembers_a_purge_of_nothing(topics: Topics) -> None:
+    topics.prefix = "0mtpw"
+    for maxmemory in 1, 0:
+        topics.redis("CONFIG", "SET", "maxmemory", maxmemory)
+        assert topics.run("purge", "t", "t", "", HISTORY, 0, 0, client="admin", seq=1) == [0]
+        topics.redis("CONFIG", "SET", "maxmemory", 0)
+        topics.publish("t", BODY)

@@ -129,11 +129,7 @@ local function main()
     begin(ARGV[RK_ARG_OP] == 'configure' and
         topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1').is_absent)
     answer = admin[ARGV[RK_ARG_OP]](topic_begin())
-    local status = answer[RK_REPLY_STATUS]
-    local has_removed = status == RK_OK and answer[RK_RESULT_VALUE] > 0
-    if status > RK_OK or is_irreversible(ARGV[RK_ARG_OP]) and not has_removed and is_overdrawn() then
-        return forget(answer)
-    end
+    if answer[RK_REPLY_STATUS] > RK_OK then return forget(answer) end
     return remember(answer)
 end
 

@@ -53,16 +53,17 @@ local function forget(answer)
     return answer
 end
 
--- A repeat of these would duplicate or destroy messages.
-local function is_irreversible(operation)
-    return operation == 'publish' or operation == 'purge' or operation == 'drop'
+-- Such a record is never evicted. Its request has added or freed more memory than it takes.
+local function is_irreversible(answer, operation)
+    return operation == 'publish' or (operation == 'purge' or operation == 'drop') and
+        answer[RK_REPLY_STATUS] == RK_OK and answer[RK_RESULT_VALUE] > 0
 end
 
 local function has_irreversible(packed)
     local at, value, _ = 9, nil, nil
     while at <= #packed do
         _, value, at = struct.unpack('<Bc0I4c0', packed, at)
-        if is_irreversible(select(2, cmsgpack.unpack(value))) then return true end
+        if is_irreversible(cmsgpack.unpack(value)) then return true end
     end
     return false
 end
@@ -86,8 +87,9 @@ end
 local function remember(answer, short)
     if not records then return answer end
     local base, is_full = KEYS[RK_KEYS_TOPIC], is_limited(ARGV) and is_above(1)
-    if is_full and has_tables(ARGV) and not records.kept and not is_irreversible(ARGV[RK_ARG_OP]) then
-        if opened[base].is_absent and is_overdrawn() then return answer end
+    if is_full and has_tables(ARGV) and not records.kept and
+        not is_irreversible(answer, ARGV[RK_ARG_OP]) then
+        if opened[base].is_absent and is_above(CRITICAL_SHARE) then return answer end
         evictable_add(base)
     end
     record_store(ARGV, records, answer, short)

@@ -18,11 +18,12 @@ end
 
 -- A delivery begins; the message's own counters are up to date.
 local function job_taken(topic, m, consumer)
-    local OVERDRAWN_MAX = 64
+    local CRITICAL_MAX = 64
     local job, home = job_of(topic, m), job_home(topic, m)
     if not job then
         if topic.keep_ms == 0 or topic.is_dead then return end
-        if is_overdrawn() and call('ZCARD', home.base .. ':jobs') >= OVERDRAWN_MAX then return end
+        local is_critical = is_limited(ARGV) and is_above(CRITICAL_SHARE)
+        if is_critical and call('ZCARD', home.base .. ':jobs') >= CRITICAL_MAX then return end
         if home.jobs == 0 then set(home, 'jobs', 1) end
         call('ZADD', home.base .. ':jobs', now_text, m.id)
         job = {topic = topic.name, published = text(published_ms(home, m)),
