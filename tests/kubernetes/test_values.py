@@ -41,6 +41,8 @@ def settings_of(documents):
     lines = [line for line in container(documents)["env"] if "value" in line]
     variables = {line["name"]: line["value"] for line in lines}
     assert len(variables) == len(lines), "a variable is set twice"
+    if any(line["name"] == "RUKUND_REDIS_URL" for line in container(documents)["env"]):
+        variables.setdefault("RUKUND_REDIS_URL", "redis://127.0.0.1:6379")  # from its Secret
     done = check_config(variables)
     assert (done.returncode, done.stderr) == (0, "")
     return dict(re.findall(r"^([a-z-]+) *= *(\S*)", done.stdout, re.M))
