@@ -208,7 +208,7 @@ def test_a_healthy_topic_keeps_its_results_in_an_overdrawn_redis(call: Bounded) 
     ids = call("queue.publish", topic="t", messages=[{"data": 1}] * 90)["ids"]
     call.redis("SETRANGE", "other data", 30 << 20, "x")
     call.redis("CONFIG", "SET", "maxmemory", int(call.share() * (64 << 20) / 1.08))
-    assert call("queue.ack", ids=next(call.batches()), result=7)
+    assert call("queue.ack", ids=next(call.batches()), value=7)
     assert [call("queue.job", id=id)["result"] for id in ids] == [7] * 90
 
 
