@@ -22,7 +22,8 @@ local function job_taken(topic, m, consumer)
     local job, home = job_of(topic, m), job_home(topic, m)
     if not job then
         if topic.keep_ms == 0 or topic.is_dead then return end
-        local is_critical = is_limited(ARGV) and is_above(CRITICAL_SHARE)
+        -- Without reserves, the failing jobs of any topic make Redis overdrawn.
+        local is_critical = is_overdrawn() and (has_reserves(ARGV) or is_above(CRITICAL_SHARE))
         if is_critical and call('ZCARD', home.base .. ':jobs') >= CRITICAL_MAX then return end
         if home.jobs == 0 then set(home, 'jobs', 1) end
         call('ZADD', home.base .. ':jobs', now_text, m.id)

@@ -21,7 +21,7 @@ local function reserve_fit(a, base, count, arrivals)
             each = each + JOB_ENTRIES
             used = JOB_ENTRIES * math.min(call('ZCARD', base .. ':jobs'), count)
         end
-        -- From here on, other limits apply to jobs and dead letters.
+        -- An overdrawn Redis starts few jobs and moves few dead letters.
         if each > MESSAGE_ENTRIES and is_above(OVERDRAWN_SHARE) then
             each, used = MESSAGE_ENTRIES, 0
         end
