@@ -57,6 +57,7 @@ long           $limit all back  build
 clangall       $limit all front build-clang
 soak           $limit all front build
 slow           $limit all front build
+redis-limits   $limit all front build
 slow-cluster   $limit all front build
 cluster-redis  $limit all front build
 allengines     $limit all front drivers
@@ -289,10 +290,16 @@ step_placement() { workers=0 run_pytest "$placement_test" -m slow; }
 soak_suites=(tests/cluster/test_{overload,backlog,memory,full_cluster}.py)
 step_soak() { workers=$fewer_workers dist=loadgroup run_pytest "${soak_suites[@]}" -m slow; }
 
+limits_suites=(tests/redis/test_{memory_bound,resizing,shard_faults}.py)
+step_redis-limits() {
+    workers=$fewer_workers dist=loadgroup run_pytest "${limits_suites[@]}" -m slow
+}
+
 step_slow() {
     local directory workers=$fewer_workers
     for directory in redis cli bindings; do
-        dist=loadgroup variant "$directory" run_pytest "tests/$directory" -m slow
+        dist=loadgroup variant "$directory" run_pytest "tests/$directory" -m slow \
+            "${limits_suites[@]/#/--ignore=}"
     done
 }
 
@@ -364,7 +371,7 @@ tier_of() { steps | awk -v name="$1" '$1 == name {print $3}'; }
 
 # On a shared disk, one test's sync waits for what compilers and other tests have written, which can
 # cause an election. These steps use the disk all the same, to test it or for its space.
-disk_steps='^(soak|slow|slow-cluster|kubernetes)$'
+disk_steps='^(soak|slow|redis-limits|slow-cluster|kubernetes)$'
 keep_data_in_memory() {
     [[ ! -v RUKUN_TEST_DATA && -w /dev/shm ]] || return 0
     (($(df -Pm /dev/shm | awk 'NR == 2 {print $4}') >= 512 * workers)) || return 0

@@ -24,6 +24,7 @@ jobs:
           - clangall
           - soak
           - slow
+          - redis-limits
           - slow-cluster
           - cluster-redis
           - allengines

@@ -67,6 +67,7 @@ class LossRun(Run):
         """act makes Redis forget, by the time it returns; or perhaps nothing."""
         before = self.regresses()
         self.note(what)
+        self.await_done(20)
         self.losses.append(time.monotonic_ns())
         act()
         if is_certain:

@@ -239,8 +239,12 @@ def test_a_topic_is_told_when_its_time_comes(nodes):
 def test_many_topics_are_found_in_steps(nodes):
     node = nodes["n1"]
     with Rpc(node.rpc) as rpc:
-        for number in [rpc.send("queue.publish", topic=f"many/{n}", data=n) for n in range(2100)]:
+        for number in [rpc.send("queue.publish", topic=f"many/{n}", data=n, deadline_ms=60000)
+                       for n in range(2100)]:
             rpc.wait(number)
+    # A publish does not wait long for a busy index.
+    wait_until(lambda: sum(part["matched"] for part in steps(
+        node, "/queue/find", prefix="many/", sort="ready")) == 2100, 60)
     ok(node, "/queue/publish", topic="many/777", data=1)
     found = steps(node, "/queue/find", prefix="many/", sort="ready", limit=3)
     assert sum(part["matched"] for part in found) == 2100 and len(found) == 2

@@ -230,6 +230,7 @@ def test_keyed_consumers_drain_and_can_retry(call: Bounded) -> None:
         assert all(responses) and call.many(method, keyed[:1]) == responses[:1]
         return responses
 
+    call.redis("SETRANGE", "other data", 7 << 20, "x")
     for _ in range(call.fill() // 100):
         taken = twice("queue.consume", [{"topic": "t"}] * 100)
         twice("queue.ack", [{"id": message["id"]} for message in taken])
