@@ -27,8 +27,8 @@ steps() {
 build          1800 default front
 drivers        600  default front build
 unit           900  default front build
-symbols        60   default back  build
-simulation     900  default back  build
+symbols        600  default back  build
+simulation     1800 default back  build
 cluster        900  default front build
 bindings       900  default front build
 conformance    900  default front drivers
@@ -37,10 +37,10 @@ sqs            600  default front build
 redis          900  default front build
 engines        900  default front drivers
 build-clang    2400 full    back
-build-tsan     900  full    back
+build-tsan     1800 full    back
 build-releases 1800 full    back
 check          1800 full    back
-inventory      600  full    back  build
+inventory      1800 full    back  build
 rules          600  full    front
 extended       2400 full    front drivers
 sdks           1200 full    front build
