@@ -60,10 +60,11 @@ local function is_irreversible(answer, operation)
 end
 
 local function has_irreversible(packed)
-    local at, value, _ = 9, nil, nil
+    local at = 9
     while at <= #packed do
-        _, value, at = struct.unpack('<Bc0I4c0', packed, at)
+        local _, value, after = struct.unpack('<Bc0I4c0', packed, at)
         if is_irreversible(cmsgpack.unpack(value)) then return true end
+        at = after
     end
     return false
 end
