@@ -1,13 +1,12 @@
 #include "storage/reserve.h"
 
 #include "base/mutant.h"
+#include "base/random.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { STEP = 1 << 20, ZEROS = 64 << 10, INODES_MAX = 128 };
-
-static const uint8_t zeros[ZEROS];
+enum { STEP = 1 << 20, CHUNK = 64 << 10, INODES_MAX = 128 };
 
 static enum rk_status fail(const struct rk_reserve *reserve, enum rk_status status,
                            struct rk_storage_error *error)
@@ -82,6 +81,17 @@ static enum rk_status release(struct rk_reserve *reserve, struct rk_storage_erro
     return status == RK_OK ? RK_OK : fail(reserve, status, error);
 }
 
+/* Zeros would occupy no space on a file system that compresses or deduplicates. */
+static enum rk_status write_chunk(struct rk_reserve *reserve, size_t size)
+{
+    uint64_t words[CHUNK / sizeof(uint64_t)];
+    struct rk_random random;
+    rk_random_init(&random, reserve->filled);
+    for (size_t i = 0; i * sizeof(uint64_t) < size; i++)
+        words[i] = rk_random_next(&random);
+    return reserve->fs->pwrite(reserve->file, reserve->filled, words, size);
+}
+
 /* One step of filling. A disk that is full meanwhile ends it quietly. */
 static enum rk_status fill(struct rk_reserve *reserve, struct rk_storage_error *error)
 {
@@ -96,8 +106,8 @@ static enum rk_status fill(struct rk_reserve *reserve, struct rk_storage_error *
     if (end > reserve->size) end = reserve->size;
     while (status == RK_OK && reserve->filled < end) {
         uint64_t left = end - reserve->filled;
-        size_t size = left < ZEROS ? (size_t)left : ZEROS;
-        status = fs->pwrite(reserve->file, reserve->filled, zeros, size);
+        size_t size = left < CHUNK ? (size_t)left : CHUNK;
+        status = write_chunk(reserve, size);
         if (status == RK_OK) reserve->filled += size;
     }
     if (status == RK_OK) status = fs->datasync(reserve->file);

@@ -1,4 +1,4 @@
-/* reserve.h - a file of zeros that keeps some of the disk back, so that "full" is a refused
+/* reserve.h - a file that keeps some of the disk back, so that "full" is a refused
  * proposal long before it is a failed write of the log (rule 19).
  *
  * Levels: OK; LOW, the host refuses proposals that grow the state, while deletes, expiries,
