@@ -28,9 +28,17 @@ struct rk_stop {
     atomic_bool is_done;
 };
 
+/* The first process of a container ignores every signal that has no handler. */
+static void on_alarm(int number)
+{
+    (void)number;
+    _exit(0);
+}
+
 /* Every acknowledged write is durable, so nothing is lost. */
 static _Noreturn void exit_now(struct rk_stop *stop)
 {
+    (void)signal(SIGALRM, on_alarm);
     (void)alarm(LOG_S);
     rk_log_line(&stop->log, RK_LOG_WARN,
                 "the shutdown timed out; exiting without waiting for the disk");
