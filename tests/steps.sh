@@ -248,7 +248,8 @@ step_sanitized() {
 step_mutants() { tests/sim/mutants; }
 step_planted() { tests/sim/mutants --slow; }
 step_long() { run_ctest "$build" -L long; }
-step_clangall() { run_ctest "$clang" -R "$minutes"; }
+# The simulated days of `sim_soak` take too long under ASan, and use the same code as `sim`.
+step_clangall() { run_ctest "$clang" -R "$minutes" -E sim_soak; }
 step_sdksall() { workers=2 dist=loadgroup run_pytest tests/sdk -m slow; }
 step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
 step_docker() { workers=0 run_pytest tests/docker; }
