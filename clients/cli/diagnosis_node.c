@@ -138,7 +138,8 @@ static bool check_health(struct diagnosis *diagnosis, const char *name)
             diagnosis, FINDING_WRONG, NULL,
             "Delete cache entries, consume or purge messages, or raise maxmemory.",
             "Redis is above 90%% of its maxmemory: cache writes are rejected, and "
-            "at 100%% all writes that add data");
+            "at 100%% all writes that add data; above 110%%, topics with failing jobs "
+            "deliver new ones slowly");
     check_shards(diagnosis, health);
     return !is_usual;
 }

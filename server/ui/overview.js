@@ -25,7 +25,7 @@ function problems(health, cluster, stats, quotas) {
   const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "View")));
   if (!hasQuorum(health)) says(outage(health, cluster), "nodes");
   for (const shard of health.missing_shards ?? []) says(`Redis shard ${visible(shard.address)} (slots ${shard.slots}${shard.locks ? ", with all locks" : ""}) is unavailable: ${visible(shard.reason)}.`, "nodes");
-  if (health.redis_full) says("Redis is above 90% of its maxmemory, so cache writes are rejected. At 100%, all writes that add data are rejected.", "caches");
+  if (health.redis_full) says("Redis is above 90% of its maxmemory, so cache writes are rejected. At 100%, all writes that add data are rejected. Above 110%, topics with failing jobs deliver new ones slowly.", "caches");
   if (health.backlog?.segments_corrupt) says(`Node ${visible(health.node)} has ${counted(health.backlog.segments_corrupt, "corrupt or missing segment file")}. It fetches a copy from the other nodes. If this persists, run rukun doctor.`, "nodes");
   for (const node of cluster.nodes) {
     if (node.damaged) says(`Node ${visible(node.name)} has corrupt data and must be replaced.`, "nodes");

@@ -212,6 +212,47 @@ def test_a_healthy_topic_keeps_its_results_in_an_overdrawn_redis(call: Bounded) 
     assert [call("queue.job", id=id)["result"] for id in ids] == [7] * 90
 
 
+def overdraw(call: Bounded, share: float) -> None:
+    call.redis("CONFIG", "SET", "maxmemory", "256mb")
+    call.redis("SETRANGE", "other data", 100 << 20, "x")
+    call.redis("CONFIG", "SET", "maxmemory", int(call.share() * (256 << 20) / share))
+
+
+def test_acks_of_larger_jobs_pay_for_failed_ones(call: Bounded) -> None:
+    for _ in range(10):
+        call("queue.publish", topic="t", messages=[{"data": "x" * 500}] * 100)
+    overdraw(call, 1.14)
+    for ids in call.batches():
+        call("queue.ack", ids=ids[::2])
+    assert call("queue.info", topic="t")["ready"] == 0
+
+
+def test_a_retry_overtakes_throttled_messages(call: Bounded) -> None:
+    call("queue.publish", topic="t", data="retry")
+    first = call("queue.consume", topic="t", visibility_ms=HOUR)
+    call("queue.publish", topic="t", messages=[{"data": 1, "priority": 9}] * 200)
+    overdraw(call, 1.14)
+    held = [id for ids in call.batches() for id in ids]
+    assert len(held) < 200
+    call("queue.nack", id=first["id"], delay_ms=0)
+    taken = call("queue.consume", topic="t", max=100)["messages"]
+    assert [message["message"] for message in taken].count("retry") == 1
+    assert call("queue.info", topic="t")["ready"] == 201 - len(held) - len(taken)
+
+
+def test_a_retried_redrive_never_runs_twice(call: Bounded) -> None:
+    call("queue.publish", topic="t", data=1)
+    bury(call)
+    overdraw(call, 1.1)
+    assert call("queue.redrive", topic="t", client="operator", seq=1)["count"] == 1
+    bury(call)
+    overdraw(call, 1.17)
+    assert all(call.keyed("queue.resume", topic="t"))
+    assert call("queue.redrive", topic="t", client="operator", seq=1)["count"] == 1
+    assert call("queue.redrive", topic="t", client="newcomer", seq=1) is None
+    assert call("queue.info", topic="t")["dead"] == 1
+
+
 @SLOW
 def test_deletes_of_the_smallest_entries(call: Bounded) -> None:
     count = 0

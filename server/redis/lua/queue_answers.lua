@@ -53,9 +53,11 @@ local function forget(answer)
     return answer
 end
 
--- Such a record is never evicted. Its request has added or freed more memory than it takes.
+-- Such a record is never evicted. Its request is rejected at some limit, or frees more memory than
+-- the record takes.
 local function is_irreversible(answer, operation)
-    return operation == 'publish' or (operation == 'purge' or operation == 'drop') and
+    return operation == 'publish' or
+        (operation == 'purge' or operation == 'drop' or operation == 'redrive') and
         answer[RK_REPLY_STATUS] == RK_OK and answer[RK_RESULT_VALUE] > 0
 end
 
@@ -83,6 +85,11 @@ local function evictable_add(base)
         if not (packed and has_irreversible(packed)) then call('HDEL', bucket, client) end
         call('LPOP', key)
     end
+end
+
+-- Whether a request that frees no memory must be rejected, because it would add a lasting record.
+local function lacks_record_room()
+    return records and not records.kept and is_limited(ARGV) and is_above(CRITICAL_SHARE)
 end
 
 local function remember(answer, short)

@@ -136,8 +136,8 @@ local function head_expire(topic, list)
 end
 
 -- A first delivery takes memory that only an ack frees again. Far above maxmemory, a topic therefore
--- earns them by its acks, and by a slow trickle that finds out when its jobs succeed again.
-local THROTTLE_SHARE, CREDIT_START, CREDIT_MS, CREDIT_PER_ACK, CREDIT_POLL_MS = 1.1, 100, 5000, 1.5, 100
+-- earns them by the memory that its acks free. A slow trickle detects when its jobs succeed again.
+local THROTTLE_SHARE, CREDIT_START, CREDIT_MS, CREDIT_POLL_MS = 1.1, 100, 5000, 100
 local credit, is_throttled -- first deliveries that are left, or nil; and whether one had to wait
 
 local function credit_load(topic)
@@ -145,14 +145,30 @@ local function credit_load(topic)
         return nil
     end
     local value = call('GET', topic.base .. ':credit')
-    if not value then return CREDIT_START end
-    local left, acked, at = struct.unpack('<ddd', value)
-    return left + CREDIT_PER_ACK * math.max(topic.acked - acked, 0) + math.max(now - at, 0) / CREDIT_MS
+    if not value or #value ~= 40 then return CREDIT_START end
+    local DELIVERY_BYTES, COST_MIN, COST_EXCESS = 400, 336, 136 -- the cost overstates a message
+    local left, acked, at, count, bytes = struct.unpack('<ddddd', value)
+    local cost = count > topic.count and (bytes - topic.bytes) / (count - topic.count) or 0
+    local per_ack = 1 + (math.max(cost, COST_MIN) - COST_EXCESS) / DELIVERY_BYTES
+    return left + per_ack * math.max(topic.acked - acked, 0) + math.max(now - at, 0) / CREDIT_MS
 end
 
 local function credit_save(topic)
-    local value = struct.pack('<ddd', math.min(credit, 10 * CREDIT_START), topic.acked, now)
+    local value = struct.pack('<ddddd', math.min(credit, 10 * CREDIT_START), topic.acked, now,
+        topic.count, topic.bytes)
     call('SET', topic.base .. ':credit', value, 'PX', CREDIT_START * CREDIT_MS)
+end
+
+-- Returns m if it can be delivered. Without credit, a retry overtakes it, because that takes no
+-- more memory and can earn credit.
+local function credit_choose(topic, m)
+    if m.attempt > 0 or credit >= 1 or m.expires_at ~= 0 and now >= m.expires_at then return m end
+    is_throttled = true
+    if topic.tenants then return nil end
+    for _, id in ipairs(call('ZREVRANGE', topic.base .. ':since', 0, EDGE_MAX - 1)) do
+        local retry = message_load(topic, id)
+        if retry and retry.attempt > 0 and retry.place ~= '-' then return retry, true end
+    end
 end
 
 -- True: it stopped among expired messages.
@@ -167,7 +183,8 @@ local function consume(topic, out, visibility_ms)
         end
     end
     while #out < max and expired < DUE_MAX do
-        local m = follower or first(topic)
+        local m, overtakes = follower or first(topic), false
+        if m and credit then m, overtakes = credit_choose(topic, m) end
         if not m then return end
         if m.expires_at ~= 0 and now >= m.expires_at then
             add(topic, 'expired', 1)
@@ -181,11 +198,8 @@ local function consume(topic, out, visibility_ms)
         else
             bytes, cost = bytes + m.size, cost + m.cost
             if #out > 0 and (bytes > bytes_max or cost > 4 * bytes_max) then return end
-            if credit and m.attempt == 0 then
-                is_throttled = credit < 1
-                if is_throttled then return end
-                credit = credit - 1
-            end
+            if credit and m.attempt == 0 then credit = credit - 1 end
+            if overtakes then ready_remove(topic, m) end
             out[#out + 1] = hand_out(topic, m, visibility_ms)
             follower = is_group_batch and #out < max and next_in_group(topic, m)
         end
