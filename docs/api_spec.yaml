@@ -862,6 +862,53 @@ paths:
                 "$ref": "#/components/schemas/token.access_key.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/watch:
+    post:
+      operationId: "queue.watch"
+      summary: "Wait for the cancellation of a job"
+      description: "Responds as soon as a message is deleted, purged, expired or acknowledged. A worker uses it to stop a running handler. A rule that allows `queue.consume` also allows this operation.\n\nPermission: `queue.watch`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.watch"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              wait_ms: 20000
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.watch"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.watch.reply"
+              example:
+                gone: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.watch.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   /queue/publish:
     post:
       operationId: "queue.publish"
@@ -6883,6 +6930,61 @@ components:
       required:
         - "access_key_id"
         - "secret_access_key"
+    queue.watch:
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Message ID or delivery ID."
+        wait_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 60000
+          description: "Milliseconds to wait while the message exists. Default: 0."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "id"
+    queue.watch.reply:
+      type: "object"
+      properties:
+        gone:
+          type: "boolean"
+          description: "True if the message no longer exists. False if the time is up."
+      required:
+        - "gone"
     queue.publish:
       type: "object"
       properties:
@@ -7083,6 +7185,10 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name under which fencing tokens are compared, usually the name of the lock. Default: one name for the topic."
+        report_duplicates:
+          type: "boolean"
+          description: "Add `duplicate` or `results` to the response."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -7146,6 +7252,24 @@ components:
           items:
             type: "string"
           description: "Message IDs in request order. Present if the request had `messages`."
+        duplicate:
+          type: "boolean"
+          description: "With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or `unique`. Otherwise absent."
+        results:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              id:
+                type: "string"
+                description: "Message ID."
+              duplicate:
+                type: "boolean"
+                description: "Whether the message was a duplicate."
+            required:
+              - "id"
+              - "duplicate"
+          description: "With `report_duplicates` and `messages`: one result per message."
       required:
         - "ok"
     queue.consume:
@@ -7202,6 +7326,10 @@ components:
         details:
           type: "boolean"
           description: "Add `published_at`, `first_delivered_at` and `deliveries` to each delivery."
+          default: false
+        report_failures:
+          type: "boolean"
+          description: "Add `failures` to each delivery."
           default: false
         client:
           type: "string"
@@ -7295,10 +7423,14 @@ components:
           description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
         alone:
           type: "boolean"
-          description: "True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in the same process meanwhile."
+          description: "True if its deliveries keep timing out, so it may be what kills its workers. Start it apart from other jobs."
         last_attempt:
           type: "boolean"
           description: "With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at once."
+        failures:
+          type: "integer"
+          format: "int64"
+          description: "With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0."
         messages:
           type: "array"
           items:
@@ -7352,10 +7484,14 @@ components:
                 description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
               alone:
                 type: "boolean"
-                description: "True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in the same process meanwhile."
+                description: "True if its deliveries keep timing out, so it may be what kills its workers. Start it apart from other jobs."
               last_attempt:
                 type: "boolean"
                 description: "With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at once."
+              failures:
+                type: "integer"
+                format: "int64"
+                description: "With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0."
             required:
               - "id"
               - "message_id"
@@ -7832,6 +7968,10 @@ components:
           minLength: 1
           maxLength: 512
           description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
+        report_failures:
+          type: "boolean"
+          description: "Add `failures` and `alone` to each message."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -7919,6 +8059,13 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "When the message became a dead letter, in Unix milliseconds."
+              failures:
+                type: "integer"
+                format: "int64"
+                description: "With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0."
+              alone:
+                type: "boolean"
+                description: "With `report_failures`: true if the message is suspected of killing its workers. Otherwise absent."
             required:
               - "message_id"
               - "state"
@@ -8064,6 +8211,10 @@ components:
           type: "integer"
           format: "int64"
           description: "Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0."
+        retry_jitter_ms:
+          type: "integer"
+          format: "int64"
+          description: "Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its own delay. In milliseconds. Absent if 0."
         dead_topic:
           type: "string"
           description: "Topic that receives the dead letters. Absent if it is `<topic>/dead`."
@@ -8467,6 +8618,12 @@ components:
           minimum: 0
           maximum: 1000000
           description: "Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic."
+        retry_jitter_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 86400000
+          description: "Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its own delay. In milliseconds. Default: 0 for a new topic."
         dead_topic:
           type: "string"
           minLength: 0
@@ -9122,7 +9279,7 @@ components:
           description: "Topic of the message."
         state:
           type: "string"
-          description: "`ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was redriven from a `dead_topic` is `removed`, and has a new ID."
+          description: "`ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`."
         attempts:
           type: "integer"
           format: "int64"
@@ -10176,6 +10333,12 @@ components:
           minimum: 0
           maximum: 60000
           description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`, and that is at least 10000, the request also waits for the next client that gets a token, but ends one second before its deadline. Default: 0."
+        takeover_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 600000
+          description: "With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds old, this request gets the next token without waiting."
         client:
           type: "string"
           minLength: 1
@@ -12445,6 +12608,10 @@ components:
           minimum: 0
           maximum: 2592000000
           description: "Milliseconds until the messages are ready again."
+        snooze:
+          type: "boolean"
+          description: "The handler ran and asked for this. When the message is due, it goes behind the ready messages instead of keeping its position. It also loses the mark `alone`."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -13171,6 +13338,10 @@ components:
           type: "integer"
           format: "int64"
           description: "Raft term."
+        machine_version:
+          type: "integer"
+          format: "int64"
+          description: "State machine version in effect. Absent on nodes that support only versions below 16."
       required:
         - "id"
         - "leader"

@@ -4,23 +4,28 @@
  * clients cannot use them, and responses never show them. In an outbox entry, a hidden
  * header is the last one.
  *
- * A late ack must work although a dead_topic is in another group or slot. When a timeout
- * sends a message there, its job record therefore stays for RK_LATE_ACK_MS, and the dead
- * letter gets a hidden unique key: a NUL and the original message ID. A late ack ends the
- * job, and appends a retraction to the outbox that carried the dead letter. queue.delete
- * does the same for any job whose record says that it is dead.
+ * A job's ID must work although a dead_topic is in another group or slot. Its record
+ * therefore stays in the source for RK_DEAD_JOB_MS, and the dead letter gets a hidden
+ * unique key: a NUL and the job's ID. A late ack or a delete ends the job, and appends a
+ * retraction to the outbox that carried the dead letter. A dead letter that returns gets
+ * the job's ID back from the record.
+ *
+ * Before machine version 16, the record stays only for keep_ms, or for RK_LATE_ACK_MS after
+ * a timeout, and the returning message gets a new ID.
  *
  * A message that times out for the last time behind an older one of its group is overdue.
  * It stays delayed until it is the oldest, and then becomes a dead letter. */
 #ifndef RK_API_DEAD_LETTER_H
 #define RK_API_DEAD_LETTER_H
 
-#include "api/request.h"
+#include "api/reply.h"
 
 enum {
     RK_LATE_ACK_MS = 3600000,
     RK_OVERDUE_CHECK_MS = 60000, /* the timer of an overdue message */
 };
+
+#define RK_DEAD_JOB_MS UINT64_C(2592000000) /* 30 days */
 
 /* The RK_HEADER_REASON of a dead letter whose last delivery timed out. */
 #define RK_REASON_TIMEOUT RK_SLICE_LITERAL("visibility timeout expired")
@@ -31,6 +36,13 @@ enum {
 /* An outbox entry with this header is no message. It removes the dead letter whose hidden
  * key is the value. */
 #define RK_HEADER_RETRACT RK_SLICE_LITERAL("\0retract")
+
+/* Precedes RK_HEADER_RETRACT if the dead letter is to be redriven instead of removed. */
+#define RK_HEADER_RECALL RK_SLICE_LITERAL("\0recall")
+
+/* Of a job that has returned from a dead_topic: its attempts until then, in decimal. Its
+ * delivery IDs continue from there, but `attempt` starts again at 1. */
+#define RK_HEADER_ATTEMPTS RK_SLICE_LITERAL("\0attempts")
 
 /* Marks a dead letter on the way back to its source, with its original ID. The source drops
  * it if it has accepted a late ack, and otherwise rejects later ones. The message is stored
@@ -77,6 +89,25 @@ static inline struct rk_slice rk_headers_last(struct rk_headers headers,
     bool has_it = headers.count != 0 &&
                   rk_slice_is_equal(headers.items[headers.count - 1].name, name);
     return has_it ? headers.items[headers.count - 1].value : RK_SLICE_EMPTY;
+}
+
+/* Replaces the hidden headers of a response's line with the values that they stand for. */
+static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery)
+{
+    if (line->headers.count == 0) return;
+    const struct rk_slice letter = rk_headers_take(&line->headers, RK_HEADER_LETTER);
+    const struct rk_slice digits = rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS);
+    uint32_t earlier = 0;
+    for (size_t i = 0; i < digits.size; i++)
+        earlier = earlier * 10 + (uint8_t)(digits.data[i] - '0');
+    if (earlier <= line->attempt) line->attempt -= earlier;
+    if (!is_delivery) line->failed_at = rk_letter_parse(letter).failed_at;
+}
+
+static inline bool rk_is_recall(const struct rk_message_in *message)
+{
+    return message->headers.count == 2 &&
+           rk_slice_is_equal(message->headers.items[0].name, RK_HEADER_RECALL);
 }
 
 static inline bool rk_is_retraction(const struct rk_message_in *message)

@@ -63,9 +63,10 @@ struct rk_delivery_out {
         published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
     uint64_t first_delivered_at; /* consume with `details` */
     uint32_t deliveries;         /* likewise; includes this one */
+    uint32_t failures;           /* with `report_failures` */
     uint64_t due_at;             /* peek: when its delay or visibility timeout expires */
     uint64_t failed_at;          /* peek: when it became a dead letter */
-    bool alone;                  /* consume: its deliveries keep timing out */
+    bool alone;                  /* its deliveries keep timing out */
     bool last_attempt;           /* only with `alone` */
     const void *blob;            /* of base/blob.h, in which the message lies; or NULL */
 };
@@ -75,7 +76,7 @@ struct rk_result {
     struct rk_slice id; /* or key */
     enum rk_status status;
     uint64_t version;
-    bool deleted;
+    bool deleted; /* of a publish: it was a duplicate */
 };
 
 struct rk_entry_out { /* one line of a bulk cache.get */
@@ -309,6 +310,17 @@ static inline struct rk_position rk_reply_position(const struct rk_reply *reply,
         return (struct rk_position){reply->position_history, one, 1};
     return (struct rk_position){reply->position_history, reply->positions,
                                 reply->position_count};
+}
+
+/* Completes the response to a publish with `report_duplicates`, given a result per message.
+ */
+static inline void rk_reply_duplicates(struct rk_reply *reply,
+                                       const struct rk_request *request,
+                                       struct rk_result *results)
+{
+    reply->found = !request->is_bulk && results[0].deleted;
+    reply->results = results;
+    reply->result_count = request->is_bulk ? request->message_count : 0;
 }
 
 /* Adds the counters of one group to a sum. The settings of a topic are not changed. */

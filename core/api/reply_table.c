@@ -58,12 +58,13 @@ SHAPE(delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
       DELIVERY(TEXT, tenant, SET), DELIVERY(TEXT, topic, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, first_delivered_at, SET),
       DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
-      DELIVERY(BOOL, last_attempt, SET));
+      DELIVERY(BOOL, last_attempt, SET), DELIVERY(U32, failures, SET));
 SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
       DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET),
-      DELIVERY(U64, failed_at, SET));
+      DELIVERY(U64, failed_at, SET), DELIVERY(U32, failures, SET),
+      DELIVERY(BOOL, alone, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -72,6 +73,7 @@ SHAPE(ack_line, rk_result, RESULT_ID, RESULT(IS_OK, status, "ack", ALWAYS), RESU
 SHAPE(ok_line, rk_result, RESULT_ID, RESULT(IS_OK, status, "ok", ALWAYS), RESULT_CODE);
 SHAPE(delete_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "deleted", ALWAYS),
       RESULT_CODE);
+SHAPE(publish_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "duplicate", ALWAYS));
 SHAPE(key_line, rk_result, RESULT(TEXT, id, "key", ALWAYS),
       RESULT(BOOL, deleted, "deleted", ALWAYS), RESULT(U64, version, "version", SET),
       RESULT_CODE);
@@ -257,26 +259,27 @@ GROWN_SHAPE(log_listed, rk_listed, 3, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
             LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
-GROWN_SHAPE(log_delivery, rk_delivery_out, 9, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 10, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
             DELIVERY(U64, due_at, SET), DELIVERY(U64, first_delivered_at, SET),
             DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
-            DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET));
+            DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET),
+            DELIVERY(U32, failures, SET));
 SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
       RESULT(U64, version, "version", ALWAYS), RESULT(BOOL, deleted, "deleted", ALWAYS));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 #define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
-GROWN_SHAPE(topic_all, rk_topic_stats, 10, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
+GROWN_SHAPE(topic_all, rk_topic_stats, 11, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
             SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),
             SETTING(retry_max_ms), SETTING(dedup_ms), SETTING(ttl_ms),
             SETTING(messages_max), SETTING(bytes_max), TOPIC_OUTBOX,
             TOPIC_SET(U64, unrouted), TOPIC_ROUTES, SETTING(in_flight_max),
             SETTING(rate_max), SETTING(tenant_in_flight_max), SETTING(tenant_rate_max),
-            TOPIC_SET(TEXT, dead_topic));
+            TOPIC_SET(TEXT, dead_topic), SETTING(retry_jitter_ms));
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);

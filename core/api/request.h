@@ -194,7 +194,7 @@ struct rk_request {
     /* Lists. */
     struct rk_strings ids;   /* the single form `id` is decoded into ids too */
     struct rk_strings keys;  /* likewise `key` for cache.get and cache.delete */
-    struct rk_strings rules; /* of a role: see rights.h */
+    struct rk_strings rules; /* of a role (rights.h), or the logged scope of a redrive */
     struct rk_strings topics;
     /* Topic prefixes to which the node restricts queue.find and calls by message id; empty:
      * no restriction. Set from the caller's role; never on the wire or in the log. */
@@ -221,6 +221,7 @@ struct rk_request {
     uint64_t lock_delay_ms;
     uint64_t delay_ms;
     uint64_t fill_ms;
+    uint64_t takeover_ms;
     uint64_t fence;
     uint64_t if_version;
     uint64_t target_seq;
@@ -257,5 +258,8 @@ struct rk_request {
     bool details;
     bool if_in_flight;
     bool retain;
+    bool snooze;
+    bool report_failures;
+    bool report_duplicates;
 };
 #endif

@@ -168,9 +168,11 @@ static uint64_t singles_of(uint64_t fields)
 /* Fields that no client can send: the node that takes a request sets them. `number` of
  * lock.acquire is the scope of its owner, in groups of machine version 6 or later. Clients
  * send the message of schedule.set as separate fields. `number` of limit.take identifies
- * the token. */
+ * the token. `rules` of queue.redrive has the prefixes of the topics that it may write to,
+ * since version 16. */
 static uint64_t node_fields(enum rk_op op)
 {
+    if (op == RK_OP_QUEUE_REDRIVE) return RK_FIELD_BIT_RULES;
     if (op == RK_OP_SCHEDULE_SET) return RK_FIELD_BIT_MESSAGES;
     return op == RK_OP_LOCK_ACQUIRE || op == RK_OP_LIMIT_TAKE ? RK_FIELD_BIT_NUMBER : 0;
 }

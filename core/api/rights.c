@@ -183,6 +183,7 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
             &place, RK_EINVAL, "rules",
             "\"%.*s\": these operations do not accept a prefix; remove the prefix", shown,
             (const char *)rule.data);
+    if (rk_rights_have(ops, RK_OP_QUEUE_CONSUME)) set(ops, RK_OP_QUEUE_WATCH);
     add_company(rights, ops);
     if (blank != NULL) return add_prefixed(rights, ops, prefix);
     for (int i = 0; i < RK_RIGHT_WORDS; i++)

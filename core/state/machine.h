@@ -13,15 +13,16 @@
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 15,      /* the newest behaviour that this build knows */
-    RK_TABLES_VERSION = 15,       /* the Redis engine may store tables and reserves */
-    RK_PACKED_VERSION = 14,       /* the Redis engine may store its packed format */
-    RK_RETAIN_VERSION = 15,       /* `retain` in internal.outbox_trim */
-    RK_WORKERS_VERSION = 13,      /* snooze, jobs that run alone, and api/dead_letter.h */
-    RK_RECOVERY_VERSION = 12,     /* the calendar offset, and recovery from lost pages */
-    RK_RESOURCES_VERSION = 11,    /* outboxes are queues, and records have owners */
-    RK_CLIENT_NAME_MAX = 64,      /* bytes of a client id */
-    RK_MACHINE_WHY_SIZE = 128,    /* room for a line of rk_machine_explain_* */
+    RK_MACHINE_VERSION = 16,      /* the newest behaviour that this build knows */
+    RK_LIFECYCLE_VERSION = 16, /* jobs keep their IDs, and unreceived ones their attempts */
+    RK_TABLES_VERSION = 15,    /* the Redis engine may store tables and reserves */
+    RK_PACKED_VERSION = 14,    /* the Redis engine may store its packed format */
+    RK_RETAIN_VERSION = 15,    /* `retain` in internal.outbox_trim */
+    RK_WORKERS_VERSION = 13,   /* snooze, jobs that run alone, and api/dead_letter.h */
+    RK_RECOVERY_VERSION = 12,  /* the calendar offset, and recovery from lost pages */
+    RK_RESOURCES_VERSION = 11, /* outboxes are queues, and records have owners */
+    RK_CLIENT_NAME_MAX = 64,   /* bytes of a client id */
+    RK_MACHINE_WHY_SIZE = 128, /* room for a line of rk_machine_explain_* */
     /* Remembered clients and answers, machine version 1. */
     RK_CLIENT_IDLE_MS = 3600000,  /* an idle client's go after this */
     RK_CLIENTS_MAX = 65536,       /* a group; more are refused, none is forgotten */
@@ -77,6 +78,9 @@ struct rk_machine_output {
     /* (client, seq) now waits, or waits already and asked again from node `home`. */
     void (*pending)(void *context, struct rk_slice client, uint64_t seq, uint64_t home);
     void (*event)(void *context, const struct rk_event *event);
+    /* Optional. A job has ended. This has no ordinal, because no event stream carries it.
+     */
+    void (*job_ended)(void *context, const struct rk_delivery_id *id);
 };
 
 RK_MUST_CHECK enum rk_status rk_machine_new(struct rk_machine **out,

@@ -66,6 +66,11 @@ uint64_t rk_broker_next_run(const struct rk_broker *broker);
 void rk_broker_outbox_ready(struct rk_broker *broker, struct rk_slice topic,
                             struct rk_slice to);
 
+/* A job has ended. These two do not call the engine, so its callbacks may call them. */
+void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id);
+/* Any number of the topic's jobs have ended. */
+void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic);
+
 /* Like rk_host_backup_begin, _read and _end. The backup also has every message that was
  * acknowledged before it began and is on its way to another topic. */
 RK_MUST_CHECK enum rk_status rk_broker_backup_begin(struct rk_broker *broker,

@@ -70,9 +70,11 @@ static void encode_settings(struct rk_buf *out, const struct rk_reply *info)
     /* dead_topic is a route, which repair.c restores. */
     struct rk_request request = {.op = RK_OP_QUEUE_CONFIGURE, .topic = info->topic};
     RK_SET(&request, TOPIC);
-#define GIVE(FIELD, name, ...)                                                             \
+    /* An older node cannot decode a later setting. */
+#define GIVE(FIELD, name, unit, initial, range, since, ...)                                \
     request.name = info->topic_stats->settings.name;                                       \
-    RK_SET(&request, FIELD);
+    if (RK_TOPIC_SETTING_##since <= RK_DEFINITIONS_VERSION || request.name != (initial))   \
+        RK_SET(&request, FIELD);
     RK_TOPIC_SETTINGS(GIVE)
     rk_request_encode(out, &request);
 }

@@ -1,26 +1,112 @@
-/* queue.job with wait_ms: responds when the job has ended, or when the time is up.
+/* queue.job with wait_ms, and queue.watch: they respond when a job has ended.
  *
- * The module reads the job repeatedly, which works on both engines and through failovers.
- * The pause is a fixed share of the time waited so far, so a result is late by at most that
- * share. With many waiters, the pause grows so that their reads do not slow other clients.
- */
+ * A wait reads its job at the start, and again when the engine reports that job's end. An
+ * event can be lost, for example with a connection to Redis, so waits also poll slowly. */
+#include "broker/broker_internal.h"
 #include "broker/held.h"
 
 #include "api/rights.h"
+#include "base/alloc.h"
+#include "base/hash.h"
+#include "base/heap.h"
 
 enum {
-    PAUSE_DIVISOR = 8,
-    PAUSE_MIN_MS = 5,
-    PAUSE_MAX_MS = 1000,
-    READS_PER_MS = 1,     /* of all waiters on a node, besides the first and last of each */
-    SCANNED_PER_MS = 500, /* waiters that `tick` looks at */
+    RETRY_MS = 100, /* after a failed read */
+    JOB_POLL_MS = 1000,
+    WATCH_POLL_MS =
+        10000,            /* a worker also learns of the end when it extends the delivery */
+    POLL_MS_PER_WAIT = 2, /* limits the polls of all waits on a node */
+    POLL_MAX_MS = 60000,  /* Redis reports endings for longer than this after a read */
+    READS_PER_TICK = 256,
+    DEADLINE_DIVISOR = 8, /* this part of the deadline is left for the last read */
+};
+
+struct waits {
+    struct rk_held_set set; /* first */
+    struct rk_map jobs;     /* struct job */
+    struct rk_heap due;     /* struct wait, unless its read is in flight */
+};
+
+/* Exists while it has waits. */
+struct job {
+    struct rk_map_node node;
+    uint64_t key[2];     /* slot and number */
+    uint64_t topic_hash; /* as of the last read; 0: unknown */
+    struct rk_list waits;
 };
 
 struct wait {
-    struct rk_held held; /* first */
+    struct rk_held held; /* first; its request is the queue.job to send */
+    struct job *job;
+    struct rk_list link;
+    struct rk_heap_node timer;
     uint64_t end_ms;
-    uint64_t due_ms; /* of the next read; UINT64_MAX: a read is in flight */
+    uint64_t due_ms; /* of the next read; 0: the job has ended since the last one began */
+    bool is_watch;
 };
+
+static struct waits *waits_of(const struct wait *wait)
+{
+    return RK_CONTAINER(wait->held.set, struct waits, set);
+}
+
+static bool is_due_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
+{
+    return RK_CONTAINER_CONST(a, struct wait, timer)->due_ms <
+           RK_CONTAINER_CONST(b, struct wait, timer)->due_ms;
+}
+
+static struct job *job_find(const struct waits *waits, const struct rk_delivery_id *id)
+{
+    const uint64_t key[2] = {id->slot, id->message};
+    if (waits->jobs.count == 0) return NULL;
+    struct rk_map_node *node = rk_map_find(&waits->jobs, rk_slice_of(key, sizeof(key)));
+    return node != NULL ? RK_CONTAINER(node, struct job, node) : NULL;
+}
+
+/* False: there is no memory. */
+static bool join(struct wait *wait, const struct rk_delivery_id *id)
+{
+    struct waits *waits = waits_of(wait);
+    if (rk_heap_reserve(&waits->due, waits->set.open.count) != RK_OK) return false;
+    struct job *job = job_find(waits, id);
+    if (job == NULL) {
+        job = rk_malloc(sizeof(*job));
+        if (job == NULL) return false;
+        *job = (struct job){.key = {id->slot, id->message}};
+        job->node.key = rk_slice_of(job->key, sizeof(job->key));
+        rk_list_init(&job->waits);
+        if (rk_map_insert(&waits->jobs, &job->node) != RK_OK) {
+            rk_free(job);
+            return false;
+        }
+    }
+    rk_list_push_back(&job->waits, &wait->link);
+    wait->job = job;
+    return true;
+}
+
+static void leave(struct wait *wait)
+{
+    struct waits *waits = waits_of(wait);
+    rk_heap_remove(&waits->due, &wait->timer);
+    rk_list_remove(&wait->link);
+    if (!rk_list_is_empty(&wait->job->waits)) return;
+    rk_map_remove(&waits->jobs, &wait->job->node);
+    rk_free(wait->job);
+}
+
+static bool has_state(const struct rk_reply *reply, const char *state)
+{
+    return reply->status == RK_OK &&
+           rk_slice_is_equal(reply->job->state, rk_slice_of_string(state));
+}
+
+static bool is_gone(const struct rk_reply *reply)
+{
+    return reply->status == RK_ENOENT || has_state(reply, "done") ||
+           has_state(reply, "removed");
+}
 
 static bool is_final(const struct wait *wait, const struct rk_reply *reply)
 {
@@ -28,74 +114,159 @@ static bool is_final(const struct wait *wait, const struct rk_reply *reply)
         return reply->status != RK_EUNAVAILABLE && reply->status != RK_EUNKNOWN;
     /* The caller must not learn when a job outside its permissions ends. */
     if (!rk_scope_has_topic(wait->held.request.scope, reply->job->topic)) return true;
-    const struct rk_slice state = reply->job->state;
-    return rk_slice_is_equal(state, RK_SLICE_LITERAL("done")) ||
-           rk_slice_is_equal(state, RK_SLICE_LITERAL("dead")) ||
-           rk_slice_is_equal(state, RK_SLICE_LITERAL("removed"));
+    /* A worker can still ack a dead letter. */
+    return is_gone(reply) || (!wait->is_watch && has_state(reply, "dead"));
+}
+
+/* The response to a watch keeps `job`, whose topic access control checks. */
+static void respond(struct wait *wait, const struct rk_reply *read)
+{
+    struct rk_reply reply = *read;
+    if (wait->is_watch) {
+        if (read->status == RK_ENOENT) reply = (struct rk_reply){.status = RK_OK};
+        reply.op = RK_OP_QUEUE_WATCH;
+        reply.deleted = is_gone(read);
+    }
+    leave(wait);
+    rk_held_respond(&wait->held, &reply);
+}
+
+static uint64_t pause_ms(const struct wait *wait, const struct rk_reply *reply)
+{
+    uint64_t own_ms = wait->is_watch ? WATCH_POLL_MS : JOB_POLL_MS;
+    uint64_t shared_ms = (uint64_t)wait->held.set->open.count * POLL_MS_PER_WAIT;
+    if (reply->status != RK_OK) own_ms = RETRY_MS;
+    if (shared_ms > POLL_MAX_MS) shared_ms = POLL_MAX_MS;
+    return own_ms > shared_ms ? own_ms : shared_ms;
 }
 
 static void on_read(void *context, const struct rk_reply *reply)
 {
     struct wait *wait = context;
-    struct rk_held_set *set = wait->held.set;
-    uint64_t now = rk_broker_now(set->broker);
+    struct waits *waits = waits_of(wait);
+    uint64_t now = rk_broker_now(waits->set.broker);
     if (is_final(wait, reply) || now >= wait->end_ms) {
-        rk_held_respond(&wait->held, reply);
+        respond(wait, reply);
         return;
     }
-    uint64_t pause_ms = (now - wait->held.started_ms) / PAUSE_DIVISOR;
-    if (pause_ms < PAUSE_MIN_MS) pause_ms = PAUSE_MIN_MS;
-    if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
-    if (pause_ms < set->open.count / READS_PER_MS)
-        pause_ms = set->open.count / READS_PER_MS;
-    wait->due_ms = now + pause_ms < wait->end_ms ? now + pause_ms : wait->end_ms;
-    if (wait->due_ms < set->wake_ms) set->wake_ms = wait->due_ms;
+    if (reply->status == RK_OK) wait->job->topic_hash = rk_hash(reply->job->topic);
+    uint64_t poll_ms = now + pause_ms(wait, reply);
+    if (poll_ms < wait->due_ms) wait->due_ms = poll_ms;
+    enum rk_status status = rk_heap_push(&waits->due, &wait->timer);
+    RK_ASSERT(status == RK_OK); /* see join */
 }
 
 static void read_job(struct wait *wait)
 {
-    wait->due_ms = UINT64_MAX;
+    wait->due_ms = wait->end_ms;
     rk_held_send(&wait->held, &wait->held.request, on_read);
+}
+
+static void wake(struct waits *waits, struct job *job)
+{
+    rk_list_each (link, &job->waits) {
+        struct wait *wait = RK_CONTAINER(link, struct wait, link);
+        wait->due_ms = 0;
+        if (rk_heap_has(&wait->timer)) rk_heap_update(&waits->due, &wait->timer);
+    }
+    waits->set.broker->wake_ms = 0;
+}
+
+void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id)
+{
+    struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
+    struct job *job = job_find(waits, id);
+    if (job != NULL) wake(waits, job);
+}
+
+void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
+{
+    struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
+    struct rk_map_cursor cursor;
+    uint64_t hash = rk_hash(topic);
+    rk_map_each (node, &waits->jobs, &cursor) {
+        struct job *job = RK_CONTAINER(node, struct job, node);
+        if (job->topic_hash == hash || job->topic_hash == 0) wake(waits, job);
+    }
 }
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
-    if (request->op != RK_OP_QUEUE_JOB || !RK_HAS(request, WAIT_MS)) return false;
+    bool is_watch = request->op == RK_OP_QUEUE_WATCH;
+    if (!is_watch && (request->op != RK_OP_QUEUE_JOB || !RK_HAS(request, WAIT_MS)))
+        return false;
     struct wait *wait = rk_held_new(state, number, request, sizeof(*wait));
     if (wait == NULL) return true;
-    /* The last read needs a part of the deadline. */
-    uint64_t wait_max_ms = request->deadline_ms - request->deadline_ms / PAUSE_DIVISOR;
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
+        id = (struct rk_delivery_id){0}; /* the engine rejects it */
+    if (!join(wait, &id)) {
+        rk_held_fail(&wait->held);
+        return true;
+    }
+    uint64_t wait_max_ms = request->deadline_ms - request->deadline_ms / DEADLINE_DIVISOR;
     bool is_cut = request->deadline_ms != 0 && request->wait_ms > wait_max_ms;
     wait->end_ms = wait->held.started_ms + (is_cut ? wait_max_ms : request->wait_ms);
-    wait->held.request.wait_ms = 0;
-    RK_UNSET(&wait->held.request, WAIT_MS);
+    wait->is_watch = is_watch;
+
+    /* No engine waits. Any wait_ms asks Redis to report the endings in the job's topic. */
+    struct rk_request *read = &wait->held.request;
+    read->op = RK_OP_QUEUE_JOB;
+    read->wait_ms = request->wait_ms != 0 && rk_broker_has_store(wait->held.set->broker);
+    RK_UNSET(read, WAIT_MS);
     read_job(wait);
     return true;
 }
 
 static uint64_t tick(void *state)
 {
-    struct rk_held_set *set = state;
-    uint64_t now = rk_broker_now(set->broker);
-    if (now < set->wake_ms) return set->wake_ms;
-    struct rk_map_cursor cursor;
-    uint64_t wake_ms = UINT64_MAX;
-    rk_map_each (node, &set->open, &cursor) {
-        struct wait *wait = RK_CONTAINER(node, struct wait, held.node);
-        if (wait->due_ms <= now)
-            read_job(wait);
-        else if (wait->due_ms < wake_ms)
-            wake_ms = wait->due_ms;
+    struct waits *waits = state;
+    for (int i = 0; waits->due.count != 0; i++) {
+        struct wait *wait = RK_CONTAINER(rk_heap_top(&waits->due), struct wait, timer);
+        if (i == READS_PER_TICK || wait->due_ms > rk_broker_now(waits->set.broker))
+            return wait->due_ms;
+        rk_heap_remove(&waits->due, &wait->timer);
+        read_job(wait);
     }
-    uint64_t earliest_ms = now + set->open.count / SCANNED_PER_MS;
-    set->wake_ms = wake_ms > earliest_ms ? wake_ms : earliest_ms;
-    return set->wake_ms;
+    return UINT64_MAX;
+}
+
+static void dropped(void *state, uint64_t number, bool is_cancelled)
+{
+    struct rk_held *held = rk_held_find(state, number);
+    (void)is_cancelled;
+    if (held == NULL) return;
+    leave(RK_CONTAINER(held, struct wait, held));
+    rk_held_free(held);
+}
+
+static enum rk_status open_module(void **state, struct rk_broker *broker)
+{
+    struct waits *waits = rk_calloc(1, sizeof(*waits));
+    if (waits == NULL) return RK_ENOMEM;
+    waits->set.broker = broker;
+    rk_map_init(&waits->set.open);
+    rk_map_init(&waits->jobs);
+    rk_heap_init(&waits->due, is_due_before);
+    *state = waits;
+    return RK_OK;
+}
+
+static void close_module(void *state)
+{
+    struct waits *waits = state;
+    struct rk_map_cursor cursor;
+    rk_map_each (node, &waits->set.open, &cursor)
+        leave(RK_CONTAINER(node, struct wait, held.node));
+    rk_map_fini(&waits->jobs);
+    rk_heap_fini(&waits->due);
+    rk_held_close(&waits->set);
 }
 
 const struct rk_broker_module rk_job_waits_module = {
-    .open = rk_held_open,
-    .close = rk_held_close,
+    .open = open_module,
+    .close = close_module,
     .intercept = intercept,
-    .dropped = rk_held_dropped,
+    .dropped = dropped,
     .tick = tick,
 };

@@ -283,6 +283,7 @@ static void take(struct source *source, uint64_t max)
     if (RK_HAS(original, VISIBILITY_MS)) RK_SET(&request, VISIBILITY_MS);
     request.group_batch = original->group_batch;
     request.details = original->details;
+    request.report_failures = original->report_failures;
     request.consumer = original->consumer.size != 0 ? original->consumer : original->client;
     if (request.consumer.size != 0) RK_SET(&request, CONSUMER);
     if (has_request_id(consume)) {

@@ -95,7 +95,19 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     redrive->step_id_count = request->ids.count;
     if (request->limit == 0) redrive->held.request.limit = RK_BATCH_MAX;
     RK_SET(&redrive->held.request, LIMIT);
-    return false;
+
+    /* Only the engine knows where each dead letter came from, so it gets the caller's
+     * scope. */
+    struct rk_broker *broker = redrive->held.set->broker;
+    if (request->scope.count == 0 || rk_broker_version(broker) < RK_LIFECYCLE_VERSION)
+        return false;
+    redrive->held.request.rules = redrive->held.request.scope;
+    RK_SET(&redrive->held.request, RULES);
+    struct rk_request first = *request;
+    first.rules = request->scope;
+    RK_SET(&first, RULES);
+    rk_broker_continue(broker, &rk_redrive_module, number, &first);
+    return true;
 }
 
 static bool intercept_response(void *state, uint64_t number, const struct rk_reply *reply)

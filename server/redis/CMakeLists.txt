@@ -69,7 +69,8 @@ set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_unique.lua lua/queu
 set(append_parts lua/queue_id_format.lua lua/fast/pairs.lua lua/fast/append.lua)
 rk_redis_choice(script
     publish lua/queue_id_format.lua lua/queue.lua ${enter_parts} lua/queue_publish.lua
-    consume lua/queue.lua ${rule_parts} lua/queue_consume.lua
+    consume lua/queue.lua ${rule_parts} lua/queue_unique.lua lua/queue_unreceived.lua
+        lua/queue_consume.lua
     settle lua/queue.lua ${rule_parts} lua/queue_settle.lua
     fast_publish ${append_parts} lua/fast/publish.lua
     fast_consume lua/fast/pairs.lua lua/fast/consume.lua

@@ -103,6 +103,12 @@ static bool io_prefault(void *context, struct rk_prefault *prefault,
     return rk_reactor_prefault(&worker->reactor, prefault, need);
 }
 
+static void io_job_ended(void *context, const struct rk_delivery_id *id)
+{
+    struct rk_broker *broker = ((struct rk_worker *)context)->services.broker;
+    if (broker != NULL) rk_broker_job_ended(broker, id);
+}
+
 static void io_log(void *context, enum rk_log_level level, const char *text)
 {
     struct rk_worker *worker = context;
@@ -282,6 +288,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                             .work = io_work,
                             .reply = io_reply,
                             .log = io_log,
+                            .job_ended = io_job_ended,
                             .fatal = io_fatal,
                             .is_spent = rk_worker_is_spent,
                             .prefault = io_prefault,
@@ -413,6 +420,11 @@ static void reject(void *context, struct rk_call *call, const struct rk_reply *r
     rk_calls_reject(&((struct rk_worker *)context)->calls, call, reply);
 }
 
+static void topic_emptied(void *context, struct rk_slice topic)
+{
+    rk_broker_topic_emptied(((struct rk_worker *)context)->services.broker, topic);
+}
+
 static void outbox_ready(void *context, struct rk_slice topic, struct rk_slice to)
 {
     struct rk_worker *worker = context;
@@ -484,6 +496,8 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .buffers = &worker->buffers,
         .respond = io_reply,
         .outbox_ready = outbox_ready,
+        .job_ended = io_job_ended,
+        .topic_emptied = topic_emptied,
         .context = worker,
     };
     worker->pressure = (struct rk_pressure){

@@ -97,6 +97,62 @@ def test_a_redrive_restores_the_unique_key_and_ends_late_acks(queues):
         queues.rpc.call("queue.ack", id=job["id"])
 
 
+@pytest.mark.parametrize("keep_ms", [0, 1, HOUR_MS])
+def test_the_id_names_the_job_through_redrives(queues, keep_ms):
+    call = queues.rpc.call
+    call("queue.configure", topic=queues.topic, keep_ms=keep_ms)
+    message, earlier = queues.publish(1), []
+    published_at = call("queue.job", id=message)["published_at"]
+    for selection in ({}, {"ids": [message]}):
+        job = take(queues.rpc, queues.topic)
+        assert job["message_id"] == message and job["id"] not in earlier
+        assert job["attempt"] == 1 or queues.dead.endswith("/dead")
+        earlier.append(job["id"])
+        call("queue.nack", id=job["id"], reason="declined")
+        [letter] = queues.lines(queues.dead, 1)
+        status = call("queue.job", id=message, wait_ms=15000)
+        assert (status["state"], status["reason"], status["failures"]) == ("dead", "declined", 1)
+        assert call("queue.job", id=letter["id"])["topic"] == queues.dead
+        assert call("queue.redrive", topic=queues.dead, **selection)["count"] == 1
+        [line] = queues.lines(queues.topic, 1)
+        assert all(name.startswith("rukun-") for name in line["headers"] | letter["headers"])
+        status = call("queue.job", id=message)
+        assert (status["state"], status["published_at"]) == ("ready", published_at)
+    assert call("queue.delete", id=message)["deleted"]
+    queues.lines(queues.topic, 0)
+
+
+def test_a_job_can_be_cancelled_on_its_way_back(rpc):  # noqa: F811
+    queues = Queues(rpc, True)
+    message = queues.publish("cancelled")
+    queues.publish("kept")
+    for _ in range(2):
+        queues.reject()
+    queues.lines(queues.dead, 2)
+    queues.publish("blocker")
+    rpc.call("queue.configure", topic=queues.topic, messages_max=1)
+    assert queues.redrive() == 2
+    assert rpc.call("queue.job", id=message)["state"] == "dead"
+    assert rpc.call("queue.delete", id=message)["deleted"]
+    rpc.call("queue.ack", id=take(rpc, queues.topic)["id"])
+    assert take(rpc, queues.topic)["message"] == "kept"
+
+
+@pytest.mark.parametrize("has_topics", [False, True])
+def test_an_unreceived_delivery_leaves_no_dead_letter(queues, has_topics):
+    message = queues.publish(1, unique={"key": "k", "scope": "acked"})
+    source = {"topics": [queues.topic, "idle"]} if has_topics else {"topic": queues.topic}
+    request = {**source, "max": 1, "visibility_ms": 100, "client": unique("lost"), "seq": 1}
+    assert queues.rpc.call("queue.consume", **request)["messages"]
+    queues.lines(queues.dead, 1)
+    assert queues.rpc.call("queue.consume", **request)["messages"] == []
+    job = take(queues.rpc, queues.topic, details=True, report_failures=True)
+    assert (job["message_id"], job["deliveries"]) == (message, 1)
+    assert not job.keys() & {"alone", "failures"}
+    assert queues.publish(2, unique={"key": "k", "scope": "acked"}) == message
+    queues.lines(queues.dead, 0)
+
+
 def test_a_redriven_firing_blocks_its_schedule(queues):
     name = unique("overlap")
     queues.rpc.call("schedule.set", name=name, topic=queues.topic, every_ms=HOUR_MS, overlap="skip")

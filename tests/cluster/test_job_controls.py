@@ -1,5 +1,6 @@
 """Snooze, jobs that must run alone, waiting for a job and searching, on every engine."""
 
+import contextlib
 import json
 import time
 
@@ -109,6 +110,73 @@ def test_a_wait_ends_with_the_job(cluster, rpc, operation, fields, state):
         rpc.call(operation, id=job["id"], **fields)
         status = other.wait(waiting)
     assert (status["state"], status.get("result")) == (state, fields.get("value"))
+
+
+@pytest.mark.parametrize("keep_ms", [0, HOUR_MS])
+def test_an_event_ends_a_watch(cluster, rpc, keep_ms):
+    """Without the event, the watch would poll after ten seconds and end after the marker."""
+    _, [idle] = new_topic(rpc, "idle")
+    with cluster["n2"].connect() as other:
+        for verb in ("delete", "ack", "purge", "drop"):
+            topic, _ = new_topic(rpc, "job", keep_ms=keep_ms)
+            job = take(rpc, topic)["id"]
+            watch = other.send("queue.watch", id=job, wait_ms=600_000)
+            assert not other.call("queue.watch", id=job, wait_ms=20)["gone"]
+            target = {"id": job} if verb in ("delete", "ack") else {"topic": topic}
+            rpc.call(f"queue.{verb}", **target)
+            marker = other.send("queue.watch", id=idle, wait_ms=7000)
+            assert other.wait(watch)["gone"] and marker not in other.replies
+
+
+def test_a_watch_outlasts_a_dead_letter_that_can_be_acked(rpc):
+    topic, [message] = new_topic(rpc, "job", deliveries_max=1)
+    job = take(rpc, topic, visibility_ms=100)
+    assert rpc.call("queue.job", id=message, wait_ms=15000)["state"] == "dead"
+    assert not rpc.call("queue.watch", id=job["id"], wait_ms=20)["gone"]
+
+
+def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
+    """The delay is counted in writes. With this many waiters, each polls every 20 seconds."""
+    _, ids = new_topic(rpc, *range(10_000))
+    topic, [message] = new_topic(rpc, "job", keep_ms=HOUR_MS)
+    with contextlib.ExitStack() as stack:
+        for at in range(0, len(ids), 500):
+            other = stack.enter_context(cluster["n1"].connect())
+            for waited in ids[at:at + 500]:
+                other.send("queue.job", id=waited, wait_ms=600_000)
+            other.call("queue.job", id=message)
+        waiting = rpc.send("queue.job", id=message, wait_ms=600_000)
+        rpc.call("queue.ack", id=take(rpc, topic)["id"], value=42)
+        for _ in range(30):
+            rpc.call("queue.publish", topic=topic, data="later")
+        assert waiting in rpc.replies and rpc.wait(waiting)["result"] == 42
+
+
+def test_a_publish_reports_duplicates_on_request(cluster, rpc):
+    topic, key = unique("duplicates"), {"data": 1, "unique": {"key": "k"}}
+    request = {"topic": topic, "report_duplicates": True}
+    for node in cluster:  # a retry is not a duplicate
+        with node.connect() as other:
+            first = other.call("queue.publish", **request, **key, client=topic, seq=1)
+            assert "duplicate" not in first
+            assert other.call("queue.publish", **request, **key)["duplicate"] is True
+    assert rpc.call("queue.publish", topic=topic, **key).keys() == first.keys()
+    once = {"data": 2, "publish_id": "p"}
+    batch = rpc.call("queue.publish", **request, messages=[key, once, once, {"data": 3}])
+    assert [line["duplicate"] for line in batch["results"]] == [True, False, True, False]
+    assert [line["id"] for line in batch["results"]] == batch["ids"]
+
+
+def test_jitter_spreads_retries(rpc):
+    topic, _ = new_topic(rpc, *range(40), retry_ms=HOUR_MS, retry_max_ms=HOUR_MS,
+                         retry_jitter_ms=HOUR_MS)
+    ids = [job["id"] for job in rpc.call("queue.consume", topic=topic, max=40)["messages"]]
+    rpc.call("queue.nack", ids=ids[1:])
+    lines = rpc.call("queue.peek", topic=topic, state="delayed")["messages"]
+    hours = sorted((line["due_at"] - line["published_at"]) / HOUR_MS for line in lines)
+    assert 1 <= hours[0] < 1.5 < hours[-1] < 2.1
+    rpc.call("queue.nack", id=ids[0], delay_ms=0)
+    assert "failures" not in take(rpc, topic)
 
 
 def test_a_wait_reports_the_state_when_the_time_is_up(rpc):

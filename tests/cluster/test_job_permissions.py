@@ -137,6 +137,36 @@ def test_a_redrive_returns_no_dead_letter_to_a_foreign_topic(cluster):
     assert team("queue.redrive", topic="s/failed", to="s/repair")["count"] == 1
 
 
+def test_a_redrive_returns_no_dead_letter_to_a_former_source(cluster):
+    team = caller(cluster, "heir", "queue.* h/")
+    ids = []
+    for topic in ("h/first", "former", "h/last"):
+        admin(cluster, "queue.configure", topic=topic, dead_topic="h/failed")
+        ids.append(admin(cluster, "queue.publish", topic=topic, data=1)["id"])
+        admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic=topic)["id"],
+              dead=True)
+        wait_until(lambda: team("queue.info", topic="h/failed").data.get("ready") == len(ids))
+    admin(cluster, "queue.configure", topic="former", dead_topic="")
+
+    assert team("queue.redrive", topic="h/failed")["count"] == 1
+    for selection in ({}, {"ids": [ids[1]]}):
+        response = team("queue.redrive", topic="h/failed", **selection)
+        assert lacks(response, "queue.redrive") and "former" not in response["detail"]
+    assert team("queue.redrive", topic="h/failed", ids=[ids[2]])["count"] == 1
+    assert team("queue.delete", id=ids[1]).status == 403
+    assert admin(cluster, "queue.redrive", topic="h/failed")["count"] == 1
+
+
+def test_a_consumer_may_watch_only_its_own_jobs(cluster):
+    worker = caller(cluster, "watcher", "queue.consume w/")
+    own, foreign = (admin(cluster, "queue.publish", topic=topic, data=1)["id"]
+                    for topic in ("w/jobs", "unwatched"))
+    assert worker("queue.watch", id=own, wait_ms=10).data == {"gone": False}
+    assert lacks(worker("queue.watch", id=foreign, wait_ms=60_000), "queue.watch")
+    admin(cluster, "queue.delete", id=own)
+    assert worker("queue.watch", id=own).data == {"gone": True}
+
+
 def test_an_ack_that_waits_for_a_quota_keeps_its_permissions(cluster):
     team = caller(cluster, "crawler", "queue.* crawl/")
     follow_ups = [{"topic": "crawl/next", "data": 2}] * 4

@@ -288,12 +288,26 @@ def use_queues(api):
         api.do("queue.ack", ids=ids, **value)
         api.do("queue.job", id=first)
         api.do("queue.stats", topic=topic)
+        api.do("queue.watch", id=first)
     for verb in ("ack", "nack", "return", "delete"):
         api.do(f"queue.{verb}", ids=[first])
     api.do("queue.extend", ids=[first], visibility_ms=100)
     api.do("queue.progress", ids=[first], value=1)
+    use_reports(api)
     for verb in ("info", "stats", "peek", "purge", "discard_lost", "redrive", "drop", "pause"):
         api.call(f"queue.{verb}", {"topic": next(api.names)})
+
+
+def use_reports(api):
+    topic, message = next(api.names), {"data": 1, "publish_id": "once"}
+    api.do("queue.configure", topic=topic, retry_jitter_ms=1)
+    api.do("queue.info", topic=topic)
+    api.do("queue.publish", topic=topic, messages=[message], report_duplicates=True)
+    api.do("queue.publish", topic=topic, **message, report_duplicates=True)
+    for form in ({}, {}, {"max": 1}):
+        api.do("queue.consume", topic=topic, visibility_ms=100, wait_ms=15000, report_failures=True,
+               **form)
+    api.do("queue.peek", topic=topic, report_failures=True)
 
 
 def consume_without_json_form(api):

@@ -81,11 +81,11 @@ NAMED = {
 }
 # Ids of messages say nothing of their topics, the others are of all that there is.
 NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.delete",
-            "queue.progress", "queue.job", "queue.table", "queue.top",
+            "queue.progress", "queue.job", "queue.watch", "queue.table", "queue.top",
             "lock.graph", "lock.top", "cache.top"}
 # These also need queue.publish; test_job_permissions.py has their rules with prefixes.
 NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}
-READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "cache.top"}
+READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "queue.watch", "cache.top"}
 
 ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN,
          "observer": EVERYBODY | READS,

@@ -29,6 +29,20 @@ def test_the_nodes_keep_the_other_waiters_waiting(cluster):
         assert [get.result()["value"] for get in finished] == [42] * 7
 
 
+def test_one_request_takes_over_an_old_token(cluster):
+    def get(node, **fields):
+        return node.post("/cache/get", {"key": "slow", "fill_ms": 600_000, **fields}).data
+
+    assert "fill_token" in get(cluster["n1"])
+    assert "fill_token" not in get(cluster["n2"], takeover_ms=600_000)
+    assert "fill_token" not in get(cluster["n2"], wait_ms=600)
+    began = time.monotonic()
+    tokens = [get(node, takeover_ms=500).get("fill_token") for node in cluster.nodes * 2]
+    assert sum(map(bool, tokens)) <= 1 + (time.monotonic() - began) / 0.49
+    put = cluster["n3"].post("/cache/put", {"key": "slow", "value": 1, "fill_token": tokens[0]})
+    assert tokens[0] and put.status == 200
+
+
 def memoized(endpoint, function):
     with rukun.Client(endpoint) as client:
         return client.cache("blocking").memoize(60, name="report", wait=1)(function)()

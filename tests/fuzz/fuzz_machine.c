@@ -103,9 +103,9 @@ static void on_twin_event(void *context, const struct rk_event *event)
 /* False: the machines do not know the entry; their node would stop. */
 static bool apply(struct world *world, struct rk_slice entry)
 {
-    const struct rk_machine_output output = {world, on_reply, NULL, on_event};
-    const struct rk_machine_output twin_output = {world, on_twin_reply, NULL,
-                                                  on_twin_event};
+    const struct rk_machine_output output = {world, on_reply, NULL, on_event, NULL};
+    const struct rk_machine_output twin_output = {world, on_twin_reply, NULL, on_twin_event,
+                                                  NULL};
     world->index++;
     enum rk_status status = rk_machine_apply(world->machine, world->index, entry, &output);
     enum rk_status twin_status =

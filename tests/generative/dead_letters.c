@@ -16,11 +16,11 @@ enum { STEPS = 400, SEEDS = 60, TWIN_SEEDS = 4, JOBS_IN_TOPIC = 8, RELAY_BATCH =
 
 struct job {
     uint32_t group, key; /* 0: none */
-    uint32_t deliveries, timeouts;
+    uint32_t deliveries, timeouts, failures;
     uint32_t departure; /* orders the dead letters; 0: it has always been in its topic */
     bool is_in_topic, is_in_flight, holds_key, is_done;
     bool is_open; /* its last delivery can be acked */
-    id_text delivery;
+    id_text id, delivery;
 };
 
 struct model {
@@ -106,12 +106,13 @@ static void observe(struct model *model, const struct job *settled)
     for (uint32_t i = 0; i < reply->message_count; i++) {
         struct job *job = model->in_topic[i] = job_of(model, &reply->messages[i]);
         assert_false(job->is_done);
+        assert_true(is_text(reply->messages[i].message_id, job->id));
         job->is_in_flight = is_text(reply->messages[i].state, "in_flight");
         if (job->is_in_topic) continue;
         check_order(last, job);
         if (is_key_held(model, job->key)) job->key = 0; /* a redrive discards nothing */
         job->holds_key = job->key != 0;
-        job->deliveries = job->timeouts = 0;
+        job->deliveries = job->timeouts = job->failures = 0;
         job->is_in_topic = true;
         job->is_open = false;
     }
@@ -129,7 +130,9 @@ static void do_publish(struct model *model)
     char data[16];
     snprintf(data, sizeof(data), "%u", model->job_count);
     bool is_duplicate = is_key_held(model, job->key);
-    assert_int_equal(q_publish(model->bench, "t", data, in)->status, RK_OK);
+    const struct rk_reply *reply = q_publish(model->bench, "t", data, in);
+    assert_int_equal(reply->status, RK_OK);
+    q_keep(job->id, reply->id);
     assert_int_equal(peek(model, "t")->message_count,
                      model->in_topic_count + !is_duplicate);
     if (is_duplicate) return;
@@ -141,7 +144,7 @@ static void do_publish(struct model *model)
 static void do_consume(struct model *model)
 {
     struct rk_request request = q_consume_request("t", 1 + pick(model, 4));
-    request.group_batch = request.details = true;
+    request.group_batch = request.details = request.report_failures = true;
     request.visibility_ms = 100 + pick(model, 400);
     RK_SET(&request, VISIBILITY_MS);
     const struct rk_reply *reply = bench_call(model->bench, &request);
@@ -149,6 +152,8 @@ static void do_consume(struct model *model)
         const struct rk_delivery_out *line = &reply->messages[i];
         struct job *job = job_of(model, line);
         job->timeouts += job->is_open;
+        job->failures += job->is_open;
+        assert_int_equal(line->failures, job->failures);
         job->is_open = true;
         assert_int_equal(line->deliveries, ++job->deliveries);
         assert_true(job->deliveries <= model->deliveries_max);
@@ -193,7 +198,8 @@ static void do_delete(struct model *model)
     bool is_dead = is_reported_as(model, job, "dead");
     const struct rk_reply *reply =
         q_json(model->bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", job->delivery);
-    assert_int_equal(reply->status, is_dead || job->is_open ? RK_OK : RK_EGONE);
+    assert_int_equal(is_dead, !job->is_done);
+    assert_int_equal(reply->status, is_dead ? RK_OK : RK_EGONE);
     if (reply->status != RK_OK) return;
     if (is_dead && model->keep_ms != 0) assert_true(is_reported_as(model, job, "removed"));
     model->deletes += !job->is_open;
@@ -212,13 +218,16 @@ static struct job *do_settle(struct model *model)
         assert_int_equal(q_extend(model->bench, job->delivery, 900), RK_OK);
         return NULL;
     }
+    bool is_snooze = what == 2 && pick(model, 2) == 0;
     const struct rk_reply *reply =
         q_json(model->bench, what == 2 ? RK_OP_QUEUE_RETURN : RK_OP_QUEUE_NACK,
-               "{'id':'%s','delay_ms':%u}", job->delivery, pick(model, 300));
+               "{'id':'%s','delay_ms':%u%s}", job->delivery, pick(model, 300),
+               is_snooze ? ",'snooze':true" : "");
     assert_int_equal(reply->status, RK_OK);
     job->is_open = false;
     if (what == 2) job->deliveries--;
-    if (what == 3) job->timeouts = 0;
+    if (what == 3) job->failures++;
+    if (what == 3 || is_snooze) job->timeouts = 0;
     return what == 3 ? job : NULL;
 }
 
@@ -441,11 +450,91 @@ static void test_a_delay_ends_with_the_ttl(void **state)
     }
 }
 
+/* Retries of a consume keep its delivery in flight, and refund it after a timeout. */
+static void check_refund(const char *dead, uint32_t deliveries_max)
+{
+    struct model *model = calloc(1, sizeof(*model));
+    assert_non_null(model);
+    cold_init(&model->cold);
+    struct bench *bench = model->bench = model->cold.bench;
+    model->dead = dead;
+    model->deliveries_max = deliveries_max;
+    set_up(model);
+    q_put(bench, "1");
+    struct rk_request request = q_consume_request("t", 1);
+    request.details = request.report_failures = true;
+    assert_int_equal(bench_call(bench, &request)->message_count, 1);
+    const uint64_t seq = bench->seq,
+                   visibility_ms = q_info(bench, "t")->settings.visibility_ms;
+    for (int i = 0; i < 4; i++) {
+        bench_pass(bench, i < 2 ? visibility_ms - 1 : visibility_ms);
+        assert_int_equal(bench_call_as(bench, &request, seq, seq)->message_count, i < 2);
+        if (bench_twin() == NULL) cold_restore(&model->cold);
+    }
+    (void)relay(model, "t", dead);
+    (void)relay(model, dead, "t");
+    assert_int_equal(peek(model, dead)->message_count, 0);
+    const struct rk_reply *reply = bench_call(bench, &request);
+    assert_int_equal(reply->message_count, 1);
+    assert_int_equal(reply->messages[0].deliveries, 1);
+    assert_int_equal(reply->messages[0].failures, 0);
+    assert_false(reply->messages[0].alone);
+    cold_fini(&model->cold);
+    free(model);
+}
+
+static void test_an_unreceived_delivery_uses_no_attempt(void **state)
+{
+    (void)state;
+    check_refund("t/dead", 2);
+    check_refund("t/dead", 1);
+    check_refund("failed", 1);
+}
+
+/* Returns message 1, whose group also has 2. Message 3 is published before it is due, and 4
+ * after. */
+static void check_order_after_return(const char *snooze, const char *order, bool spills)
+{
+    struct cold_bench cold;
+    id_text id;
+    const struct rk_message_in grouped = {.group = text_slice("g")};
+    cold_init(&cold);
+    assert_true(q_publish(cold.bench, "t", "1", grouped)->ok);
+    assert_true(q_publish(cold.bench, "t", "2", grouped)->ok);
+    q_take(cold.bench, "t", "1", id);
+    assert_true(q_json(cold.bench, RK_OP_QUEUE_RETURN,
+                       "{'id':'%s','delay_ms':60000,'snooze':%s}", id, snooze)
+                    ->ok);
+    if (spills) (void)cold_spill(&cold, 1 << 20);
+    if (bench_twin() == NULL) cold_restore(&cold);
+    q_put(cold.bench, "3");
+    bench_pass(cold.bench, 60000);
+    q_put(cold.bench, "4");
+    for (; *order != '\0'; order++) {
+        const char data[] = {*order, '\0'};
+        q_take(cold.bench, "t", data, id);
+        if (bench_twin() == NULL) cold_restore(&cold);
+        assert_int_equal(q_ack(cold.bench, id), RK_OK);
+    }
+    cold_fini(&cold);
+}
+
+static void test_a_snooze_goes_behind_the_jobs_that_were_ready_first(void **state)
+{
+    (void)state;
+    for (int spills = 0; spills <= (bench_twin() == NULL); spills++) {
+        check_order_after_return("true", "3124", spills);
+        check_order_after_return("false", "1234", spills);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_with_the_dead_letter_queue_of_the_topic),
         cmocka_unit_test(test_with_a_dead_topic),
+        cmocka_unit_test(test_an_unreceived_delivery_uses_no_attempt),
+        cmocka_unit_test(test_a_snooze_goes_behind_the_jobs_that_were_ready_first),
         cmocka_unit_test(test_a_delay_ends_with_the_ttl),
         cmocka_unit_test(test_a_dead_topic_allows_late_acks_for_an_hour)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -140,7 +140,8 @@ static uint64_t apply_to(struct history *history, struct rk_machine *machine,
                          uint64_t index, struct rk_slice entry)
 {
     struct listener listener = {.history = machine == history->primary ? history : NULL};
-    const struct rk_machine_output output = {&listener, on_reply, on_pending, on_event};
+    const struct rk_machine_output output = {&listener, on_reply, on_pending, on_event,
+                                             NULL};
     bool has_snapshot = machine->snapshot.is_running;
     struct rk_command command;
     uint64_t limit = has_snapshot ? SNAPSHOT_ALLOCATION_MAX : ENTRY_ALLOCATION_MAX;

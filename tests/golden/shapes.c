@@ -147,6 +147,11 @@ static const struct workload_shape data_shapes[] = {
                             "\"deliveries_max\":0,\"dead_topic\":\"t1\"}"},
     {RK_OP_QUEUE_CONSUME,
      "{\"topic\":\"$t\",\"max\":5,\"group_batch\":true,\"details\":true}"},
+    {RK_OP_QUEUE_CONFIGURE, "{\"topic\":\"$t\",\"retry_jitter_ms\":$N}"},
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"data\":1,\"publish_id\":\"p$n\","
+                          "\"report_duplicates\":true}"},
+    {RK_OP_QUEUE_CONSUME, "{\"topic\":\"$t\",\"report_failures\":true}"},
+    {RK_OP_QUEUE_RETURN, "{\"id\":\"$d\",\"delay_ms\":$N,\"snooze\":true}"},
     {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"if_in_flight\":true}"},
     {RK_OP_QUEUE_EXTEND, "{\"id\":\"$d\",\"visibility_ms\":$N,\"if_in_flight\":true}"},
     {RK_OP_QUEUE_CONSUME, "{\"topics\":[\"$t\",\"u\"],\"order\":\"round_robin\"}"},

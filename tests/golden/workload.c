@@ -154,7 +154,7 @@ static void on_reply(void *context, struct rk_slice client, uint64_t seq,
 
 static void append(struct workload *workload, struct rk_slice data)
 {
-    const struct rk_machine_output output = {workload, on_reply, NULL, NULL};
+    const struct rk_machine_output output = {workload, on_reply, NULL, NULL, NULL};
     workload->index++;
     enum rk_status status =
         rk_machine_apply(workload->machine, workload->index, data, &output);

@@ -219,6 +219,12 @@ static bool on_has_tables(void *context)
     return rk_machine_version(bench->machine) >= RK_TABLES_VERSION;
 }
 
+static bool on_has_lifecycle(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_LIFECYCLE_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -254,7 +260,8 @@ static void twin_open(struct bench *bench)
                .can_refill = on_can_refill,
                .has_worker_forms = on_has_worker_forms,
                .can_pack = on_can_pack,
-               .has_tables = on_has_tables},
+               .has_tables = on_has_tables,
+               .has_lifecycle = on_has_lifecycle},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

@@ -435,6 +435,10 @@ static void peek(struct sim_client *client)
     struct sim_op *op = topic_op(client, pick < 20 ? RK_OP_QUEUE_JOB : RK_OP_QUEUE_PEEK,
                                  peeked, item->topic);
     op->number = number;
+    if (pick < 5) {
+        op->request.wait_ms = 100 * (pick + 1);
+        RK_SET(&op->request, WAIT_MS);
+    }
     if (pick < 50) {
         op->request.id = op_text(op, "%s", item->id);
     } else {

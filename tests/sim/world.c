@@ -284,6 +284,12 @@ static void on_reply(void *context, uint64_t call, const struct rk_reply *reply)
     rk_broker_reply(node->broker, call, reply);
 }
 
+static void on_job_ended(void *context, const struct rk_delivery_id *id)
+{
+    const struct sim_node *node = context;
+    if (node->broker != NULL) rk_broker_job_ended(node->broker, id);
+}
+
 static void on_log(void *context, enum rk_log_level level, const char *text)
 {
     struct sim_node *node = context;
@@ -377,6 +383,7 @@ static void start(struct sim_node *node)
                                   .work = on_work,
                                   .reply = on_reply,
                                   .log = on_log,
+                                  .job_ended = on_job_ended,
                                   .fatal = on_fatal,
                                   .is_spent = is_spent};
     struct rk_host_options options;

@@ -28,6 +28,8 @@ int cli_queue_configure(struct cli *cli)
     }
 #define SET(FIELD, name, ...) set(&opts.name, CLI_HAS(cli, FIELD), cli->name);
     RK_TOPIC_SETTINGS(SET)
+    if (CLI_HAS(cli, RETRY_JITTER_MS) && cli->retry_jitter_ms == 0)
+        opts.retry_jitter_ms = RUKUN_JITTER_OFF;
     opts.dead_topic = cli->dead_topic;
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;

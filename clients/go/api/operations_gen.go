@@ -117,6 +117,7 @@ var Operations = map[string]Operation{
 	"queue.tenants":       {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.top":           {Effect: EffectRead, Route: RouteAll},
 	"queue.unsubscribe":   {Effect: EffectWrite, Route: RouteZero},
+	"queue.watch":         {Effect: EffectRead, Route: RouteID, RouteFields: []string{"id"}, Waits: true},
 	"quota.delete":        {Effect: EffectWrite, Route: RouteZero},
 	"quota.list":          {Effect: EffectRead, Route: RouteZero},
 	"quota.set":           {Effect: EffectWrite, Route: RouteZero},

@@ -254,6 +254,9 @@ type CacheGetRequest struct {
 	// least `fill_ms`, and that is at least 10000, the request also waits for the next client that
 	// gets a token, but ends one second before its deadline. Default: 0.
 	WaitMs int64 `msgpack:"wait_ms,omitempty"`
+	// With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds old,
+	// this request gets the next token without waiting.
+	TakeoverMs int64 `msgpack:"takeover_ms,omitempty"`
 }
 
 // Method returns "cache.get".
@@ -702,6 +705,8 @@ type ClusterGroup struct {
 	Leader string `msgpack:"leader"`
 	// Raft term.
 	Term int64 `msgpack:"term"`
+	// State machine version in effect. Absent on nodes that support only versions below 16.
+	MachineVersion int64 `msgpack:"machine_version,omitempty"`
 }
 
 // ClusterPromoteRequest is the request of `cluster.promote`.
@@ -1357,6 +1362,9 @@ type QueueConfigureRequest struct {
 	TenantInFlightMax *int64 `msgpack:"tenant_in_flight_max,omitempty"`
 	// Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
 	TenantRateMax *int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its
+	// own delay. In milliseconds. Default: 0 for a new topic.
+	RetryJitterMs *int64 `msgpack:"retry_jitter_ms,omitempty"`
 	// Topic that receives the dead letters. An empty string restores the default. A cycle of
 	// dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
 	DeadTopic *string `msgpack:"dead_topic,omitempty"`
@@ -1406,6 +1414,8 @@ type QueueConsumeRequest struct {
 	GroupBatch bool `msgpack:"group_batch,omitempty"`
 	// Add `published_at`, `first_delivered_at` and `deliveries` to each delivery.
 	Details bool `msgpack:"details,omitempty"`
+	// Add `failures` to each delivery.
+	ReportFailures bool `msgpack:"report_failures,omitempty"`
 }
 
 // Method returns "queue.consume".
@@ -1437,12 +1447,14 @@ type QueueConsumeResponse struct {
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
 	// With `details`: deliveries that count toward `deliveries_max`, including this one.
 	Deliveries int64 `msgpack:"deliveries,omitempty"`
-	// True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in
-	// the same process meanwhile.
+	// True if its deliveries keep timing out, so it may be what kills its workers. Start it apart from
+	// other jobs.
 	Alone bool `msgpack:"alone,omitempty"`
 	// With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
 	// once.
 	LastAttempt bool `msgpack:"last_attempt,omitempty"`
+	// With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+	Failures int64 `msgpack:"failures,omitempty"`
 	// The deliveries. With `max`, this is the only field of the response.
 	Messages []Delivery `msgpack:"messages,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1475,12 +1487,14 @@ type Delivery struct {
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
 	// With `details`: deliveries that count toward `deliveries_max`, including this one.
 	Deliveries int64 `msgpack:"deliveries,omitempty"`
-	// True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in
-	// the same process meanwhile.
+	// True if its deliveries keep timing out, so it may be what kills its workers. Start it apart from
+	// other jobs.
 	Alone bool `msgpack:"alone,omitempty"`
 	// With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
 	// once.
 	LastAttempt bool `msgpack:"last_attempt,omitempty"`
+	// With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+	Failures int64 `msgpack:"failures,omitempty"`
 }
 
 // QueueConsumersRequest is the request of `queue.consumers`.
@@ -1844,6 +1858,9 @@ type QueueInfoResponse struct {
 	TenantInFlightMax int64 `msgpack:"tenant_in_flight_max,omitempty"`
 	// Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0.
 	TenantRateMax int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its
+	// own delay. In milliseconds. Absent if 0.
+	RetryJitterMs int64 `msgpack:"retry_jitter_ms,omitempty"`
 	// Topic that receives the dead letters. Absent if it is `<topic>/dead`.
 	DeadTopic string `msgpack:"dead_topic,omitempty"`
 	// Number of messages on their way to other topics. Absent if 0.
@@ -1884,8 +1901,7 @@ func (QueueJobRequest) Method() string { return "queue.job" }
 type QueueJobResponse struct {
 	// Topic of the message.
 	Topic string `msgpack:"topic"`
-	// `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was
-	// redriven from a `dead_topic` is `removed`, and has a new ID.
+	// `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`.
 	State string `msgpack:"state"`
 	// Number of deliveries.
 	Attempts int64 `msgpack:"attempts"`
@@ -2087,6 +2103,8 @@ type QueuePeekRequest struct {
 	// ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
 	// up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
 	Search string `msgpack:"search,omitempty"`
+	// Add `failures` and `alone` to each message.
+	ReportFailures bool `msgpack:"report_failures,omitempty"`
 }
 
 // Method returns "queue.peek".
@@ -2131,6 +2149,11 @@ type QueuePeekMessage struct {
 	DueAt int64 `msgpack:"due_at,omitempty"`
 	// When the message became a dead letter, in Unix milliseconds.
 	FailedAt int64 `msgpack:"failed_at,omitempty"`
+	// With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+	Failures int64 `msgpack:"failures,omitempty"`
+	// With `report_failures`: true if the message is suspected of killing its workers. Otherwise
+	// absent.
+	Alone bool `msgpack:"alone,omitempty"`
 }
 
 // QueueProgressRequest is the request of `queue.progress`.
@@ -2215,6 +2238,8 @@ type QueuePublishRequest struct {
 	// Name under which fencing tokens are compared, usually the name of the lock. Default: one name
 	// for the topic.
 	FenceName string `msgpack:"fence_name,omitempty"`
+	// Add `duplicate` or `results` to the response.
+	ReportDuplicates bool `msgpack:"report_duplicates,omitempty"`
 }
 
 // Method returns "queue.publish".
@@ -2259,8 +2284,21 @@ type QueuePublishResponse struct {
 	ID string `msgpack:"id,omitempty"`
 	// Message IDs in request order. Present if the request had `messages`.
 	IDs []string `msgpack:"ids,omitempty"`
+	// With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or
+	// `unique`. Otherwise absent.
+	Duplicate bool `msgpack:"duplicate,omitempty"`
+	// With `report_duplicates` and `messages`: one result per message.
+	Results []QueuePublishResult `msgpack:"results,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
+}
+
+// QueuePublishResult is an item of `results` in QueuePublishResponse.
+type QueuePublishResult struct {
+	// Message ID.
+	ID string `msgpack:"id"`
+	// Whether the message was a duplicate.
+	Duplicate bool `msgpack:"duplicate"`
 }
 
 // QueuePurgeRequest is the request of `queue.purge`.
@@ -2363,6 +2401,9 @@ type QueueReturnRequest struct {
 	Topic string `msgpack:"topic,omitempty"`
 	// Milliseconds until the messages are ready again.
 	DelayMs *int64 `msgpack:"delay_ms,omitempty"`
+	// The handler ran and asked for this. When the message is due, it goes behind the ready messages
+	// instead of keeping its position. It also loses the mark `alone`.
+	Snooze bool `msgpack:"snooze,omitempty"`
 }
 
 // Method returns "queue.return".
@@ -2642,6 +2683,30 @@ type QueueUnsubscribeResponse struct {
 	OK bool `msgpack:"ok"`
 	// True if the subscription existed.
 	Deleted bool `msgpack:"deleted"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueWatchRequest is the request of `queue.watch`.
+//
+// Responds as soon as a message is deleted, purged, expired or acknowledged. A worker uses it to
+// stop a running handler. A rule that allows `queue.consume` also allows this operation.
+//
+// Permission: `queue.watch`. Built-in roles: `admin`, `app`, `observer`.
+type QueueWatchRequest struct {
+	// Message ID or delivery ID.
+	ID string `msgpack:"id"`
+	// Milliseconds to wait while the message exists. Default: 0.
+	WaitMs int64 `msgpack:"wait_ms,omitempty"`
+}
+
+// Method returns "queue.watch".
+func (QueueWatchRequest) Method() string { return "queue.watch" }
+
+// QueueWatchResponse is the response of `queue.watch`.
+type QueueWatchResponse struct {
+	// True if the message no longer exists. False if the time is up.
+	Gone bool `msgpack:"gone"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

@@ -33,7 +33,8 @@ static enum rk_status encode_stripped(struct rk_machine *machine,
             (struct rk_delivery_out){.id = line->id,
                                      .published_at = line->published_at,
                                      .first_delivered_at = line->first_delivered_at,
-                                     .deliveries = line->deliveries};
+                                     .deliveries = line->deliveries,
+                                     .failures = line->failures};
     }
     enum rk_status status = encode(machine, out, &stripped);
     rk_free(stripped.messages);

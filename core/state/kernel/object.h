@@ -83,7 +83,7 @@ struct rk_timer {
 struct rk_object {
     struct rk_list link;       /* creation order */
     struct rk_object *id_next; /* chain of the machine's id table */
-    uint64_t id;               /* never used again in this group */
+    uint64_t id;               /* never used for another object in this group */
     uint64_t place;            /* increases along the list; not replicated */
     uint64_t generation;       /* raised whenever the timer is set or cleared */
     struct rk_timer timer;
@@ -147,6 +147,9 @@ struct rk_object_class {
      */
     enum rk_status (*redeliver)(const struct rk_machine *machine, struct rk_arena *arena,
                                 struct rk_delivery_out *line);
+    /* For messages: the consume that made this delivery is being retried. */
+    enum rk_status (*collect)(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_slice delivery);
     /* What it counts for in the meter, if not one object with its logical bytes. */
     struct rk_account (*usage)(const struct rk_object *object);
     /* The calendar was corrected. The object is not touched yet, and must not be removed.

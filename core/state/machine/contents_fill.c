@@ -28,7 +28,8 @@ static enum rk_status topic_fill(struct rk_machine *machine,
     const struct rk_content_topic *from = &content->topic;
     struct rk_topic *topic = NULL;
     if (!is_topic_name(content->name) || from->settings.rate_max > RK_FLOW_MAX ||
-        from->settings.tenant_rate_max > RK_FLOW_MAX)
+        from->settings.tenant_rate_max > RK_FLOW_MAX ||
+        from->settings.retry_jitter_ms > RK_DAY_MS)
         return RK_ERANGE;
     if (rk_topic_find(machine, content->name) != NULL) return RK_OK;
     enum rk_status status = rk_topic_enter(machine, content->name, 0, &topic);

@@ -111,6 +111,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             (in == request->messages || in->origin.stream != in[-1].origin.stream ||
              !rk_slice_is_equal(in->origin.source, in[-1].origin.source)))
             growth->bytes += OBJECT_BYTES + request->topic.size + in->origin.source.size;
+        if (request->op == RK_OP_DELIVER && rk_is_recall(in)) growth->bytes += BURIAL_BYTES;
         if (request->op == RK_OP_DELIVER &&
             (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED || rk_is_retraction(in)))
             continue;
@@ -398,6 +399,7 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     uint64_t line_count = request->ids.count + request->message_count + request->keys.count;
     *out = (struct rk_growth){.purpose = purpose_of(info)};
     name_of(out, info, request);
+    if (request->report_duplicates) line_count *= 2;
 
     switch (request->op) {
     case RK_OP_QUEUE_PUBLISH:

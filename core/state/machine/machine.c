@@ -317,6 +317,10 @@ static uint64_t bytes_max_of(const struct rk_machine *machine, const struct entr
     if (!machine->checks_growth || entry->command.client.size == 0 || machine->group == 0 ||
         rk_op_info(entry->request.op)->group == RK_GROUP_NONE)
         return UINT64_MAX;
+    /* Nor is a retry, which can undo what the timeouts of its deliveries did. */
+    if (entry->request.op == RK_OP_QUEUE_CONSUME &&
+        rk_machine_remembers(machine, entry->command.client, entry->command.seq))
+        return UINT64_MAX;
     rk_machine_growth(machine, &entry->command, &entry->request, &growth);
     return machine->bytes + growth.bytes + growth.shared_bytes;
 }

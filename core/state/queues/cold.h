@@ -220,10 +220,15 @@ static inline enum rk_message_state rk_ref_state(struct rk_ref ref)
                                                              : RK_MESSAGE_READY;
 }
 
+static inline struct rk_lane *rk_slot_lane(struct rk_ref ref)
+{
+    return &ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)];
+}
+
 static inline uint8_t rk_ref_priority(struct rk_ref ref)
 {
     if (ref.hot != NULL) return ref.hot->priority;
-    return ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)].priority;
+    return rk_slot_lane(ref)->priority;
 }
 
 static inline bool rk_ref_is_expired(struct rk_ref ref, uint64_t now)

@@ -132,7 +132,8 @@ static bool arrays_decode(struct rk_run *run, struct rk_reader *body)
         if (lane->priority >= RK_LANE_REQUEUED) {
             lane->priority -= RK_LANE_REQUEUED;
             lane->requeue_order = rk_read_varint(body);
-            if (lane->requeue_order == 0 || lane->requeue_order > run->topic->order)
+            if (lane->requeue_order == 0 || (lane->requeue_order > run->topic->order &&
+                                             lane->requeue_order != RK_ORDER_SNOOZED))
                 return false;
         }
         if (lane->priority >= RK_PRIORITY_COUNT) return false;

@@ -4,12 +4,7 @@
 #include "state/kernel/meter.h"
 #include "state/queues/flow.h"
 #include "state/queues/outbox_queue.h"
-#include "state/queues/jobs.h"
-
-static struct rk_lane *lane_of(struct rk_ref ref)
-{
-    return &ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)];
-}
+#include "state/queues/lifecycle/ending.h"
 
 /* NULL if the topic has no flow. The tenant of a purged run may be gone. */
 static struct rk_tenant *tenant_of(const struct rk_machine *machine,
@@ -51,7 +46,7 @@ static void offer(struct rk_ref ref, struct rk_tenant *tenant)
         if (rk_ref_order(rk_group_next(ref.run->topic, digest, 0)) < rk_ref_order(ref))
             return;
     }
-    rk_ready_insert_cold(ready_of(ref, tenant), lane_of(ref), ref.slot);
+    rk_ready_insert_cold(ready_of(ref, tenant), rk_slot_lane(ref), ref.slot);
 }
 
 enum rk_status rk_run_activate(struct rk_machine *machine, struct rk_run *run)
@@ -61,7 +56,7 @@ enum rk_status rk_run_activate(struct rk_machine *machine, struct rk_run *run)
     for (uint32_t slot = 0; slot < run->count; slot++) {
         if (run->flags[slot] == 0) continue;
         const struct rk_ref ref = {NULL, run, slot};
-        const struct rk_lane *lane = lane_of(ref);
+        const struct rk_lane *lane = rk_slot_lane(ref);
         struct rk_tenant *tenant = NULL;
         if (topic->flow != NULL || lane->tenant_id != 0) {
             tenant = tenant_of(machine, lane);
@@ -79,7 +74,7 @@ enum rk_status rk_run_activate(struct rk_machine *machine, struct rk_run *run)
 void rk_slot_unblock(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref)
 {
     if (rk_run_is_purged(ref.run)) return;
-    struct rk_tenant *tenant = tenant_of(machine, lane_of(ref));
+    struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
     uint8_t before = ref.run->flags[ref.slot];
     offer(ref, tenant);
     if (ref.run->flags[ref.slot] == before) return;
@@ -118,7 +113,7 @@ enum rk_status rk_slot_clear(struct rk_machine *machine, struct rk_apply *apply,
 {
     struct rk_run *run = ref.run;
     struct rk_topic *topic = run->topic;
-    struct rk_lane *lane = lane_of(ref);
+    struct rk_lane *lane = rk_slot_lane(ref);
     struct rk_tenant *tenant = tenant_of(machine, lane);
     enum rk_status status = rk_slot_release_unique(machine, ref);
     if (status != RK_OK) return status;
@@ -145,7 +140,7 @@ enum rk_status rk_ref_remove(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_ref ref)
 {
     if (ref.hot != NULL) return rk_message_remove(machine, apply, ref.hot);
-    enum rk_status status = rk_job_message_gone(machine, apply, rk_ref_number(ref));
+    enum rk_status status = rk_job_end(machine, apply, rk_job_at(ref), RK_JOB_REMOVED);
     return status == RK_OK ? rk_slot_clear(machine, apply, ref) : status;
 }
 
@@ -224,9 +219,11 @@ enum rk_status rk_run_calendar_moved(struct rk_machine *machine, struct rk_objec
 
 static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref)
 {
-    struct rk_tenant *tenant = tenant_of(machine, lane_of(ref));
+    struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
     count(ref, tenant, UINT64_MAX);
     ref.run->flags[ref.slot] &= (uint8_t)~RK_SLOT_DELAYED;
+    if (rk_slot_lane(ref)->requeue_order == RK_ORDER_SNOOZED)
+        rk_slot_lane(ref)->requeue_order = ++ref.run->topic->order;
     count(ref, tenant, 1);
     rk_slot_unblock(machine, apply, ref);
 }

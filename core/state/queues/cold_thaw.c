@@ -102,6 +102,7 @@ static enum rk_status record_read(struct record *out, const struct rk_machine *m
         (out->fields.encoding == RK_MESSAGE_ENTRY) != (ref.run->topic->outbox != NULL))
         return RK_EPROTO;
     out->fields.state = (uint8_t)rk_ref_state(ref);
+    out->fields.requeue_order = rk_slot_lane(ref)->requeue_order;
     if ((ref.run->flags[ref.slot] & RK_SLOT_UNIQUE) == 0) out->unique_id = 0;
     return RK_OK;
 }

@@ -56,8 +56,9 @@ static enum rk_status text_set(struct rk_machine *machine, struct rk_job *job,
 {
     uint8_t *copy = text.size != 0 ? rk_blob_new(text) : NULL;
     if (text.size != 0 && copy == NULL) return RK_ENOMEM;
+    machine->queues->late_count -= has_route(job);
     text_take(machine, job, which, copy, text.size);
-    if (which == RK_JOB_ROUTE) machine->queues->late_count += text.size != 0;
+    machine->queues->late_count += has_route(job);
     return which == RK_JOB_TOPIC ? rk_job_topic_join(machine, job, text) : RK_OK;
 }
 
@@ -231,6 +232,15 @@ enum rk_status rk_job_failed(struct rk_machine *machine, struct rk_apply *apply,
     return text_set(machine, job, RK_JOB_REASON, reason);
 }
 
+enum rk_status rk_job_refunded(struct rk_machine *machine, const struct rk_message *message)
+{
+    struct rk_job *job = rk_job_find(machine, message->object.id);
+    if (job == NULL) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK) job->failures = message->failures;
+    return status;
+}
+
 static bool is_before(const struct rk_job *a, const struct rk_job *b)
 {
     return a->ended_ms != b->ended_ms ? a->ended_ms < b->ended_ms
@@ -258,55 +268,44 @@ enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room, uint32_t 
     return status;
 }
 
-static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_job *job, enum rk_job_state state)
+/* How long the record of an ended job stays. */
+static uint64_t retention_ms(const struct rk_machine *machine, const struct rk_job *job)
+{
+    uint64_t least_ms = 0;
+    if (has_route(job) && machine->version >= RK_LIFECYCLE_VERSION)
+        least_ms = RK_DEAD_JOB_MS;
+    else if (has_route(job) && (job->state != RK_JOB_DEAD || !is_nacked(job)))
+        least_ms = RK_LATE_ACK_MS;
+    return job->keep_ms > least_ms ? job->keep_ms : least_ms;
+}
+
+enum rk_status rk_job_close(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_job *job, enum rk_job_state state)
 {
     struct rk_queues *queues = machine->queues;
+    /* In <topic>/dead, the message has the state, and the record lasts as long as it does.
+     */
+    if (state == RK_JOB_DEAD && !has_route(job)) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK && state == RK_JOB_DONE && job->keep_ms != 0)
+        status = value_set(machine, apply, job, RK_JOB_RESULT);
+    if (status != RK_OK) return status;
     if (job->state == RK_JOB_LIVE) queues->ended_bytes += job->object.bytes;
     job->state = (uint8_t)state;
     job->ended_ms = apply->now;
     rk_list_remove(&job->ended);
     ended_insert(queues, job);
-    bool is_short = has_route(job) && job->keep_ms < RK_LATE_ACK_MS &&
-                    (state != RK_JOB_DEAD || !is_nacked(job));
-    rk_timer_start_at(machine, &job->object,
-                      apply->now + (is_short ? RK_LATE_ACK_MS : job->keep_ms));
+    rk_timer_start_at(machine, &job->object, apply->now + retention_ms(machine, job));
 
     /* A topic with many jobs displaces its own, and not those of other topics. */
     struct rk_slice topic = rk_job_text(job, RK_JOB_TOPIC);
     if (machine->version >= RK_RESOURCES_VERSION && queues->ended_bytes > RK_JOBS_ENDED &&
         rk_job_topic_bytes(machine, topic) > RK_JOBS_ENDED / 16) {
-        enum rk_status status =
-            rk_jobs_evict(machine, topic, queues->ended_bytes - RK_JOBS_ENDED, job);
+        status = rk_jobs_evict(machine, topic, queues->ended_bytes - RK_JOBS_ENDED, job);
         if (status != RK_OK) return status;
     }
     uint32_t steps = UINT32_MAX;
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
-}
-
-enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
-                          struct rk_job *job)
-{
-    enum rk_status status = rk_object_touch(machine, &job->object);
-    if (status == RK_OK && job->keep_ms != 0)
-        status = value_set(machine, apply, job, RK_JOB_RESULT);
-    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DONE) : status;
-}
-
-enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
-                           const struct rk_message *message)
-{
-    struct rk_job *job = rk_job_find(machine, message->object.id);
-    return job != NULL ? rk_job_ack(machine, apply, job) : RK_OK;
-}
-
-enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *apply,
-                                   uint64_t number)
-{
-    struct rk_job *job = rk_job_find(machine, number);
-    if (job == NULL || job->state != RK_JOB_LIVE) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &job->object);
-    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_REMOVED) : status;
 }
 
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
@@ -320,38 +319,48 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
 
 /* --- jobs in a dead_topic */
 
-enum rk_status rk_job_buried(struct rk_machine *machine, struct rk_apply *apply,
-                             const struct rk_message *message, struct rk_slice to,
-                             bool *has_job)
+static enum rk_status route_set(struct rk_machine *machine, struct rk_late_job late)
+{
+    struct rk_buf *route = &machine->scratch;
+    rk_buf_reset(route);
+    rk_buf_append_slice(route, rk_topic_name(late.topic));
+    rk_buf_u8(route, 0);
+    rk_buf_append_slice(route, late.to);
+    if (late.is_nacked) rk_buf_u8(route, 0);
+    if (rk_buf_check(route) != RK_OK) return RK_ENOMEM;
+    return text_set(machine, late.job, RK_JOB_ROUTE, rk_buf_slice(route));
+}
+
+enum rk_status rk_job_buried(struct rk_machine *machine, const struct rk_message *message,
+                             struct rk_slice to, bool *has_job)
 {
     const struct rk_slice topic = rk_topic_name(message->topic);
     struct rk_job *job = rk_job_find(machine, message->object.id);
-    *has_job = job != NULL || !message->is_settled;
+    bool is_complete = machine->version >= RK_LIFECYCLE_VERSION;
+    *has_job = job != NULL || !message->is_settled || is_complete;
     if (!*has_job) return RK_OK;
     bool is_new = job == NULL;
     enum rk_status status = is_new ? job_enter(machine, message->object.id, 0, &job)
                                    : rk_object_touch(machine, &job->object);
     if (status == RK_OK && is_new) status = text_set(machine, job, RK_JOB_TOPIC, topic);
     if (status != RK_OK) return status;
-    struct rk_buf *route = &machine->scratch;
-    rk_buf_reset(route);
-    rk_buf_append_slice(route, topic);
-    rk_buf_u8(route, 0);
-    rk_buf_append_slice(route, to);
-    if (message->is_settled) rk_buf_u8(route, 0);
     job->attempts = message->attempt;
-    status = rk_buf_check(route);
-    if (status == RK_OK) status = text_set(machine, job, RK_JOB_ROUTE, rk_buf_slice(route));
-    if (status == RK_OK && !message->is_settled)
-        status = text_set(machine, job, RK_JOB_REASON, RK_REASON_TIMEOUT);
-    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DEAD) : status;
+    if (is_complete) {
+        job->failures = message->failures;
+        job->published_ms = message->published_ms;
+    }
+    status = route_set(machine,
+                       (struct rk_late_job){job, message->topic, to, message->is_settled});
+    if (status != RK_OK || (message->is_settled && !is_new)) return status;
+    return text_set(machine, job, RK_JOB_REASON,
+                    rk_message_header(message, RK_HEADER_REASON));
 }
 
-enum rk_status rk_job_retract(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_job *job)
+enum rk_status rk_job_settle(struct rk_machine *machine, struct rk_late_job late)
 {
-    enum rk_status status = rk_object_touch(machine, &job->object);
-    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_RETRACTED) : status;
+    enum rk_status status = rk_object_touch(machine, &late.job->object);
+    late.is_nacked = true;
+    return status == RK_OK ? route_set(machine, late) : status;
 }
 
 struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
@@ -383,10 +392,37 @@ enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
     if (job == NULL || rk_job_is_dropped(job)) return RK_OK;
     *is_done =
         job->state == RK_JOB_RETRACTED || (job->state == RK_JOB_DONE && has_route(job));
-    if (job->state != RK_JOB_DEAD) return RK_OK;
+    if (job->state != RK_JOB_DEAD || machine->version >= RK_LIFECYCLE_VERSION) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &job->object);
     if (status == RK_OK) job->state = RK_JOB_REMOVED; /* it goes on under a new ID */
     return status;
+}
+
+enum rk_status rk_job_resume(struct rk_job_identity *out, struct rk_machine *machine,
+                             const struct rk_topic *topic, struct rk_slice id)
+{
+    struct rk_delivery_id parsed;
+    *out = (struct rk_job_identity){0};
+    if (machine->version < RK_LIFECYCLE_VERSION ||
+        rk_delivery_id_parse(&parsed, id) != RK_OK)
+        return RK_OK;
+    const struct rk_late_job late = rk_job_find_late(machine, &parsed);
+    struct rk_job *job = late.job;
+    if (job == NULL || job->state != RK_JOB_DEAD) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status != RK_OK) return status;
+    if (late.topic != topic || rk_object_has(machine, job->number)) {
+        job->state = RK_JOB_REMOVED;
+        return RK_OK;
+    }
+    *out = (struct rk_job_identity){job->number, job->published_ms, job->attempts};
+    if (job->keep_ms == 0) return rk_job_remove(machine, job);
+    machine->queues->ended_bytes -= job->object.bytes;
+    rk_list_remove(&job->ended);
+    rk_timer_stop(machine, &job->object);
+    job->state = RK_JOB_LIVE;
+    job->ended_ms = 0;
+    return text_set(machine, job, RK_JOB_ROUTE, RK_SLICE_EMPTY);
 }
 
 /* --- records */

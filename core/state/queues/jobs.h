@@ -2,7 +2,7 @@
  *
  * A job exists from the first delivery of its message on, while the message does and for
  * the topic's keep_ms after it. All of it since machine version 4. From version 13 on, a
- * topic without keep_ms has records too, for late acks: see api/dead_letter.h. With
+ * topic without keep_ms has records too, for a dead_topic: see api/dead_letter.h. With
  * keep_ms, a delete before the first delivery then leaves a record as well. */
 #ifndef RK_STATE_JOBS_H
 #define RK_STATE_JOBS_H
@@ -78,17 +78,21 @@ RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
                                            struct rk_apply *apply,
                                            const struct rk_message *message,
                                            enum rk_try_end end);
-/* The message is acknowledged, with the request's value as its result. */
-RK_MUST_CHECK enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
-                                         const struct rk_message *message);
-/* The message moves to the dead_topic `to`. *has_job: a record keeps track of it. */
+/* The last timeout of the message no longer counts. */
+RK_MUST_CHECK enum rk_status rk_job_refunded(struct rk_machine *machine,
+                                             const struct rk_message *message);
+/* The record's part of rk_job_end. It may free the job. */
+RK_MUST_CHECK enum rk_status rk_job_close(struct rk_machine *machine,
+                                          struct rk_apply *apply, struct rk_job *job,
+                                          enum rk_job_state state);
+/* The message is about to end and move to the dead_topic `to`. *has_job: a record keeps
+ * track of it. */
 RK_MUST_CHECK enum rk_status rk_job_buried(struct rk_machine *machine,
-                                           struct rk_apply *apply,
                                            const struct rk_message *message,
                                            struct rk_slice to, bool *has_job);
 
 /* A job that went from `topic` to the dead_topic `to`, and that nobody has acked or
- * deleted. It is RK_JOB_DEAD, or RK_JOB_REMOVED after its return. */
+ * deleted. It is RK_JOB_DEAD, or RK_JOB_REMOVED after its return under a new ID. */
 struct rk_late_job {
     struct rk_job *job; /* NULL: the ID names no such job */
     struct rk_topic *topic;
@@ -97,19 +101,26 @@ struct rk_late_job {
 };
 struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
                                     const struct rk_delivery_id *id);
-/* rk_job_done for such a job. It may free the job. */
-RK_MUST_CHECK enum rk_status rk_job_ack(struct rk_machine *machine, struct rk_apply *apply,
-                                        struct rk_job *job);
-/* Ends such a job as deleted. It may free the job. */
-RK_MUST_CHECK enum rk_status rk_job_retract(struct rk_machine *machine,
-                                            struct rk_apply *apply, struct rk_job *job);
-/* The dead letter of the message with that ID returns. *is_done: it was acked or deleted
- * meanwhile. */
+/* Ends the last delivery of such a job, as a nack does. This invalidates `late.to`. */
+RK_MUST_CHECK enum rk_status rk_job_settle(struct rk_machine *machine,
+                                           struct rk_late_job late);
+/* The dead letter of the message with that ID asks to return. *is_done: it was acked or
+ * deleted meanwhile. */
 RK_MUST_CHECK enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
                                              bool *is_done);
-/* The message goes; without an ack before, it was removed. */
-RK_MUST_CHECK enum rk_status rk_job_message_gone(struct rk_machine *machine,
-                                                 struct rk_apply *apply, uint64_t number);
+
+/* What a returning dead letter gets back. */
+struct rk_job_identity {
+    uint64_t number;       /* 0: it is a new job */
+    uint64_t published_ms; /* 0: unknown */
+    uint32_t attempts;
+};
+/* That dead letter is about to be stored in `topic`, or copied to subscribers if it is
+ * NULL. */
+RK_MUST_CHECK enum rk_status rk_job_resume(struct rk_job_identity *out,
+                                           struct rk_machine *machine,
+                                           const struct rk_topic *topic,
+                                           struct rk_slice id);
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message);
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,

@@ -89,8 +89,10 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
         return rk_refuse(reply, RK_ERROR(BAD_ID));
     const struct rk_job *job = rk_job_find(machine, id.message);
     if (job != NULL && rk_job_is_dropped(job)) job = NULL;
-    /* After keep_ms, the record is only there for a late ack. */
-    if (job != NULL && job->texts[RK_JOB_ROUTE].size != 0 &&
+    /* After keep_ms, the record only stands for a dead letter, or stops its return. */
+    bool is_dead = job != NULL && job->state == RK_JOB_DEAD &&
+                   machine->version >= RK_LIFECYCLE_VERSION;
+    if (job != NULL && !is_dead && job->texts[RK_JOB_ROUTE].size != 0 &&
         (job->keep_ms == 0 || now >= job->ended_ms + job->keep_ms))
         job = NULL;
     const struct rk_ref ref = rk_message_find(machine, &id);

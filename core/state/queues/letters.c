@@ -3,8 +3,7 @@
 #include "base/assert.h"
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
-#include "state/queues/cold.h"
-#include "state/queues/jobs.h"
+#include "state/queues/lifecycle/ending.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,6 +25,7 @@ static enum rk_status copy_of(struct rk_message_in *out, const struct rk_message
     if (out->data.encoding == RK_ENCODING_NONE) out->data.encoding = RK_ENCODING_RAW;
     enum rk_status status = rk_message_headers(&headers, message, arena);
     if (status != RK_OK) return status;
+    (void)rk_headers_take(&headers, RK_HEADER_ATTEMPTS);
     out->headers.items =
         rk_arena_calloc(arena, headers.count + ADDED_HEADERS_MAX, sizeof(*headers.items));
     if (out->headers.items == NULL) return RK_ENOMEM;
@@ -106,14 +106,17 @@ static enum rk_status send_to_dead_topic(struct rk_machine *machine, struct rk_a
     uint8_t key[1 + RK_DELIVERY_ID_SIZE];
     bool has_job = false;
     if (machine->version >= RK_WORKERS_VERSION)
-        status = rk_job_buried(machine, apply, message, to, &has_job);
+        status = rk_job_buried(machine, message, to, &has_job);
+    if (status == RK_OK)
+        status = rk_job_end(machine, apply, rk_job_of(message),
+                            has_job ? RK_JOB_DEAD : RK_JOB_REMOVED);
     if (has_job) {
         copy.unique_key = hidden_key(key, id);
         copy.unique_scope = RK_UNIQUE_ACKED;
     }
     if (status == RK_OK)
         status = rk_topic_send(machine, message->topic, to, &copy, message);
-    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
+    return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
 static enum rk_status move_to_dead_queue(struct rk_machine *machine, struct rk_apply *apply,
@@ -132,7 +135,8 @@ static enum rk_status move_to_dead_queue(struct rk_machine *machine, struct rk_a
                                 0, &dead);
     }
     if (status == RK_OK) status = rk_object_touch(machine, &dead->object);
-    if (status == RK_OK) status = rk_dedup_release(machine, message);
+    if (status == RK_OK)
+        status = rk_job_end(machine, apply, rk_job_of(message), RK_JOB_DEAD);
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
     dead->published++;
@@ -198,29 +202,44 @@ enum rk_status rk_letter_time_out(struct rk_machine *machine, struct rk_apply *a
 
 /* Touches the job's topic, and sends a retraction after its dead letter. */
 static enum rk_status retract(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_late_job late)
+                              struct rk_late_job late, bool is_recall)
 {
     uint8_t key[1 + RK_DELIVERY_ID_SIZE];
     struct rk_slice id =
         rk_message_id_text(machine, late.topic, late.job->number, 0, apply->arena);
     if (id.size == 0) return RK_ENOMEM;
-    struct rk_header header = {RK_HEADER_RETRACT, hidden_key(key, id)};
-    const struct rk_message_in retraction = {.data.encoding = RK_ENCODING_RAW,
-                                             .headers = {&header, 1}};
+    struct rk_header headers[] = {{RK_HEADER_RECALL, RK_SLICE_LITERAL("1")},
+                                  {RK_HEADER_RETRACT, hidden_key(key, id)}};
+    const struct rk_message_in retraction = {
+        .data.encoding = RK_ENCODING_RAW,
+        .headers = {is_recall ? headers : headers + 1, is_recall ? 2 : 1}};
     enum rk_status status = rk_object_touch(machine, &late.topic->object);
     if (status != RK_OK) return status;
     return rk_topic_send(machine, late.topic, late.to, &retraction, NULL);
+}
+
+static struct rk_job_ref ref_of(struct rk_late_job late)
+{
+    return (struct rk_job_ref){.topic = late.topic, .number = late.job->number};
+}
+
+/* Before machine version 16, the record itself expires at that time. */
+static bool is_too_late(const struct rk_machine *machine, const struct rk_job *job)
+{
+    uint64_t age_ms = machine->time_ms - job->ended_ms;
+    return machine->version >= RK_LIFECYCLE_VERSION && age_ms >= RK_LATE_ACK_MS &&
+           age_ms >= job->keep_ms;
 }
 
 static enum rk_status ack_late(struct rk_machine *machine, struct rk_apply *apply,
                                struct rk_late_job late)
 {
     const struct rk_request *request = apply->request;
-    enum rk_status status = retract(machine, apply, late);
+    enum rk_status status = retract(machine, apply, late, false);
     if (status != RK_OK) return status;
     late.topic->acked++;
     if (request->ids.count == 1) status = rk_topic_send_all(machine, late.topic, request);
-    return status == RK_OK ? rk_job_ack(machine, apply, late.job) : status;
+    return status == RK_OK ? rk_job_end(machine, apply, ref_of(late), RK_JOB_DONE) : status;
 }
 
 enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *apply,
@@ -230,7 +249,9 @@ enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *app
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, result->id) != RK_OK) return RK_OK;
     const struct rk_late_job late = rk_job_find_late(machine, &id);
-    if (late.job == NULL || late.is_nacked || id.attempt > late.job->attempts) return RK_OK;
+    if (late.job == NULL || late.is_nacked || id.attempt > late.job->attempts ||
+        is_too_late(machine, late.job))
+        return RK_OK;
     bool is_ack = request->op == RK_OP_QUEUE_ACK && !request->if_in_flight;
     bool is_open = id.attempt == late.job->attempts && late.job->state == RK_JOB_DEAD;
     result->status = is_ack && is_open ? RK_OK : RK_ESTALE;
@@ -249,8 +270,44 @@ enum rk_status rk_letter_delete(struct rk_machine *machine, struct rk_apply *app
     const struct rk_late_job late = rk_job_find_late(machine, &id);
     if (late.job == NULL || late.job->state != RK_JOB_DEAD) return RK_OK;
     result->status = RK_OK;
-    enum rk_status status = retract(machine, apply, late);
-    return status == RK_OK ? rk_job_retract(machine, apply, late.job) : status;
+    enum rk_status status = retract(machine, apply, late, false);
+    return status == RK_OK ? rk_job_end(machine, apply, ref_of(late), RK_JOB_RETRACTED)
+                           : status;
+}
+
+enum rk_status rk_letter_recall(struct rk_machine *machine, struct rk_apply *apply,
+                                const struct rk_topic *topic,
+                                const struct rk_delivery_id *id)
+{
+    const struct rk_late_job late = rk_job_find_late(machine, id);
+    if (late.job == NULL || late.topic != topic || late.is_nacked ||
+        late.job->state != RK_JOB_DEAD || id->attempt != late.job->attempts)
+        return RK_OK;
+    enum rk_status status = retract(machine, apply, late, true);
+    return status == RK_OK ? rk_job_settle(machine, late) : status;
+}
+
+static struct rk_ref holder_of(const struct rk_machine *machine,
+                               const struct rk_topic *topic, struct rk_slice key)
+{
+    const struct rk_delivery_id id = {
+        .slot = topic->slot,
+        .message = rk_dedup_find(machine, topic, true, key, machine->time_ms)};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : (struct rk_ref){0};
+}
+
+struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                             struct rk_slice id)
+{
+    struct rk_delivery_id parsed;
+    char text[RK_DELIVERY_ID_SIZE];
+    uint8_t key[1 + RK_DELIVERY_ID_SIZE];
+    if (topic == NULL || rk_delivery_id_parse(&parsed, id) != RK_OK)
+        return (struct rk_ref){0};
+    parsed.attempt = 0;
+    id = rk_slice_of(text, rk_delivery_id_print(text, &parsed));
+    return holder_of(machine, topic, hidden_key(key, id));
 }
 
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
@@ -262,13 +319,14 @@ enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *ap
     *is_void = key.size != 0;
     if (returned.size != 0) return rk_job_returned(machine, returned, is_void);
     if (key.size == 0 || key.size > RK_NAME_MAX) return RK_OK;
-    const struct rk_delivery_id id = {
-        .slot = topic->slot,
-        .message = rk_dedup_find(machine, topic, true, key, apply->now)};
-    const struct rk_ref ref = rk_message_find(machine, &id);
-    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic
-               ? rk_ref_remove(machine, apply, ref)
-               : RK_OK;
+    const struct rk_ref ref = holder_of(machine, topic, key);
+    if (!rk_ref_exists(ref)) return RK_OK;
+    if (!rk_is_recall(in)) return rk_ref_remove(machine, apply, ref);
+    /* As in a redrive, a message in flight stays. This entry cannot wait for a page. */
+    if (ref.hot == NULL || ref.hot->state == RK_MESSAGE_IN_FLIGHT ||
+        ref.hot->source_size == 0)
+        return RK_OK;
+    return rk_letter_send(machine, apply, ref.hot, topic, rk_message_source(ref.hot));
 }
 
 /* --- returning */

@@ -24,6 +24,16 @@ RK_MUST_CHECK enum rk_status rk_letter_settle(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_letter_delete(struct rk_machine *machine,
                                               struct rk_apply *apply,
                                               struct rk_result *result);
+/* Has the dead letter redriven, if the timeout of this delivery from `topic` sent it to a
+ * dead_topic. */
+RK_MUST_CHECK enum rk_status rk_letter_recall(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              const struct rk_topic *topic,
+                                              const struct rk_delivery_id *id);
+/* The dead letter of the job with that ID, if it is in this dead_topic, which may be NULL.
+ */
+struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                             struct rk_slice id);
 /* Acts on the hidden header of an outbox entry that arrives in a touched topic. *is_void:
  * there is nothing to store. */
 RK_MUST_CHECK enum rk_status

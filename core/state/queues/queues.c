@@ -1,5 +1,6 @@
 #include "state/queues/queues.h"
 
+#include "api/table.h"
 #include "base/alloc.h"
 #include "base/blob.h"
 #include "base/slot.h"
@@ -85,7 +86,8 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, topic->failed);
     rk_buf_varint(out, topic->expired);
     uint64_t keep_ms = topic->settings.keep_ms;
-    bool has_more = topic->dropped != 0 || topic->outbox != NULL;
+    uint64_t jitter_ms = topic->settings.retry_jitter_ms;
+    bool has_more = topic->dropped != 0 || topic->outbox != NULL || jitter_ms != 0;
     if (topic->mark != 0 || keep_ms != 0 || has_more) rk_buf_varint(out, topic->mark);
     if (keep_ms != 0 || has_more) rk_buf_varint(out, keep_ms);
     if (!has_more) return;
@@ -94,6 +96,7 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
                 topic->outbox != NULL ? topic->outbox->name_node.name : RK_SLICE_EMPTY);
     if (topic->outbox != NULL && topic->outbox->retained_seq != 0)
         rk_buf_varint(out, topic->outbox->retained_seq);
+    if (jitter_ms != 0) rk_buf_varint(out, jitter_ms); /* an outbox has no settings */
 }
 
 static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -115,12 +118,16 @@ static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader
     struct rk_slice to = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     bool has_retained = to.size != 0 && rk_reader_left(body) != 0; /* since version 15 */
     uint64_t retained_seq = has_retained ? rk_read_varint(body) : 0;
+    bool has_jitter = to.size == 0 && rk_reader_left(body) != 0; /* since version 16 */
+    settings.retry_jitter_ms = has_jitter ? rk_read_varint(body) : 0;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
     if (name.size == 0 || name.size > RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size ||
         is_paused > 1 || counts[1] > counts[0] || has_mark != (mark != 0 || has_keep) ||
         has_keep != (settings.keep_ms != 0 || has_more) ||
-        has_more != (dropped != 0 || to.size != 0) || has_retained != (retained_seq != 0))
+        has_more != (dropped != 0 || to.size != 0 || has_jitter) ||
+        has_jitter != (settings.retry_jitter_ms != 0) ||
+        settings.retry_jitter_ms > RK_DAY_MS || has_retained != (retained_seq != 0))
         return RK_EPROTO;
     struct rk_topic *topic;
     status = to.size != 0 ? rk_outbox_queue_enter(&topic, machine,
@@ -331,7 +338,10 @@ static enum rk_status attach_restored(struct rk_machine *machine,
     struct rk_object *object = rk_object_find(machine, RK_OBJECT_TOPIC, message->topic_id);
     if (object == NULL) return RK_EPROTO;
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
-    if (message->order > topic->order || message->requeue_order > topic->order ||
+    bool is_snoozed =
+        message->requeue_order == RK_ORDER_SNOOZED && message->state == RK_MESSAGE_DELAYED;
+    if (message->order > topic->order ||
+        (message->requeue_order > topic->order && !is_snoozed) ||
         (message->encoding == RK_MESSAGE_ENTRY) != (topic->outbox != NULL))
         return RK_EPROTO;
     if (rk_topic_hot_after(topic, message->order - 1) != NULL) return RK_EPROTO;
@@ -397,6 +407,6 @@ const struct rk_object_class rk_queue_classes[] = {
     {RK_OBJECT_MESSAGE, "message", rk_message_encode_record, message_restore,
      .due = rk_message_due, .free = rk_message_free, .restored = messages_restored,
      .payload = message_payload, .redeliver = rk_message_redeliver,
-     .relocate = rk_message_relocate},
+     .collect = rk_message_collect, .relocate = rk_message_relocate},
     {0},
 };

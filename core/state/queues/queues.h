@@ -34,6 +34,9 @@ enum {
     RK_DEDUP_BYTES = 224,
 };
 
+/* The requeue_order of a snoozed message, which gets its position when it becomes ready. */
+#define RK_ORDER_SNOOZED UINT64_MAX
+
 enum rk_message_state { /* stand in records */
                         RK_MESSAGE_READY = 0,
                         RK_MESSAGE_DELAYED = 1,
@@ -138,7 +141,8 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint64_t topic_id;
     uint64_t order; /* in publish order within the topic */
     /* A grouped message that a consume with group_batch delivered is ready again at this
-     * position, behind the groups that were waiting then. 0: at `order`. */
+     * position, behind the groups that were waiting then. A snooze sets it too. 0: at
+     * `order`. */
     uint64_t requeue_order;
     uint64_t published_ms;
     uint64_t first_delivered_ms; /* by a consume with `details`; 0: not yet */
@@ -370,7 +374,7 @@ RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,
 RK_MUST_CHECK enum rk_status rk_message_discard(struct rk_machine *machine,
                                                 struct rk_apply *apply,
                                                 struct rk_message *message);
-/* Ends its job, too. RK_ENOMEM. */
+/* Also ends its job as removed. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_remove(struct rk_machine *machine,
                                                struct rk_apply *apply,
                                                struct rk_message *message);
@@ -534,6 +538,12 @@ RK_MUST_CHECK enum rk_status rk_message_retire(struct rk_machine *machine,
                                                struct rk_message *message);
 enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_object *object);
+
+/* --- lifecycle/unreceived.c */
+
+/* The hook `collect` of messages. */
+enum rk_status rk_message_collect(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_slice delivery);
 
 /* --- queues_admin.c */
 

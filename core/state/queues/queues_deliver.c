@@ -1,11 +1,12 @@
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "api/delivery_id.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
-#include "state/queues/jobs.h"
 #include "state/queues/letters.h"
+#include "state/queues/lifecycle/ending.h"
 
 /* What a delivery id names now, or why it names nothing. */
 struct named {
@@ -166,6 +167,7 @@ static enum rk_status add_delivery(struct rk_machine *machine, struct rk_apply *
 {
     struct rk_delivery_out *out = &apply->reply->messages[apply->reply->message_count++];
     enum rk_status status = rk_message_show(machine, message, true, apply->arena, out);
+    if (apply->request->report_failures) out->failures = message->failures;
     if (!apply->request->details) return status;
     out->published_at = rk_calendar_timestamp(machine, message->published_ms);
     out->first_delivered_at = rk_calendar_timestamp(machine, message->first_delivered_ms);
@@ -278,6 +280,15 @@ static uint64_t backoff_ms(const struct rk_message *message)
     return delay_ms < settings->retry_max_ms ? delay_ms : settings->retry_max_ms;
 }
 
+/* Every node computes the same value. */
+static uint64_t jitter_ms(const struct rk_message *message)
+{
+    uint8_t seed[8];
+    rk_put_u64(seed, message->object.id);
+    return rk_hash_seeded(rk_slice_of(seed, sizeof(seed)), message->attempt) %
+           (message->topic->settings.retry_jitter_ms + 1);
+}
+
 static void count_failure(struct rk_message *message)
 {
     if (message->failures != UINT32_MAX) message->failures++;
@@ -301,11 +312,11 @@ static enum rk_status ack_one(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_message *message)
 {
     message->topic->acked++;
-    enum rk_status status = rk_job_done(machine, apply, message);
+    enum rk_status status = rk_job_end(machine, apply, rk_job_of(message), RK_JOB_DONE);
     if (status == RK_OK && apply->request->message_count != 0 &&
         apply->request->ids.count == 1)
         status = rk_topic_send_all(machine, message->topic, apply->request);
-    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
+    return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
 static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *apply,
@@ -323,8 +334,9 @@ static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *appl
     bool is_bury = apply->request->dead && !message->topic->is_dead;
     if (is_bury || rk_message_is_exhausted(message))
         return rk_letter_bury(machine, apply, message);
-    uint64_t delay_ms =
-        RK_HAS(apply->request, DELAY_MS) ? apply->request->delay_ms : backoff_ms(message);
+    uint64_t delay_ms = RK_HAS(apply->request, DELAY_MS)
+                            ? apply->request->delay_ms
+                            : backoff_ms(message) + jitter_ms(message);
     return requeue(machine, apply, message, delay_ms);
 }
 
@@ -358,6 +370,16 @@ static enum rk_status return_one(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_message *message)
 {
     bool may_delay = machine->version >= RK_WORKERS_VERSION;
+    if (apply->request->snooze &&
+        (message->state == RK_MESSAGE_IN_FLIGHT || apply->request->delay_ms != 0)) {
+        /* The position of a ready message must not change. */
+        enum rk_status status = message->state == RK_MESSAGE_READY
+                                    ? rk_message_move(apply, message, RK_MESSAGE_DELAYED)
+                                    : RK_OK;
+        if (status != RK_OK) return status;
+        message->requeue_order = RK_ORDER_SNOOZED;
+        message->timeouts = 0;
+    }
     return give_back(machine, apply, message, may_delay ? apply->request->delay_ms : 0);
 }
 

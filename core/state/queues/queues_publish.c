@@ -2,15 +2,20 @@
 #include "state/queues/queues.h"
 
 #include "state/outbox/outboxes.h"
+#include "state/queues/jobs.h"
 #include "state/queues/letters.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 /* A topic that messages are published to. */
 struct target {
     struct rk_topic *topic;
     struct rk_source *source; /* or NULL */
     bool is_fanout;
-    uint64_t allowed_count; /* of new messages that a delivery may still store */
-    uint8_t *duplicates;    /* the `value` of its response, or NULL */
+    uint64_t allowed_count;          /* of new messages that a delivery may still store */
+    uint8_t *duplicates;             /* the `value` of its response, or NULL */
+    struct rk_job_identity identity; /* of the current message, if it is a returning job */
 };
 
 struct load {
@@ -20,8 +25,12 @@ struct load {
 static struct target target_of(const struct rk_machine *machine, struct rk_slice name)
 {
     struct rk_source *source = rk_source_find(machine, name);
-    return (struct target){rk_topic_find(machine, name), source,
-                           source != NULL && source->routes.count != 0, UINT64_MAX, NULL};
+    return (struct target){rk_topic_find(machine, name),
+                           source,
+                           source != NULL && source->routes.count != 0,
+                           UINT64_MAX,
+                           NULL,
+                           {0}};
 }
 
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
@@ -71,9 +80,11 @@ static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
 }
 
 static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply *apply,
-                                    struct rk_topic *topic, const struct rk_message_in *in,
-                                    struct rk_message **out)
+                                    const struct target *target,
+                                    const struct rk_message_in *in, struct rk_message **out)
 {
+    struct rk_topic *topic = target->topic;
+    const struct rk_job_identity *identity = &target->identity;
     struct rk_buf *headers = &machine->scratch;
     rk_buf_reset(headers);
     rk_headers_encode(headers, in->headers);
@@ -81,7 +92,9 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
     uint64_t ttl_ms = in->ttl_ms != 0 ? in->ttl_ms : topic->settings.ttl_ms;
     const struct rk_message fields = {
         .order = ++topic->order,
-        .published_ms = apply->now,
+        .published_ms = identity->published_ms != 0 ? identity->published_ms : apply->now,
+        .attempt = identity->attempts,
+        .is_settled = identity->number != 0,
         .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
         .priority = in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1,
         .encoding = in->data.encoding,
@@ -93,7 +106,8 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
         .tenant = in->tenant,
         .source = in->origin.is_dead_letter ? in->origin.source : RK_SLICE_EMPTY,
     };
-    enum rk_status status = rk_message_enter(out, machine, &fields, &parts, 0);
+    enum rk_status status =
+        rk_message_enter(out, machine, &fields, &parts, identity->number);
     if (status != RK_OK) return status;
     start_timer(machine, apply, in, *out);
     return rk_message_attach(machine, apply, *out, topic);
@@ -111,7 +125,7 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
                                  : RK_OK;
     }
     struct rk_message *message;
-    enum rk_status status = message_enter(machine, apply, target->topic, in, &message);
+    enum rk_status status = message_enter(machine, apply, target, in, &message);
     if (status != RK_OK) return status;
     *number = message->object.id;
     if (in->unique_scope == RK_UNIQUE_NONE) return RK_OK;
@@ -190,16 +204,24 @@ static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *a
     struct rk_topic *topic = target->topic;
     struct rk_slice *ids =
         rk_arena_calloc(apply->arena, request->message_count, sizeof(*ids));
-    if (ids == NULL) return RK_ENOMEM;
+    struct rk_result *results =
+        request->report_duplicates
+            ? rk_arena_calloc(apply->arena, request->message_count, sizeof(*results))
+            : NULL;
+    if (ids == NULL || (results == NULL && request->report_duplicates)) return RK_ENOMEM;
     enum rk_status status = rk_object_touch(machine, &topic->object);
     for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
-        uint64_t number = 0;
+        uint64_t number = 0, published = topic->published;
         status = publish_one(machine, apply, target, &request->messages[i], &number);
         if (status != RK_OK) break;
         ids[i] = rk_message_id_text(machine, topic, number, 0, apply->arena);
         if (ids[i].size == 0) status = RK_ENOMEM;
+        if (results != NULL)
+            results[i] =
+                (struct rk_result){.id = ids[i], .deleted = topic->published == published};
     }
     if (status != RK_OK) return status;
+    if (results != NULL) rk_reply_duplicates(apply->reply, request, results);
     apply->reply->ok = true;
     apply->reply->is_bulk = request->is_bulk;
     apply->reply->id = ids[0];
@@ -279,6 +301,26 @@ static struct rk_message_in as_returned(const struct rk_machine *machine,
     return in;
 }
 
+/* Gives the result of as_returned the identity of the job with that ID. */
+static enum rk_status resume(struct rk_machine *machine, struct rk_apply *apply,
+                             struct target *target, struct rk_message_in *in,
+                             struct rk_slice id)
+{
+    enum { DIGITS_SIZE = 12 };
+    enum rk_status status = rk_job_resume(&target->identity, machine,
+                                          target->is_fanout ? NULL : target->topic, id);
+    if (status != RK_OK || target->identity.number == 0) return status;
+    uint32_t count = in->headers.count;
+    struct rk_header *items = rk_arena_calloc(apply->arena, count + 1, sizeof(*items));
+    char *digits = rk_arena_alloc(apply->arena, DIGITS_SIZE);
+    if (items == NULL || digits == NULL) return RK_ENOMEM;
+    memcpy(items, in->headers.items, count * sizeof(*items));
+    (void)snprintf(digits, DIGITS_SIZE, "%" PRIu32, target->identity.attempts);
+    items[count] = (struct rk_header){RK_HEADER_ATTEMPTS, rk_slice_of_string(digits)};
+    in->headers = (struct rk_headers){items, count + 1};
+    return RK_OK;
+}
+
 /* RK_EBUSY: the topic is full. A repeated delivery does not create the topic again. */
 static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct target *target, const struct rk_message_in *in,
@@ -295,7 +337,8 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     if (is_void && watermark != NULL) watermark->seq = in->origin.seq;
     if (status != RK_OK || is_void) return status;
     struct rk_message_in returned;
-    if (rk_headers_last(in->headers, RK_HEADER_RETURN).size != 0) {
+    const struct rk_slice job_id = rk_headers_last(in->headers, RK_HEADER_RETURN);
+    if (job_id.size != 0) {
         returned = as_returned(machine, target, *in);
         in = &returned;
     }
@@ -315,6 +358,9 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     if (machine->version >= RK_WORKERS_VERSION && in->unique_scope != RK_UNIQUE_NONE &&
         repeated(machine, target, in, apply->now) != 0)
         status = report_duplicate(apply, target);
+    target->identity = (struct rk_job_identity){0};
+    if (status == RK_OK && job_id.size != 0)
+        status = resume(machine, apply, target, &returned, job_id);
     uint64_t number;
     return status == RK_OK ? publish_one(machine, apply, target, in, &number) : status;
 }

@@ -34,6 +34,16 @@ static struct rk_slice state_text(const struct rk_message *message)
     return message->topic->is_dead ? RK_SLICE_LITERAL("dead") : RK_SLICE_LITERAL("ready");
 }
 
+/* Whether its current or next delivery is marked `alone`. */
+static bool is_suspect(const struct rk_message *message)
+{
+    uint64_t max = message->topic->settings.deliveries_max;
+    uint64_t delivery =
+        (uint64_t)message->deliveries + (message->state != RK_MESSAGE_IN_FLIGHT);
+    return message->timeouts >= RK_TIMEOUTS_ALONE ||
+           (message->timeouts != 0 && max != 0 && delivery >= max);
+}
+
 enum rk_status rk_message_show(const struct rk_machine *machine,
                                const struct rk_message *message, bool is_delivery,
                                struct rk_arena *arena, struct rk_delivery_out *out)
@@ -52,15 +62,14 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
     if (is_delivery && message->timeouts != 0) {
         /* After one timeout, the last attempt must not depend on other jobs either. */
         out->last_attempt = rk_message_is_exhausted(message);
-        out->alone = message->timeouts >= RK_TIMEOUTS_ALONE || out->last_attempt;
+        out->alone = is_suspect(message);
     }
     out->id = is_delivery ? rk_message_id_text(machine, topic, message->object.id,
                                                message->attempt, arena)
                           : out->message_id;
     if (out->id.size == 0 || out->message_id.size == 0) return RK_ENOMEM;
     enum rk_status status = rk_message_headers(&out->headers, message, arena);
-    struct rk_slice letter = rk_headers_take(&out->headers, RK_HEADER_LETTER);
-    if (!is_delivery) out->failed_at = rk_letter_parse(letter).failed_at;
+    rk_line_reveal(out, is_delivery);
     return status;
 }
 
@@ -85,11 +94,16 @@ struct rk_ref rk_message_in(const struct rk_machine *machine, const struct rk_to
 
 /* Adds a line to the reply. */
 static enum rk_status peek_line(const struct rk_machine *machine,
+                                const struct rk_request *request,
                                 const struct rk_message *message, struct rk_arena *arena,
                                 struct rk_reply *reply)
 {
     struct rk_delivery_out *line = &reply->messages[reply->message_count++];
     enum rk_status status = rk_message_show(machine, message, false, arena, line);
+    if (request->report_failures) {
+        line->failures = message->failures;
+        line->alone = is_suspect(message);
+    }
     /* An older node that forwarded the request could not decode the times. */
     if (machine->version < 8) return status;
     line->published_at = rk_calendar_timestamp(machine, message->published_ms);
@@ -101,16 +115,17 @@ static enum rk_status peek_line(const struct rk_machine *machine,
 }
 
 static enum rk_status peek_one(const struct rk_machine *machine,
-                               const struct rk_topic *topic, struct rk_slice text,
-                               struct rk_arena *arena, struct rk_reply *reply)
+                               const struct rk_topic *topic,
+                               const struct rk_request *request, struct rk_arena *arena,
+                               struct rk_reply *reply)
 {
-    const struct rk_ref ref = rk_message_in(machine, topic, text);
+    const struct rk_ref ref = rk_message_in(machine, topic, request->id);
     const struct rk_message *message;
     if (!rk_ref_exists(ref)) return rk_refuse(reply, RK_ERROR(NO_MESSAGE));
     reply->messages = rk_arena_calloc(arena, 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
     enum rk_status status = rk_ref_view(&message, machine, ref, arena);
-    return status == RK_OK ? peek_line(machine, message, arena, reply) : status;
+    return status == RK_OK ? peek_line(machine, request, message, arena, reply) : status;
 }
 
 static enum rk_message_state state_of(enum rk_state_filter filter)
@@ -126,7 +141,8 @@ struct peek_load {
 };
 
 /* RK_ELIMIT: the response is full. */
-static enum rk_status peek_add(const struct rk_machine *machine, struct peek_load *load,
+static enum rk_status peek_add(const struct rk_machine *machine,
+                               const struct rk_request *request, struct peek_load *load,
                                struct rk_ref ref, struct rk_arena *arena,
                                struct rk_reply *reply)
 {
@@ -139,7 +155,7 @@ static enum rk_status peek_add(const struct rk_machine *machine, struct peek_loa
     if (reply->message_count != 0 &&
         (load->bytes > RK_CONSUME_BYTES_MAX || load->cost > RK_CONSUME_COST_MAX))
         return RK_ELIMIT;
-    return peek_line(machine, message, arena, reply);
+    return peek_line(machine, request, message, arena, reply);
 }
 
 /* In publish order, from the message after `after`. */
@@ -166,9 +182,10 @@ static enum rk_status peek_page(const struct rk_machine *machine,
          rk_ref_exists(rk_walk_next(&walk)) && reply->message_count < limit &&
          looks < PEEK_LOOKS_MAX && (looks == 0 || walk.probes < PEEK_PROBES_MAX);
          looks++) {
-        enum rk_status status = !is_filtered || rk_ref_state(walk.at) == state
-                                    ? peek_add(machine, &load, walk.at, arena, reply)
-                                    : RK_OK;
+        enum rk_status status =
+            !is_filtered || rk_ref_state(walk.at) == state
+                ? peek_add(machine, request, &load, walk.at, arena, reply)
+                : RK_OK;
         if (status == RK_ELIMIT || (status == RK_PAGE_LOST && reply->message_count != 0))
             break;
         if (status != RK_OK) return status;
@@ -188,7 +205,7 @@ enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request
     if (topic == NULL) return rk_topic_refuse_unknown(reply);
     if (request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
     if (topic == NULL) return RK_OK;
-    if (request->id.size != 0) return peek_one(machine, topic, request->id, arena, reply);
+    if (request->id.size != 0) return peek_one(machine, topic, request, arena, reply);
     return peek_page(machine, topic, request, arena, reply);
 }
 
@@ -308,6 +325,7 @@ enum rk_status rk_message_redeliver(const struct rk_machine *machine,
     line->published_at = stored.published_at;
     line->first_delivered_at = stored.first_delivered_at;
     line->deliveries = stored.deliveries;
+    line->failures = stored.failures;
     return status;
 }
 

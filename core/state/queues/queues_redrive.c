@@ -1,6 +1,7 @@
 /* queue.redrive: dead letters return to their topic, or move to another one. */
 #include "state/queues/cold.h"
 
+#include "api/rights.h"
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/letters.h"
@@ -67,12 +68,14 @@ static struct rk_slice destination_of(const struct redrive *redrive,
     return rk_topic_base(request->topic);
 }
 
-/* Moves and counts a message, unless it is in flight. RK_EBUSY: its destination is full. */
+/* Moves and counts a message, unless it is in flight. RK_EBUSY: its destination is full.
+ * RK_EDENIED: the caller may not write there. */
 static enum rk_status move(const struct redrive *redrive, struct rk_message *message)
 {
     struct rk_machine *machine = redrive->machine;
     if (message->state == RK_MESSAGE_IN_FLIGHT) return RK_OK;
     struct rk_slice name = destination_of(redrive, message);
+    if (!rk_scope_has_topic(redrive->apply->request->rules, name)) return RK_EDENIED;
     enum rk_status status;
     if (!has_arrived(redrive, message) && is_direct(redrive, name)) {
         struct rk_topic *to = rk_topic_find(machine, name);
@@ -150,6 +153,8 @@ static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice 
     struct rk_ref ref = rk_message_in(machine, redrive->dead, id);
     bool is_dead = rk_ref_exists(ref);
     if (!is_dead) ref = rk_message_in(machine, redrive->base, id);
+    if (!rk_ref_exists(ref) && machine->version >= RK_LIFECYCLE_VERSION)
+        ref = rk_letter_find(machine, redrive->base, id);
     if (!rk_ref_exists(ref)) return RK_OK;
     struct rk_message *message;
     enum rk_status status = thaw(&message, redrive, ref);
@@ -209,6 +214,9 @@ enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *app
     }
     redrive.base = rk_topic_find(machine, base);
     enum rk_status status = move_all(&redrive);
+    if (status == RK_EDENIED)
+        return apply->reply->count == 0 ? rk_refuse(apply->reply, RK_ERROR(REDRIVE_SOURCE))
+                                        : RK_OK;
     if (status != RK_PAGE_LOST) return status;
     if (apply->reply->count == 0) return rk_refuse_lost(apply->reply);
     apply->reply->more = true; /* the next step reports the loss */

@@ -4,7 +4,7 @@
 #include "state/kernel/meter.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
-#include "state/queues/jobs.h"
+#include "state/queues/lifecycle/ending.h"
 #include "state/queues/outbox_queue.h"
 
 struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice name)
@@ -331,7 +331,7 @@ enum rk_status rk_message_discard(struct rk_machine *machine, struct rk_apply *a
 enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_message *message)
 {
-    enum rk_status status = rk_job_message_gone(machine, apply, message->object.id);
+    enum rk_status status = rk_job_end(machine, apply, rk_job_of(message), RK_JOB_REMOVED);
     return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
@@ -342,6 +342,8 @@ enum rk_status rk_message_make_ready(struct rk_machine *machine, struct rk_apply
         rk_timer_start_at(machine, &message->object, message->expires_at);
     else
         rk_timer_stop(machine, &message->object);
+    if (message->requeue_order == RK_ORDER_SNOOZED)
+        message->requeue_order = ++message->topic->order;
     return rk_message_move(apply, message, RK_MESSAGE_READY);
 }
 

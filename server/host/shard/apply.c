@@ -126,10 +126,16 @@ static enum rk_status apply_membership(struct rk_group *group,
     return RK_OK;
 }
 
+static void on_job_ended(void *context, const struct rk_delivery_id *id)
+{
+    const struct rk_host_io *io = &((const struct rk_group *)context)->loop->io;
+    if (io->job_ended != NULL) io->job_ended(io->context, id);
+}
+
 static enum rk_status run_machine(struct rk_group *group, const struct rk_raft_entry *entry)
 {
     const struct rk_machine_output output = {group, rk_group_on_reply, rk_group_on_pending,
-                                             rk_group_on_event};
+                                             rk_group_on_event, on_job_ended};
     uint64_t suspended = rk_machine_suspended(group->machine);
     if (suspended != 0) {
         RK_ASSERT(suspended == entry->index);

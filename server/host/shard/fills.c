@@ -16,6 +16,7 @@ struct rk_fill {
     struct rk_list waiting;    /* struct rk_call, first come first */
     uint64_t until_ms;         /* boot time; then it is the next one's turn */
     uint64_t index;            /* of the token */
+    uint64_t issued_ms;        /* boot time of the token */
     size_t cache_size;
     size_t name_size;
     uint8_t name[]; /* cache, NUL, key */
@@ -89,6 +90,7 @@ static struct rk_fill *fill_new(struct rk_group *group, struct rk_slice cache,
     fill->cache_size = cache.size;
     fill->node.key = rk_slice_of(fill->name, name.size);
     fill->until_ms = until_ms;
+    fill->issued_ms = rk_loop_now(group->loop);
     fill->index = rk_machine_index(group->machine);
     rk_list_init(&fill->changed);
     rk_list_init(&fill->waiting);
@@ -158,6 +160,21 @@ static void fill_end(struct rk_group *group, struct rk_fill *fill)
     go_on(group);
 }
 
+/* Gives the next token to a request that has waited long enough. The others keep waiting.
+ */
+static bool take_over(struct rk_group *group, struct rk_fill *fill,
+                      const struct rk_request *request)
+{
+    uint64_t now = rk_loop_now(group->loop);
+    if (request->takeover_ms == 0 || now - fill->issued_ms < request->takeover_ms)
+        return false;
+    fill->issued_ms = now;
+    fill->until_ms = now + request->fill_ms;
+    fill->index = rk_machine_index(group->machine);
+    rk_heap_update(&group->fill_ends, &fill->timer);
+    return true;
+}
+
 /* Whoever was to fill the key says that he will not. */
 static void give_back(struct rk_group *group, const struct rk_request *request)
 {
@@ -189,7 +206,12 @@ void rk_call_fill(struct rk_call *call)
     struct rk_fill *fill = fill_find(group, cache, key);
     bool may_fill = need != RK_CACHE_FRESH && request.fill_ms != 0;
     uint64_t now = rk_loop_now(loop);
-    if (may_fill && fill != NULL && need == RK_CACHE_MISSING && call->wait_ms > now) {
+    bool is_awaited = may_fill && fill != NULL && need == RK_CACHE_MISSING;
+    if (is_awaited && take_over(group, fill, &request)) {
+        answer(call, &request, true);
+        return;
+    }
+    if (is_awaited && call->wait_ms > now) {
         struct rk_fill_times times = {call->wait_ms, call->deadline_ms, fill->until_ms};
         if (call->state != RK_CALL_FILLING)
             call->wait_ms = rk_fill_wait_end(&request, times);

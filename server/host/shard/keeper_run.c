@@ -153,7 +153,7 @@ static enum rk_status prepare(struct rk_keeper *keeper, const struct rk_command 
 static enum rk_status apply(struct rk_keeper *keeper)
 {
     struct rk_loop *loop = keeper->loop;
-    const struct rk_machine_output output = {keeper, on_reply, on_pending, NULL};
+    const struct rk_machine_output output = {keeper, on_reply, on_pending, NULL, NULL};
     enum rk_status status = rk_machine_apply(keeper->machine, ++keeper->index,
                                              rk_buf_slice(&loop->scratch), &output);
     if (status == RK_OK) status = rk_buf_check(&keeper->answers);

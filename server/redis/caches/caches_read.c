@@ -219,9 +219,12 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     struct rk_cache_call *call = part->call;
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    char fill[24], most[24], token[24];
+    char fill[48], most[24], token[24];
     uint64_t fill_ms = call->request.is_bulk ? 0 : call->request.fill_ms;
     int size = snprintf(fill, sizeof(fill), "%llu", (unsigned long long)fill_ms);
+    if (call->request.takeover_ms != 0 && !call->has_waited)
+        size += snprintf(fill + size, sizeof(fill) - (size_t)size, " %" PRIu64,
+                         call->request.takeover_ms);
     struct rk_slice args[6] = {rk_slice_of(fill, (size_t)size)};
     size = snprintf(most, sizeof(most), "%" PRIu64, size_max);
     args[1] = rk_slice_of(most, (size_t)size);

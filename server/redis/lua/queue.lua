@@ -56,6 +56,7 @@ local needs_listing = false
 local opened = {}
 local outboxes, fairness, letters -- the modules of queue_outbox, queue_tenants and queue_letters
 local has_worker_forms = ARGV[RK_ARG_PREFIX]:byte(-1) == 119 -- "w": see layout.def
+local has_lifecycle = ARGV[RK_ARG_PREFIX]:find('j', 1, true)
 
 -- --- topics
 
@@ -104,8 +105,9 @@ local function topic_read(base, is_dead)
         topic[name] = is_text and value or value == '0' and 0 or value + 0
     end
     topic.name, topic.is_absent, topic.order = topic.topic, not topic.order, topic.order or 0
-    local summary = call('GET', base .. ':summary') -- see fast/summary.lua
-    if summary then
+    local summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
+    if is_waited then topic.ended_ids = {} end
+    if summary then -- see fast/summary.lua
         topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,
             topic.delivered, topic.acked = struct.unpack('<dddddddd', summary)
     end
@@ -190,6 +192,7 @@ local function finish(answer)
         if next(topic.changed) or topic.wakes or topic.unsaved or topic.is_summary_stale then
             topic_save(topic)
         end
+        if topic.ended_ids and topic.ended_ids[1] then ended_announce(ARGV, topic.ended_ids) end
     end
     return answer
 end
@@ -198,6 +201,7 @@ end
 
 local EPOCH_MS = 1577836800000 -- of the numbers of messages,
 local CLOCK_MIN = 2 ^ 34        -- which are times from here on: others had another engine
+local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 
 local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..

@@ -58,7 +58,10 @@ local function empty(topic)
     local count, base = topic.count, topic.base
     for _, id in ipairs(call('ZRANGE', base .. ':order', 0, PURGED_JOBS_MAX - 1)) do
         local m = message_load(topic, id)
-        if m then job_gone(topic, m, now) end
+        if m then job_end(topic, m, 'removed', now) end
+    end
+    if topic.ended_ids and #topic.ended_ids < count then
+        call('PUBLISH', ARGV[RK_ARG_CHANNEL], '\2' .. topic.name) -- see ended_announce
     end
     local keys = {base, topic.flight}
     for _, part in ipairs({'msg', 'state', 'due', 'order', 'back', 'groups', 'unique', 'since',

@@ -13,6 +13,16 @@ local function not_yet(at)
     return not is_as_told(at) and {RK_NEEDS_HISTORY, now_us, 0}
 end
 
+-- As rk_scope_has_topic: a dead-letter topic belongs to its topic.
+local function is_in_scope(scope, name)
+    local base = name
+    while #base > 5 and base:sub(-5) == '/dead' do base = base:sub(1, -6) end
+    for prefix in scope:gmatch('%Z+') do
+        if base:sub(1, #prefix) == prefix or name == prefix then return true end
+    end
+    return scope == ''
+end
+
 -- --- idempotency records; see records.lua
 
 local records

@@ -12,6 +12,12 @@ local function may_pack(a) return a[RK_ARG_PREFIX]:byte(-2) == 112 end
 local function has_tables(a) return a[RK_ARG_PREFIX]:byte(-3) == 116 end
 local function is_limited(a) return a[RK_ARG_PREFIX]:byte(-4) == 109 end
 
+-- While a topic has the key `:waited`, the nodes hear of each job that ends: the byte 1, and IDs
+-- between spaces. A purge sends the byte 2 and the topic's name instead.
+local function ended_announce(a, ids)
+    call('PUBLISH', a[RK_ARG_CHANNEL], '\1' .. table.concat(ids, ' '))
+end
+
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
 -- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends
 -- with a lead: the ms by which the number was ahead of the clock. With 64 instead of 32, a shorter

@@ -8,15 +8,16 @@
 -- The build defines script(choice, KEYS, ARGV, redis). The choices publish, consume and settle run
 -- the general scripts. Each choice in `fast` returns a fast path for simple messages in a simple
 -- topic. Its arguments are the decoded request, the index of its last argument, the topic's key,
--- its summary, and whether it has waiting consumers. It returns the same response as the general
--- script, whether it has changed the summary, and the `short` of record_store. Or it returns nil
--- without any effect. RK_ONLY lists the arguments that it handles.
+-- its summary, and whether consumers and job waits depend on it. It returns the same response as the
+-- general script, whether it has changed the summary, and the `short` of record_store. Or it returns
+-- nil without any effect. RK_ONLY lists the arguments that it handles.
 -- tests/redis/test_batch_script.py compares the two paths.
 local fast = {publish = 'fast_publish', consume = 'fast_consume', ack = 'fast_ack'}
 
 local function run_fast(a, last, operation)
     local base, client = a[last + RK_KEYS_TOPIC], a[RK_ARG_CLIENT]
-    local found = call('MGET', base .. ':summary', base .. ':client:' .. client, base .. ':awaited')
+    local found = call('MGET', base .. ':summary', base .. ':client:' .. client, base .. ':awaited',
+        base .. ':waited')
     local s = found[1] and {struct.unpack(SUMMARY, found[1])} or summary_make(a, base)
     if not s then return nil end
     if s[RK_SUMMARY_DUE_AT] <= now then s[RK_SUMMARY_DUE_AT] = first_timer(base) end
@@ -26,7 +27,7 @@ local function run_fast(a, last, operation)
     if known then return nil end
     if type(fast[operation]) == 'string' then fast[operation] = script(fast[operation]) end
     local order, count, delivered = s[RK_SUMMARY_ORDER], s[RK_SUMMARY_COUNT], s[RK_SUMMARY_DELIVERED]
-    local response, has_changed, short = fast[operation](a, last, base, s, found[3])
+    local response, has_changed, short = fast[operation](a, last, base, s, found[3], found[4])
     if has_changed then
         summary_save(base, s)
         reserve_follow(a, base, order, count, delivered, s[RK_SUMMARY_ORDER], s[RK_SUMMARY_COUNT],
@@ -53,6 +54,7 @@ local probe = (ARGV[2] or is_limited(first)) and redis.pcall('RPUSHX', KEYS[RK_K
 local is_writable = type(probe) ~= 'table'
 if is_writable then used_share = 0 end
 local server = is_writable and redis or {
+    sha1hex = redis.sha1hex,
     pcall = function(command, ...)
         return command == 'RPUSHX' and probe or redis.pcall(command, ...)
     end,

@@ -35,18 +35,17 @@ local function job_taken(topic, m, consumer)
     job_save(home, m.id, job)
 end
 
--- core/state has the same rule for `alone` in rk_message_show.
 local function delivery_show(topic, m)
     local body = body_load(topic, m)
     local has_times = has_details and m.first_at
     local is_last = m.timeouts and is_worn_out(topic, m)
-    local is_alone = is_last or m.timeouts == 2
-    if not has_times and not is_alone then
+    local is_alone = is_suspect(topic, m)
+    if not has_times and not is_alone and m.failures == 0 then
         return {m.id, m.attempt, m.priority, m.group, body, m.tenant}
     end
     return {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
         has_times and published_before(topic, m) or 0, 0, has_times and m.first_at or 0,
-        has_times and m.deliveries or 0, is_alone and 1 or nil, is_last and 1 or nil}
+        has_times and m.deliveries or 0, is_alone and 1 or 0, is_last and 1 or 0, m.failures}
 end
 
 local function hand_out(topic, m, visibility_ms)
@@ -87,11 +86,21 @@ end
 -- The answer to a retry. core/state has the same rule in rk_message_redeliver.
 local function refill(stored)
     local topic, out = topic_begin(), {}
+    local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
+    local collects = has_lifecycle and not flags:find('k') and ARGV[RK_CONSUME_MAX] ~= '0' and
+        visibility_ms ~= 0 and not topic.is_absent
+    local answer = collects and (topic.dead_topic or '') ~= '' and outboxes().unwatched(topic)
+    if answer then return answer end
     for i, name in ipairs(stored) do
         local id, attempt, home = name, 1, ''
         if type(name) == 'table' then id, attempt, home = unpack(name) end
         local place, m = topic, message_load(topic, id)
         if not m then place, m = find(job_home(topic, {home = home}), id) end
+        if collects and not m then
+            recall(topic, job_home(topic, {home = home}), id, attempt)
+        elseif collects and m.attempt == attempt then
+            collect(topic, place, m, visibility_ms)
+        end
         out[i] = not m and RK_EGONE or (m.state ~= 'F' or m.attempt ~= attempt) and RK_ESTALE or
             delivery_show(place, m)
     end
@@ -125,6 +134,7 @@ local function head_expire(topic, list)
     end
     if count == 0 then return false end
     call('LTRIM', list, count, -1)
+    if topic.ended_ids then ended_announce(ARGV, {unpack(ids, 1, count)}) end
     call('HDEL', topic.base .. ':msg', unpack(ids, 1, count))
     call('ZREM', topic.base .. ':due', unpack(ids, 1, count))
     set(topic, 'stale', math.max(topic.stale - (count - expired), 0))

@@ -103,6 +103,10 @@ local function main()
     local answer = not_ready(topic)
     if answer then return answer end
     local inputs = inputs_read(topic)
+    for _, input in ipairs(inputs) do
+        answer = input.is_marked and letters().is_recall(input) and outboxes().unwatched(topic)
+        if answer then return answer end
+    end
     local allowed = tonumber(ARGV[RK_ENTER_OBJECTS_MAX]) or #inputs
     local fitting = is_full and allowed_when_full(topic, inputs) or #inputs
     -- A full Redis rejects the batch, unless expired messages or duplicates lead it.

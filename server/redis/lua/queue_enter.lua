@@ -37,6 +37,7 @@ local function enter(topic, input)
         failures = 0, cost = input.cost, size = input.size, group = input.group,
         scope = '0', unique = '', home = topic.is_dead and topic.base or '',
     }
+    if input.late then letters().resume(topic, input, m) end
     if input.tenant ~= '' or input.source then
         m.tenant, m.source = input.tenant, input.source or ''
     end
@@ -60,8 +61,10 @@ local function enter(topic, input)
     return m.id
 end
 
+-- Returns the ID, and whether the message is a duplicate.
 local function publish_one(topic, input)
     local id = repeated(topic, input)
+    local is_duplicate = id and true
     if not id and topic.routed then
         topic.routed.enter(input)
         id = id_next(topic)
@@ -74,7 +77,7 @@ local function publish_one(topic, input)
     if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id) then
         window_keep(topic, 'id', input.publish_id, id)
     end
-    return id
+    return id, is_duplicate
 end
 
 -- with_outbox: whether the entries in the topic's outboxes count.

@@ -126,13 +126,28 @@ local function jobs_allowance(home, given, limit)
     return math.max(part * home.jobs_bytes, JOBS_KEPT_MIN)
 end
 
+-- The lines of the `count` jobs that ended first. `:ended` is sorted by expiry, so the long-lived
+-- records of dead letters are a second sequence in it.
+local function jobs_oldest(home, count)
+    local ended = home.base .. ':ended'
+    if not home.is_extended then return call('ZRANGE', ended, 0, count - 1) end
+    local edge = text(now + home.keep_ms)
+    local lines = call('ZRANGEBYSCORE', ended, '-inf', edge, 'LIMIT', 0, count)
+    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '(' .. edge, '+inf', 'LIMIT', 0, count)) do
+        lines[#lines + 1] = line
+    end
+    table.sort(lines)
+    for i = #lines, count + 1, -1 do lines[i] = nil end
+    return lines
+end
+
 -- Evicts `bytes` of the oldest finished jobs, while the topic has more than `kept` bytes of them.
 -- The newest one stays, or with `ended_by` those that ended after that time. True: it stopped early.
 local function jobs_evict(home, bytes, kept, ended_by)
     bytes = math.min(bytes, home.jobs_bytes - kept)
     if bytes <= 0 then return false end
     local ended, count, freed = home.base .. ':ended', 0, 0
-    local lines = call('ZRANGE', ended, 0, math.min(math.ceil(bytes / JOB_BYTES), JOBS_EVICT_MAX))
+    local lines = jobs_oldest(home, math.min(math.ceil(bytes / JOB_BYTES), JOBS_EVICT_MAX) + 1)
     local is_recent = false
     while freed < bytes and count < #lines - (ended_by and 0 or 1) do
         local id, size = lines[count + 1]:match('^%d+ (%S+) (%d+)$')
@@ -143,20 +158,20 @@ local function jobs_evict(home, bytes, kept, ended_by)
         count, freed = count + 1, freed + size
     end
     if count == 0 then return is_recent end
-    call('ZREMRANGEBYRANK', ended, 0, count - 1)
+    call('ZREM', ended, unpack(lines, 1, count))
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - freed, 0))
     return is_recent or count >= JOBS_EVICT_MAX
 end
 
 -- how is done, dead or removed. What is over goes by itself, as do the lines of all when the last
--- is. The record stays for at least least_ms, if given, and can then end again. Returns its TTL.
-local function job_end(home, id, job, how, at, least_ms)
+-- is. The record stays for at least least_ms, if given, and can then end again.
+local function job_close(home, id, job, how, at, least_ms)
     local ended = home.base .. ':ended'
     call('ZREM', home.base .. ':jobs', id)
     local left = at + math.max(tonumber(job.keep_ms or 0), least_ms or 0) - now
     if left <= 0 then
         job_delete(home, id)
-        return 0
+        return
     end
     local bytes = JOB_BYTES
     for _, field in ipairs({'topic', 'consumer', 'tries', 'reason', 'progress', 'result'}) do
@@ -176,15 +191,27 @@ local function job_end(home, id, job, how, at, least_ms)
     call('ZADD', ended, text(now + left), own_line)
     call('PEXPIRE', ended, text(math.max(call('PTTL', ended), keep_ms(left) + 0)))
     while home.jobs_bytes > JOBS_ENDED_MAX do
-        local oldest = call('ZRANGE', ended, 0, 0)[1]
+        local oldest = jobs_oldest(home, 1)[1]
         if not oldest then break end
         job_forget(home, oldest)
     end
-    return left
 end
 
--- The message goes; without an ack before, it was removed.
-local function job_gone(topic, m, at)
-    local job, home = job_of(topic, m)
-    if job then job_end(home, m.id, job, 'removed', at) end
+local function unique_release(topic, m)
+    if m.scope == '0' then return end
+    call('HDEL', (m.home ~= '' and m.home or topic.base) .. ':unique', m.unique)
+    m.scope, m.unique = '0', ''
 end
+
+-- Every job ends here, as in rk_job_end: this updates its record, frees its unique key and reports
+-- the event. The caller then discards or moves the message. `job` is the record if the caller has
+-- loaded it, or false. The other arguments are those of job_close.
+local function job_end(topic, m, how, at, job, least_ms)
+    if job == nil then job = job_of(topic, m) end
+    if job then job_close(job_home(topic, m), m.id, job, how, at, least_ms) end
+    unique_release(topic, m)
+    if topic.ended_ids then table.insert(topic.ended_ids, m.id) end
+end
+
+-- For job_end, in place of a message that is no longer there.
+local function message_absent(home, id) return {id = id, home = home.base, scope = '0'} end

@@ -9,6 +9,7 @@ function letters()
     local ORIGIN, SOURCE_ID = 'rukun-origin', 'rukun-source-id'
     local LETTER, RETRACT, RETURN = '\0letter', '\0retract', '\0return'
     local LATE_ACK_MS, OVERDUE_CHECK_MS, ACKED = 3600000, 60000, '2'
+    local RECALL, ATTEMPTS, DEAD_JOB_MS = '\0recall', '\0attempts', 30 * 86400000
     local REASON_TIMEOUT = 'visibility timeout expired'
 
     local function values_of(body)
@@ -37,28 +38,36 @@ function letters()
             text(m.first_at))
     end
 
-    -- The record has what a late ack or a delete needs. The table `home` leads a returning dead
-    -- letter to the record, if another topic keeps that. False: there is no record.
-    local function job_buried(topic, m, at)
+    -- The least time for which the record of a dead letter stays.
+    local function retention_ms(is_late)
+        return has_lifecycle and DEAD_JOB_MS or is_late and LATE_ACK_MS or 0
+    end
+
+    -- Returns the record with what a late ack, a delete or a return needs, or false. The table `home`
+    -- leads a returning dead letter to the record, if another topic keeps that.
+    local function job_buried(topic, m, body)
         local home, is_late = job_home(topic, m), m.settled ~= 's'
-        local job = job_of(topic, m) or is_late and not is_overdrawn() and job_load(home, m.id)
+        local job = job_of(topic, m) or
+            (is_late or has_lifecycle) and not is_overdrawn() and job_load(home, m.id)
         if not job then return false end
         extend(home)
-        if is_late then
-            if home.jobs == 0 then set(home, 'jobs', 1) end
-            job.topic, job.reason = job.topic or topic.name, REASON_TIMEOUT
-        else
-            job.nacked = '1'
-        end
+        if home.jobs == 0 then set(home, 'jobs', 1) end
+        if not job.topic then job.topic, job.reason = topic.name, values_of(body)[REASON] end
+        if is_late then job.reason = REASON_TIMEOUT else job.nacked = '1' end
         job.attempts, job.source, job.to = text(m.attempt), topic.base, topic.dead_topic
-        local ttl_ms = job_end(home, m.id, job, 'dead', at, is_late and LATE_ACK_MS or 0)
+        if has_lifecycle then
+            job.failures = text(m.failures)
+            job.published = job.published or text(published_ms(home, m))
+        end
         if home ~= topic then
+            local ttl_ms = math.max(tonumber(job.keep_ms or 0), retention_ms(is_late))
             tables().set(ARGV, topic.base, 'home', m.id, home.base, ttl_ms + LATE_ACK_MS)
         end
-        return true
+        return job
     end
 
     local function send_to_dead_topic(topic, m, at, body, headers, note)
+        table.insert(headers, {ATTEMPTS})
         table.insert(headers, {'rukun-source', topic.name})
         table.insert(headers, {SOURCE_ID, m.id})
         if m.first_at then
@@ -67,10 +76,12 @@ function letters()
         headers[#headers + 1] = note
         local copy = copy_of(m, with_headers(body, headers))
         copy.is_dead = true
-        if note and job_buried(topic, m, at) then copy.scope, copy.unique = ACKED, '\0' .. m.id end
+        local job = note and job_buried(topic, m, body)
+        if job then copy.scope, copy.unique = ACKED, '\0' .. m.id end
+        job_end(topic, m, note and 'dead' or 'removed', at, job, job and retention_ms(not job.nacked))
         outboxes().append(topic, copy, {topic.dead_topic}, at)
         outboxes().flush(topic)
-        remove(topic, m, at)
+        discard(topic, m)
     end
 
     -- The TTL of the message is replaced with that of the dead letters, from `at` on.
@@ -80,7 +91,7 @@ function letters()
             topic_create(dead, topic.name .. '/dead')
             needs_listing = true
         end
-        unique_release(topic, m)
+        job_end(topic, m, 'dead', at, false) -- the record lasts as long as the message
         detach(topic, m)
         call('HSET', dead.base .. ':msg', m.id, body)
         call('HDEL', topic.base .. ':msg', m.id)
@@ -126,17 +137,39 @@ function letters()
         local job = job_load(home, id)
         if not job.line or job.state == 'done' or job.retracted then return nil end
         if now >= tonumber(call('ZSCORE', home.base .. ':ended', job.line) or 0) then return nil end
+        local is_recent = now < job.ended + math.max(tonumber(job.keep_ms or 0), LATE_ACK_MS)
         return {id = id, home = home, topic = topic_open(job.source, false), job = job,
-            attempt = job.attempts + 0, is_dead = job.state == 'dead', is_nacked = job.nacked}
+            attempt = job.attempts + 0, is_dead = job.state == 'dead',
+            is_open = is_recent and not job.nacked}
+    end
+
+    local function send_after(late, headers)
+        table.insert(headers, {RETRACT, '\0' .. late.id})
+        local entry = copy_of({priority = 0, group = ''}, with_headers('\3\0', headers))
+        outboxes().append(late.topic, entry, {late.job.to})
     end
 
     -- Sends a retraction after the dead letter, and ends the job again.
     local function retract(late, how)
-        local home, body = late.home, with_headers('\3\0', {{RETRACT, '\0' .. late.id}})
-        outboxes().append(late.topic, copy_of({priority = 0, group = ''}, body), {late.job.to})
-        call('ZREM', home.base .. ':ended', late.job.line)
-        set(home, 'jobs_bytes', math.max(home.jobs_bytes - late.job.line:match('%d+$'), 0))
-        job_end(home, late.id, late.job, how, now, LATE_ACK_MS)
+        send_after(late, {})
+        job_forget(late.home, late.job.line)
+        job_end(late.topic, message_absent(late.home, late.id), how, now, late.job, retention_ms(true))
+    end
+
+    -- Has the dead letter redriven.
+    function letter.recall(late)
+        send_after(late, {{RECALL, '1'}})
+        outboxes().flush(late.topic)
+        late.job.nacked = '1'
+        job_save(late.home, late.id, late.job)
+    end
+
+    function letter.is_recall(input) return values_of(input.body)[RECALL] end
+
+    -- The dead letter with this hidden key, if it is in this dead_topic.
+    function letter.find(topic, key)
+        local id = call('HGET', topic.base .. ':unique', key)
+        return id and message_load(topic, id)
     end
 
     -- The caller flushes the outboxes of late.topic.
@@ -156,15 +189,21 @@ function letters()
     function letter.receive(topic, input)
         local values = values_of(input.body)
         if values[RETRACT] then
-            local id = call('HGET', topic.base .. ':unique', values[RETRACT])
-            local m = id and message_load(topic, id)
-            if m then remove(topic, m) end
+            local m = letter.find(topic, values[RETRACT])
+            if m and not values[RECALL] then
+                remove(topic, m)
+            elseif m and m.state ~= 'F' then
+                letter.send(topic, topic, m, m.source)
+                outboxes().flush(topic)
+            end
             return true
         end
         local id = values[RETURN]
         local home = {base = tables().get(topic.base, 'home', id) or topic.base}
         local job = job_load(home, id)
-        if job.state == 'dead' then
+        if job.state == 'dead' and has_lifecycle and not topic.routed then
+            input.late = letter.find_late(topic_open(home.base, home.base:sub(-5) == ':dead'), id)
+        elseif job.state == 'dead' then
             job.state = 'removed'
             job_save(home, id, job)
         end
@@ -175,17 +214,64 @@ function letters()
 
     -- --- returning
 
+    -- Gives the new message of a returning dead letter the identity of its job.
+    function letter.resume(topic, input, m)
+        local id, home, job = input.late.id, input.late.home, input.late.job
+        m.id, m.number, m.attempt, m.settled = id, id_number(id), input.late.attempt, 's'
+        m.lead = job.published and math.max(m.number + EPOCH_MS - job.published, 0) or 0
+        m.ghost = 'g' -- a ready list may still have a stale entry with this ID
+        if home ~= topic then
+            m.home = home.base
+            call('HSET', home.base .. ':moved', id, topic.base)
+        end
+        input.body = with_headers(input.body, {{ATTEMPTS, job.attempts}})
+        m.cost = cost_of(input, input.body)
+        job_forget(home, job.line)
+        if not job.keep_ms then return end
+        for _, field in ipairs({'state', 'ended', 'line', 'expires_at', 'nacked', 'source', 'to'}) do
+            job[field] = nil
+        end
+        call('ZADD', home.base .. ':jobs', now_text, id)
+        job_save(home, id, job)
+    end
+
     -- The headers that a redrive removes from a dead letter with these values.
     local function obsolete_headers(values)
         local has_timed_out = values[LETTER] and values[REASON] == REASON_TIMEOUT
         return {{LETTER}, has_timed_out and {REASON} or nil}
     end
 
-    -- The body of a dead letter as an ordinary message, and the unique key that it held.
-    function letter.revive(body)
-        if not body:find(LETTER, 1, true) then return body, '' end
-        local values = values_of(body)
-        return with_headers(body, obsolete_headers(values)), kept_key(values)
+    -- Moves a dead letter to the end of a topic in the same slot. key_find is unique_find.
+    function letter.revive(m, from, to, keeps_source, key_find)
+        detach(from, m)
+        local stored, home = body_load(from, m), m.home ~= '' and m.home or strip(from.base)
+        call('HDEL', from.base .. ':msg', m.id)
+        -- The topic that made a message finds it where it is.
+        if home == to.base then
+            call('HDEL', home .. ':moved', m.id)
+            m.home = ''
+        else
+            call('HSET', home .. ':moved', m.id, to.base)
+            m.home = home
+        end
+        if m.tenant and not keeps_source then m.source = '' end
+        local body, key = stored, ''
+        if (m.source or '') == '' and body:find(LETTER, 1, true) then
+            local values = values_of(body)
+            body, key = with_headers(body, obsolete_headers(values)), kept_key(values)
+        end
+        if key ~= '' and m.home == '' and m.scope == '0' and to.base == strip(from.base) and
+            not key_find(to, key) then
+            m.scope, m.unique = ACKED, key
+            call('HSET', to.base .. ':unique', key, m.id)
+        end
+        call('HSET', to.base .. ':msg', m.id, body)
+        if m.tenant or body ~= stored then m.cost = cost_of(m, body) end
+        add(to, 'order', 1)
+        m.order, m.requeue_order, m.state, m.settled = to.order, nil, 'R', 's'
+        m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0
+        if m.expires_at ~= 0 then timer_set(to, m, m.expires_at) end
+        attach(to, m, true)
     end
 
     -- Moves a message of `from` to an outbox of `topic`. The caller flushes that.
@@ -193,6 +279,7 @@ function letters()
         local body = body_load(from, m)
         local values = values_of(body)
         local headers, returns = obsolete_headers(values), values[LETTER] and to == m.source
+        table.insert(headers, {ATTEMPTS})
         if (m.source or '') ~= '' then table.insert(headers, {ORIGIN}) end
         if returns then table.insert(headers, {RETURN, values[SOURCE_ID]}) end
         local copy = copy_of(m, with_headers(body, headers))

@@ -68,19 +68,17 @@ local function move(topic, m, state)
     message_save(topic, m)
 end
 
-local function unique_release(topic, m)
-    if m.scope == '0' then return end
-    call('HDEL', (m.home ~= '' and m.home or topic.base) .. ':unique', m.unique)
-    m.scope, m.unique = '0', ''
+-- Deletes the message of a job that has ended.
+local function discard(topic, m)
+    detach(topic, m)
+    call('HDEL', topic.base .. ':msg', m.id)
+    if m.home ~= '' then call('HDEL', m.home .. ':moved', m.id) end
 end
 
 -- at: when, if that was not now.
 local function remove(topic, m, at)
-    job_gone(topic, m, at or now)
-    unique_release(topic, m)
-    detach(topic, m)
-    call('HDEL', topic.base .. ':msg', m.id)
-    if m.home ~= '' then call('HDEL', m.home .. ':moved', m.id) end
+    job_end(topic, m, 'removed', at or now)
+    discard(topic, m)
 end
 
 -- at: when, if that is not now. Its life may have ended while somebody had it.
@@ -89,6 +87,10 @@ local function make_ready(topic, m, at)
         timer_set(topic, m, math.max(m.expires_at, at or now))
     else
         timer_stop(topic, m)
+    end
+    if m.requeue_order == SNOOZED then
+        add(topic, 'order', 1)
+        m.requeue_order = topic.order
     end
     move(topic, m, 'R')
 end
@@ -122,6 +124,12 @@ local function is_worn_out(topic, m)
         m.deliveries >= topic.deliveries_max
 end
 
+-- Whether its current or next delivery is marked `alone`. core/state has the same function.
+local function is_suspect(topic, m)
+    return m.timeouts == 2 or m.timeouts and topic.deliveries_max ~= 0 and
+        m.deliveries + (m.state == 'F' and 0 or 1) >= topic.deliveries_max
+end
+
 local function count_failure(topic, m)
     m.failures = m.failures + 1
     add(topic, 'failed', 1)
@@ -132,14 +140,6 @@ local function time_out(topic, m, at)
     if has_worker_forms then m.timeouts = m.timeouts and 2 or 1 end
     job_failed(topic, m, at, 'timed_out', '')
     if is_worn_out(topic, m) then letters().time_out(topic, m, at) else make_ready(topic, m, at) end
-end
-
-local function backoff_ms(topic, m)
-    local delay, i = topic.retry_ms, 1
-    while i < m.failures and delay < topic.retry_max_ms and delay > 0 do
-        delay, i = delay * 2, i + 1
-    end
-    return math.min(delay, topic.retry_max_ms)
 end
 
 -- The visibility timeout of a delivery starts. One that starts in a grace period needs no grace.

@@ -1,4 +1,5 @@
--- queue.publish: all messages or none.
+-- queue.publish: all messages or none. The response has their IDs, and then the index of each
+-- duplicate.
 local function publish(topic)
     local fence_name = ARGV[RK_ENTER_HAS_FENCE_NAME] == '1' and ARGV[RK_ENTER_FENCE_NAME]
     local fence = tonumber(ARGV[RK_ENTER_FENCE])
@@ -21,8 +22,12 @@ local function publish(topic)
     local refusal = no_room(topic, inputs, topic.is_extended)
     if refusal then return refusal end
     prepare(topic)
-    local ids = {}
-    for i, input in ipairs(inputs) do ids[i] = publish_one(topic, input) end
+    local out, size = {}, #inputs
+    for i, input in ipairs(inputs) do
+        local id, is_duplicate = publish_one(topic, input)
+        out[i] = id
+        if is_duplicate and has_lifecycle then out[size + 1], size = i - 1, size + 1 end
+    end
     if topic.routed then outboxes().flush(topic) end
     if fence then
         local ttl_ms = ARGV[RK_ENTER_FENCE_MS]
@@ -33,7 +38,7 @@ local function publish(topic)
             call('SET', topic.base .. ':fence', value, 'PX', keep_ms(ttl_ms))
         end
     end
-    return answer_of(unpack(ids))
+    return answer_of(unpack(out, 1, size))
 end
 
 local function main()

@@ -60,7 +60,7 @@ local function jobs_look(home, count)
         if is_somewhere(home, id) then
             call('ZADD', jobs, now_text, id)
         else
-            job_end(home, id, job_load(home, id), 'removed', now)
+            job_end(home, message_absent(home, id), 'removed', now, job_load(home, id))
         end
     end
     if live == 0 and home.keep_ms == 0 and call('EXISTS', home.base .. ':ended') == 0 then
@@ -111,7 +111,8 @@ end
 local function show(topic, m)
     local due_at = m.state ~= 'R' and call('ZSCORE', topic.base .. ':due', m.id) or 0
     return {m.id, m.attempt, m.priority, m.group, body_load(topic, m),
-        m.tenant or '', m.state, published_ms(job_home(topic, m), m), due_at + 0}
+        m.tenant or '', m.state, published_ms(job_home(topic, m), m), due_at + 0, 0, 0,
+        is_suspect(topic, m) and 1 or 0, 0, m.failures}
 end
 
 -- The ids of a page, and the last id that was examined if more follow.
@@ -198,8 +199,9 @@ local function job_read(home, id)
         job[name] = tonumber(job[name]) or 0
     end
     if job.state == '' then job.state = 'removed' end
-    if job.topic == '' or (job.ended ~= 0 and now >= job.ended + job.keep_ms) then return nil end
-    return job
+    if job.topic == '' then return nil end
+    local is_dead = has_lifecycle and job.state == 'dead'
+    return (is_dead or job.ended == 0 or now < job.ended + job.keep_ms) and job
 end
 
 -- What the message itself knows comes before what was noted of it.
@@ -215,6 +217,14 @@ local function job_now(home, topic, m, job)
     end
 end
 
+-- Has the endings in this topic announced, until well after the wait polls again. A Redis that
+-- rejects writes still serves the read.
+local function wait_note(topic)
+    local WAITED_MS, RENEW_MS, key = 120000, 90000, topic.base .. ':waited'
+    if topic.ended_ids and call('PTTL', key) > RENEW_MS then return end
+    if pcall(begin) then call('SET', key, '1', 'PX', WAITED_MS) end
+end
+
 local function job_show(home, id)
     local topic, m
     if not home.is_absent then topic, m = find(home, id) end
@@ -224,6 +234,7 @@ local function job_show(home, id)
     end
     job = job or {consumer = '', taken = 0, ended = 0, progress = '', result = '', tries = ''}
     if m then job_now(home, topic, m, job) end
+    if m and ARGV[RK_LOOKUP_IS_WAIT] == '1' then wait_note(topic) end
     local answer = answer_with({
         [RK_JOB_OUT_TOPIC] = job.topic, [RK_JOB_OUT_STATE] = job.state,
         [RK_JOB_OUT_ATTEMPTS] = job.attempts, [RK_JOB_OUT_FAILURES] = job.failures,

@@ -3,50 +3,18 @@
 -- if the request has `to`.
 local to_name, flags = ARGV[RK_MADE_NAME], ARGV[RK_REDRIVE_FLAGS]
 local is_far, has_to = flags:find('far'), flags:find('named')
-
--- The topic that made a message finds it where it is.
-local function settle_home(m, from, to)
-    local home = m.home ~= '' and m.home or strip(from.base)
-    if home == to.base then
-        call('HDEL', home .. ':moved', m.id)
-        m.home = ''
-    else
-        call('HSET', home .. ':moved', m.id, to.base)
-        m.home = home
-    end
-end
-
-local function revive(m, from, to, keeps_source)
-    detach(from, m)
-    local stored = body_load(from, m)
-    call('HDEL', from.base .. ':msg', m.id)
-    settle_home(m, from, to)
-    if m.tenant and not keeps_source then m.source = '' end
-    local body, key = stored, ''
-    if (m.source or '') == '' then body, key = letters().revive(body) end
-    if key ~= '' and m.home == '' and m.scope == '0' and to.base == strip(from.base) and
-        not unique_find(to, key) then
-        m.scope, m.unique = '2', key -- RK_UNIQUE_ACKED
-        call('HSET', to.base .. ':unique', key, m.id)
-    end
-    call('HSET', to.base .. ':msg', m.id, body)
-    if m.tenant or body ~= stored then m.cost = cost_of(m, body) end
-    m.deliveries, m.failures, m.settled, m.first_at, m.timeouts = 0, 0, 's', nil, nil
-    add(to, 'order', 1)
-    m.order, m.requeue_order, m.state = to.order, nil, 'R'
-    m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0
-    if m.expires_at ~= 0 then timer_set(to, m, m.expires_at) end
-    attach(to, m, true)
-end
+local is_denied -- it has stopped at a message whose source the caller may not write to
 
 local function is_full(to, m)
     return (to.messages_max ~= 0 and to.count >= to.messages_max) or
         (to.bytes_max ~= 0 and to.bytes + m.cost > to.bytes_max)
 end
 
--- Each of these moves a message, or returns false if its destination is full.
+-- Each of these moves a message, or returns false if its destination is full or not permitted.
 local function movers(topic, from, to)
     local function move_letter(m)
+        is_denied = not has_to and not is_in_scope(ARGV[RK_REDRIVE_SCOPE] or '', m.source)
+        if is_denied then return false end
         letters().send(topic, topic, m, has_to and to_name or m.source)
         return true
     end
@@ -55,7 +23,8 @@ local function movers(topic, from, to)
         if to and is_full(to, m) then return false end
         -- One that also failed in its dead_topic returns there as a dead letter.
         if to then
-            revive(m, from, to, to == topic)
+            m.deliveries, m.failures, m.first_at, m.timeouts = 0, 0, nil, nil
+            letters().revive(m, from, to, to == topic, unique_find)
         else
             letters().send(topic, from, m, to_name)
         end
@@ -100,7 +69,8 @@ local function redrive_named(topic, base, from, to)
     local count = 0
     for i = RK_REDRIVE_END + 1, #ARGV do
         local dead = from and message_load(from, ARGV[i])
-        local m = not dead and message_load(base, ARGV[i])
+        local m = not dead and
+            (message_load(base, ARGV[i]) or has_lifecycle and letters().find(base, '\0' .. ARGV[i]))
         local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
         if m and m.state ~= 'F' and (m.source or '') ~= '' and topic == base then
             is_moved = move_letter(m)
@@ -108,6 +78,7 @@ local function redrive_named(topic, base, from, to)
             make_ready(base, m)
             is_moved = true
         end
+        if is_denied then break end
         if is_moved then count = count + 1 end
     end
     return count
@@ -143,6 +114,9 @@ local function run(topic)
     if answer then return answer end
     local count = is_named and redrive_named(topic, base, from, to) or redrive_all(topic, from, to)
     if topic.batch then outboxes().flush(topic) end
+    if is_denied and count == 0 then
+        return refuse(RK_EDENIED, 'topic', 'the token may not redrive to the source topic')
+    end
     return answer_of(count)
 end
 

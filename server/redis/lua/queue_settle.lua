@@ -10,14 +10,6 @@ local is_full -- whether Redis is at maxmemory
 local settle = {}
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
 
--- The message is acknowledged.
-local function job_done(topic, m)
-    local job, home = job_of(topic, m)
-    if not job then return end
-    if ARGV[RK_SETTLE_VALUE] ~= '' then job.result = ARGV[RK_SETTLE_VALUE] end
-    job_end(home, m.id, job, 'done', now)
-end
-
 -- The job goes without a trace, as if it had ended and newer ones had displaced it.
 local function job_discard(topic, m)
     local job, home = job_of(topic, m)
@@ -35,8 +27,11 @@ end
 
 function settle.ack(topic, m)
     add(topic, 'acked', 1)
-    if displaced[m.id] then job_discard(topic, m) else job_done(topic, m) end
-    remove(topic, m)
+    if displaced[m.id] then job_discard(topic, m) end
+    local job = job_of(topic, m) or false
+    if job and ARGV[RK_SETTLE_VALUE] ~= '' then job.result = ARGV[RK_SETTLE_VALUE] end
+    job_end(topic, m, 'done', now, job)
+    discard(topic, m)
     if follow_ups ~= 0 then follow_up(topic) end
 end
 
@@ -52,7 +47,7 @@ local function settle_late(home, id, attempt)
         letters().delete(late)
         return RK_OK
     end
-    if not late or late.is_nacked or attempt > late.attempt then return RK_EGONE end
+    if not late or not late.is_open or attempt > late.attempt then return RK_EGONE end
     if operation ~= 'ack' or ARGV[RK_SETTLE_IF_IN_FLIGHT] == '1' or attempt < late.attempt or
         not late.is_dead then
         return RK_ESTALE
@@ -78,6 +73,18 @@ local function requeue(topic, m, delay_ms)
     move(topic, m, 'D')
 end
 
+local function backoff_ms(topic, m)
+    local delay, i, jitter = topic.retry_ms, 1, topic.retry_jitter_ms or 0
+    while i < m.failures and delay < topic.retry_max_ms and delay > 0 do
+        delay, i = delay * 2, i + 1
+    end
+    -- Before Redis 7, math.random has the same seed in every call.
+    if jitter ~= 0 then
+        jitter = tonumber(redis.sha1hex(m.id .. m.attempt):sub(1, 8), 16) % (jitter + 1)
+    end
+    return math.min(delay, topic.retry_max_ms) + jitter
+end
+
 function settle.nack(topic, m)
     -- An expiry has counted the failure already when the message is no more in flight.
     if m.state == 'F' then count_failure(topic, m) end
@@ -101,14 +108,15 @@ end
 
 -- A message that has no job yet gets one, as in rk_job_cancelled.
 function settle.delete(topic, m)
-    if has_worker_forms and topic.keep_ms ~= 0 and not topic.is_dead and not job_of(topic, m) then
+    local job = job_of(topic, m) or false
+    if not job and has_worker_forms and topic.keep_ms ~= 0 and not topic.is_dead then
         local home = job_home(topic, m)
         if home.jobs == 0 then set(home, 'jobs', 1) end
-        local job = job_load(home, m.id)
+        job = job_load(home, m.id)
         job.topic, job.keep_ms = topic.name, text(topic.keep_ms)
-        job_end(home, m.id, job, 'removed', now)
     end
-    remove(topic, m)
+    job_end(topic, m, 'removed', now, job)
+    discard(topic, m)
 end
 
 function settle.progress(topic, m)
@@ -129,6 +137,10 @@ settle['return'] = function(topic, m)
         return
     end
     m.settled = 's'
+    if ARGV[RK_SETTLE_SNOOZE] == '1' then
+        ready_remove(topic, m)
+        m.requeue_order, m.timeouts = SNOOZED, nil
+    end
     requeue(topic, m, delay_ms)
 end
 
@@ -149,16 +161,6 @@ local function status_of(topic, m, attempt)
         return topic.tenants.admits(topic, m) and RK_OK or RK_ESTALE
     end
     return RK_OK
-end
-
--- As rk_scope_has_topic: a dead-letter topic belongs to its topic.
-local function is_in_scope(scope, name)
-    local base = name
-    while #base > 5 and base:sub(-5) == '/dead' do base = base:sub(1, -6) end
-    for prefix in scope:gmatch('%Z+') do
-        if base:sub(1, #prefix) == prefix or name == prefix then return true end
-    end
-    return false
 end
 
 local function has_foreign(home)

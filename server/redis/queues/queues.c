@@ -50,6 +50,18 @@ void rk_args_id(struct rk_args *args, uint32_t at, const struct rk_delivery_id *
     set_required(args, at, rk_arena_copy(args->arena, rk_slice_of(text, size)));
 }
 
+/* Rules, like all names, contain no NUL. */
+void rk_args_scope(struct rk_args *args, uint32_t at, struct rk_strings scope,
+                   struct rk_buf *scratch)
+{
+    rk_buf_reset(scratch);
+    for (uint32_t i = 0; i < scope.count; i++) {
+        rk_buf_append_slice(scratch, scope.items[i]);
+        rk_buf_u8(scratch, 0);
+    }
+    rk_args_buf(args, at, scratch);
+}
+
 void rk_args_setting(struct rk_args *args, const char *name, uint64_t value)
 {
     uint32_t at = rk_args_grow(args, RK_SETTING_END);
@@ -245,6 +257,7 @@ static void redrive(struct rk_ask *call)
     rk_args_begin(&args, call, "redrive", RK_REDRIVE_END, request->ids.count);
     rk_args_made(&args, call, to);
     rk_args_set(&args, RK_REDRIVE_FLAGS, rk_slice_of_string(flags));
+    rk_args_scope(&args, RK_REDRIVE_SCOPE, request->rules, &call->store->scratch);
     rk_args_number(&args, RK_REDRIVE_LIMIT,
                    request->limit != 0 ? request->limit : RK_BATCH_MAX);
     for (uint32_t i = 0; i < request->ids.count; i++)
@@ -287,7 +300,7 @@ static void peeked(struct rk_ask *call, const struct redisReply *reply)
     enum rk_status status = out.messages != NULL ? RK_OK : RK_ENOMEM;
     bool is_dead = call->topic->is_dead || call->request.dead;
     for (size_t i = 0; status == RK_OK && i < count; i++)
-        status = rk_message_read(store, reply->element[RK_RESULT_END + i], false, is_dead,
+        status = rk_message_read(call, reply->element[RK_RESULT_END + i], false, is_dead,
                                  &out.messages[out.message_count++]);
     if (status != RK_OK) {
         rk_ask_unreadable(call, status);

@@ -171,7 +171,7 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
             continue;
         }
         enum rk_status status =
-            rk_message_read(store, line, true, false, &out->messages[out->message_count]);
+            rk_message_read(call, line, true, false, &out->messages[out->message_count]);
         if (status != RK_OK) return status;
         out->message_count++;
         call->topic->body_size = (uint32_t)rk_answer_text_at(line, RK_LINE_BODY).size;
@@ -339,13 +339,14 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     look_if_woken(store, topic);
 }
 
-static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
+static struct rk_slice flags_of(char out[4], const struct rk_ask *call)
 {
     const struct rk_store_io *io = &call->store->io;
     size_t size = 0;
     if (call->request.group_batch) out[size++] = 'g';
     if (call->request.details) out[size++] = 'd';
     if (io->can_refill != NULL && io->can_refill(io->context)) out[size++] = 'n';
+    if (call->request.is_kept) out[size++] = 'k';
     return rk_slice_of(out, size);
 }
 
@@ -371,7 +372,7 @@ static void look(struct rk_ask *call)
                     rk_slice_of(call->client, call->client_size));
     if (call->wait_ms > rk_store_now())
         rk_args_number(&args, RK_CONSUME_AWAIT_MS, RK_AWAIT_MS);
-    char flags[3];
+    char flags[4];
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
     call->reply_size = size < RK_CONSUME_BYTES_MAX ? (uint32_t)size : RK_CONSUME_BYTES_MAX;

@@ -94,17 +94,6 @@ static void add_receipt(struct rk_args *args, const struct line *line)
     rk_args_number(args, at + RK_RECEIPT_ATTEMPT, line->attempt);
 }
 
-/* Rules, like all names, contain no NUL. */
-static void add_scope(struct rk_args *args, struct rk_strings scope, struct rk_buf *text)
-{
-    rk_buf_reset(text);
-    for (uint32_t i = 0; i < scope.count; i++) {
-        rk_buf_append_slice(text, scope.items[i]);
-        rk_buf_u8(text, 0);
-    }
-    rk_args_buf(args, rk_args_grow(args, 1), text);
-}
-
 static void settle(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
@@ -125,6 +114,7 @@ static void settle(struct rk_ask *call)
     else
         rk_args_number(&args, RK_SETTLE_VISIBILITY_MS, request->visibility_ms);
     rk_args_set(&args, RK_SETTLE_REASON, request->reason);
+    if (request->snooze) rk_args_number(&args, RK_SETTLE_SNOOZE, 1);
     if (request->value.encoding != RK_ENCODING_NONE) {
         rk_buf_reset(text);
         rk_buf_u8(text, request->value.encoding);
@@ -138,7 +128,8 @@ static void settle(struct rk_ask *call)
     }
     for (uint32_t i = 0; i < settling->count; i++)
         if (settling->lines[i].topic != 0) add_receipt(&args, &settling->lines[i]);
-    if (request->scope.count > 0) add_scope(&args, request->scope, text);
+    if (request->scope.count > 0)
+        rk_args_scope(&args, rk_args_grow(&args, 1), request->scope, text);
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, settled);
 }
 

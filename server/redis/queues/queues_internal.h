@@ -183,6 +183,9 @@ void rk_args_set(struct rk_args *args, uint32_t at, struct rk_slice item); /* bo
 void rk_args_number(struct rk_args *args, uint32_t at, uint64_t number);
 void rk_args_buf(struct rk_args *args, uint32_t at, const struct rk_buf *text); /* copies */
 void rk_args_id(struct rk_args *args, uint32_t at, const struct rk_delivery_id *id);
+/* Topic prefixes, each followed by a NUL. */
+void rk_args_scope(struct rk_args *args, uint32_t at, struct rk_strings scope,
+                   struct rk_buf *scratch);
 void rk_args_setting(struct rk_args *args, const char *name, uint64_t value); /* adds */
 /* Runs the script on the call's topic; `other` may be NULL. */
 void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_script_id script,
@@ -285,6 +288,8 @@ void rk_ids_start(struct rk_ask *call);
 /* --- queues_jobs.c */
 
 void rk_job_start(struct rk_ask *call); /* queue.job, internal.message_usage */
+/* False: this message on the wake channel is not about ended jobs. */
+bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload);
 
 /* --- queues_walk.c */
 
@@ -350,7 +355,7 @@ RK_MUST_CHECK enum rk_status rk_body_decode(struct rk_value *data,
 /* What a message of that size counts toward bytes_max, as in core/state. */
 #define RK_STORE_COST(size) (320 + ((size) + 15) / 16 * 16)
 /* From one of a consume or peek. RK_EPROTO: not what the scripts write. */
-RK_MUST_CHECK enum rk_status rk_message_read(struct rk_store *store,
+RK_MUST_CHECK enum rk_status rk_message_read(const struct rk_ask *call,
                                              const struct redisReply *line,
                                              bool is_delivery, bool is_dead,
                                              struct rk_delivery_out *out);

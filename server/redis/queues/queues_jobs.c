@@ -101,9 +101,30 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
         return;
     }
     id.attempt = 0;
-    rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, RK_READ_END, 0);
+    rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, RK_LOOKUP_END, 0);
     rk_args_id(&args, RK_READ_ID, &id);
+    rk_args_number(&args, RK_LOOKUP_IS_WAIT, call->request.wait_ms != 0);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, is_usage ? usage_read : answered);
+}
+
+/* The formats are in lua/queue_base.lua. */
+bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
+{
+    enum { ENDED = 1, EMPTIED = 2 };
+    const struct rk_store_io *io = &store->io;
+    if (payload.size == 0 || io->job_ended == NULL) return false;
+    if (payload.data[0] == EMPTIED)
+        io->emptied(io->context, rk_slice_of(payload.data + 1, payload.size - 1));
+    if (payload.data[0] != ENDED) return payload.data[0] == EMPTIED;
+    for (size_t start = 1, end = 1; end <= payload.size; end++) {
+        struct rk_delivery_id id;
+        if (end < payload.size && payload.data[end] != ' ') continue;
+        if (rk_delivery_id_parse(&id, rk_slice_of(payload.data + start, end - start)) ==
+            RK_OK)
+            io->job_ended(io->context, &id);
+        start = end + 1;
+    }
+    return true;
 }
 
 void rk_job_start(struct rk_ask *call)

@@ -73,14 +73,35 @@ static bool turn_keep(struct rk_ask *call, const struct redisReply *reply)
 
 /* --- the scripts --- */
 
+/* The script's reply has the IDs, and then the index of each duplicate. False: no memory.
+ */
+static bool duplicates_read(struct rk_reply *out, const struct rk_ask *call,
+                            const struct redisReply *reply)
+{
+    uint32_t count = call->request.message_count;
+    struct rk_result *results =
+        rk_arena_calloc(&call->store->replies, count, sizeof(*results));
+    if (results == NULL) return false;
+    for (uint32_t i = 0; i < count; i++)
+        results[i].id = rk_answer_text_at(reply, RK_REPLY_END + i);
+    for (size_t at = RK_REPLY_END + count; at < reply->elements; at++)
+        results[rk_answer_number(reply, at) % count].deleted = true;
+    rk_reply_duplicates(out, &call->request, results);
+    return true;
+}
+
 static void published(struct rk_ask *call, const struct redisReply *reply)
 {
     if (!turn_keep(call, reply)) return;
     if (!rk_script_ok(call, reply)) return;
     struct rk_reply out = {0};
     uint32_t count = (uint32_t)(reply->elements - RK_REPLY_END);
+    while (count > 0 &&
+           reply->element[RK_REPLY_END + count - 1]->type == REDIS_REPLY_INTEGER)
+        count--;
     struct rk_slice *ids = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*ids));
-    if (ids == NULL) {
+    if (ids == NULL ||
+        (call->request.report_duplicates && !duplicates_read(&out, call, reply))) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
     }

@@ -107,10 +107,12 @@ static struct rk_slice state_text(struct rk_slice state, bool is_dead)
     return is_dead ? RK_SLICE_LITERAL("dead") : RK_SLICE_LITERAL("ready");
 }
 
-enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *line,
+enum rk_status rk_message_read(const struct rk_ask *call, const struct redisReply *line,
                                bool is_delivery, bool is_dead, struct rk_delivery_out *out)
 {
     if (line->type != REDIS_REPLY_ARRAY || line->elements <= RK_LINE_BODY) return RK_EPROTO;
+    struct rk_store *store = call->store;
+    bool has_failures = call->request.report_failures;
     struct rk_delivery_id id;
     char text[RK_DELIVERY_ID_SIZE];
     *out = (struct rk_delivery_out){
@@ -126,18 +128,20 @@ enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *
         out->due_at = rk_answer_number(line, RK_LINE_DUE_AT);
         out->first_delivered_at = rk_answer_number(line, RK_LINE_FIRST_AT);
         out->deliveries = (uint32_t)rk_answer_number(line, RK_LINE_DELIVERIES);
-        out->alone = rk_answer_number(line, RK_LINE_ALONE) != 0;
+        if (has_failures)
+            out->failures = (uint32_t)rk_answer_number(line, RK_LINE_FAILURES);
+        out->alone =
+            (is_delivery || has_failures) && rk_answer_number(line, RK_LINE_ALONE) != 0;
         out->last_attempt = rk_answer_number(line, RK_LINE_LAST_ATTEMPT) != 0;
     }
     out->id = out->message_id;
     enum rk_status status =
         rk_body_decode(&out->message, &out->headers, rk_answer_text_at(line, RK_LINE_BODY),
                        &store->replies);
-    struct rk_slice letter = rk_headers_take(&out->headers, RK_HEADER_LETTER);
-    if (!is_delivery) out->failed_at = rk_letter_parse(letter).failed_at;
+    if (status == RK_OK) rk_line_reveal(out, is_delivery);
     if (status == RK_OK) status = rk_delivery_id_parse(&id, out->message_id);
     if (status != RK_OK || !is_delivery) return status;
-    id.attempt = out->attempt;
+    id.attempt = (uint32_t)rk_answer_number(line, RK_LINE_ATTEMPT);
     out->id =
         rk_arena_copy(&store->replies, rk_slice_of(text, rk_delivery_id_print(text, &id)));
     /* As the embedded engine: a delivery has the state that it is in. */

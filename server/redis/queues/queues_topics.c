@@ -163,6 +163,7 @@ static void on_wake(void *context, struct rk_slice payload)
         rk_outbox_announced(store, payload);
         return;
     }
+    if (rk_jobs_announced(store, payload)) return;
     struct rk_store_topic *topic = topic_of_key(store->queues, payload);
     if (topic == NULL) return;
     if (topic->listened_ms > rk_store_now())

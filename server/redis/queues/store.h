@@ -11,6 +11,7 @@
 #define RK_REDIS_STORE_H
 
 #include "api/api.h"
+#include "api/delivery_id.h"
 #include "redis/client/redis.h"
 
 struct rk_store;
@@ -64,6 +65,12 @@ struct rk_store_io {
     bool (*can_pack)(void *context);
     /* The same for RK_STORE_FORMAT_TABLES. */
     bool (*has_tables)(void *context);
+    /* The same for RK_LIFECYCLE_VERSION. */
+    bool (*has_lifecycle)(void *context);
+    /* One job, or all, have ended in a topic where a queue.job with wait_ms recently found
+     * a message. Both may be NULL. */
+    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    void (*emptied)(void *context, struct rk_slice topic);
 };
 
 struct rk_store_options {

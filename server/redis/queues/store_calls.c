@@ -67,6 +67,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
         rk_request_decode(&call->request, rk_buf_slice(&call->bytes), &call->arena);
     call->request.seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
+    call->request.is_kept = request->is_kept;
     call->request.has_wide_limits = request->has_wide_limits;
     call->request.may_skip = request->may_skip && rk_redis_is_cluster(call->store->redis);
     call->request.traffic = request->traffic;

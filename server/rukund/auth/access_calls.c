@@ -47,13 +47,14 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
     /* These two can fail with a cycle, whose topics the error names only within the scope.
      */
     bool has_route = op == RK_OP_QUEUE_SUBSCRIBE || op == RK_OP_QUEUE_CONFIGURE;
-    if ((is_by_ids || has_route || op == RK_OP_QUEUE_FIND || op == RK_OP_QUEUE_JOB) &&
+    bool is_of_job = op == RK_OP_QUEUE_JOB || op == RK_OP_QUEUE_WATCH;
+    bool has_sources = op == RK_OP_QUEUE_REDRIVE && request->to.size == 0;
+    if ((is_by_ids || has_route || is_of_job || has_sources || op == RK_OP_QUEUE_FIND) &&
         rk_rights_scope(&request->scope, &who->rights, op, arena) != RK_OK)
         return refuse_memory(reply, op);
     if (is_by_ids) return rk_access_allows_ids(access, call->login, request, reply);
     /* The names of these are in the reply, where rk_access_filter checks them. */
-    if (op == RK_OP_LOCK_GRAPH || (op == RK_OP_QUEUE_JOB && request->topic.size == 0))
-        return true;
+    if (op == RK_OP_LOCK_GRAPH || (is_of_job && request->topic.size == 0)) return true;
     if (rk_rights_cover_request(&who->rights, request, arena, &name) ||
         rk_access_narrow(call, request))
         return true;
@@ -77,7 +78,8 @@ static bool allows_destinations(const struct rk_access *access, const struct rk_
            refuse_memory(reply, request->op);
 }
 
-/* Without `to`, a redrive writes to every topic whose dead_topic is the request's topic. */
+/* Without `to`, a redrive writes to every topic whose dead_topic is the request's topic.
+ * The engine also checks each message, because it may come from a former source. */
 static bool allows_sources(const struct rk_access *access, const struct rk_who *who,
                            const struct rk_request *request, struct rk_reply *reply)
 {

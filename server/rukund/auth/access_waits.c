@@ -69,7 +69,7 @@ static bool is_permitted(const struct rk_wait *wait, struct rk_reply *reply)
     const struct rk_who *who = wait->call->login->who;
     enum rk_op op = (enum rk_op)wait->call->op;
     /* The topic of a job is in the response, where rk_access_filter checks it. */
-    if (op == RK_OP_QUEUE_JOB &&
+    if ((op == RK_OP_QUEUE_JOB || op == RK_OP_QUEUE_WATCH) &&
         (rk_rights_have(who->rights.all, op) || rk_rights_have(who->rights.some, op)))
         return true;
     struct rk_reader names;

@@ -29,6 +29,9 @@ struct rk_engine {
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
     /* An external store reports an outbox with entries in a group that this node leads. */
     void (*outbox_ready)(void *context, struct rk_slice topic, struct rk_slice to);
+    /* Likewise, see rk_broker_job_ended and rk_broker_topic_emptied. */
+    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    void (*topic_emptied)(void *context, struct rk_slice topic);
     void *context;
 };
 

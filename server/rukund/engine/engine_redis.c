@@ -213,6 +213,20 @@ static void on_outbox(void *context, struct rk_slice topic, struct rk_slice to)
     engine->base->outbox_ready(engine->base->context, topic, to);
 }
 
+static void on_job_ended(void *context, const struct rk_delivery_id *id)
+{
+    const struct rk_engine *base = ((struct rk_redis_engine *)context)->base;
+    rk_reactor_touch(base->reactor);
+    base->job_ended(base->context, id);
+}
+
+static void on_emptied(void *context, struct rk_slice topic)
+{
+    const struct rk_engine *base = ((struct rk_redis_engine *)context)->base;
+    rk_reactor_touch(base->reactor);
+    base->topic_emptied(base->context, topic);
+}
+
 static void on_marked(void *context, uint64_t mark, uint64_t at_us)
 {
     struct rk_redis_engine *engine = context;
@@ -321,6 +335,11 @@ static bool has_tables(void *context)
     return has_version(context, RK_TABLES_VERSION);
 }
 
+static bool has_lifecycle(void *context)
+{
+    return has_version(context, RK_LIFECYCLE_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -423,7 +442,8 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
                on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms, can_pack, has_tables},
+               has_worker_forms, can_pack, has_tables, has_lifecycle, on_job_ended,
+               on_emptied},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -172,7 +172,9 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
     for (uint32_t i = 0; i < status.group_count; i++) {
         rk_buf_printf(out, "%s{\"id\":%u", i == 0 ? "" : ",", status.groups[i].id);
         text_field(out, "leader", status.groups[i].leader);
-        rk_buf_printf(out, ",\"term\":%llu}", (unsigned long long)status.groups[i].term);
+        number_field(out, "term", status.groups[i].term);
+        number_field(out, "machine_version", status.groups[i].machine_version);
+        rk_buf_append_string(out, "}");
     }
     rk_buf_append_string(out, "]");
     print_slots(out, services->documents, &status);

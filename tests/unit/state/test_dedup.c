@@ -259,7 +259,7 @@ static void test_clients_are_bounded_and_none_is_forgotten(void **state)
     rk_buf_init(&outer);
     rk_request_encode(&inner, &request);
     enum rk_status status = RK_OK;
-    struct rk_machine_output output = {&status, last_status, NULL, NULL};
+    struct rk_machine_output output = {&status, last_status, NULL, NULL, NULL};
     for (uint64_t i = 1; i <= RK_CLIENTS_MAX + 2; i++) {
         uint8_t name[8];
         rk_put_u64(name,

@@ -212,7 +212,7 @@ static void test_where_room_is_short_the_oldest_keys_go(void **state)
     struct rk_request request = release("r");
     struct rk_buf inner, outer;
     struct rk_reply reply;
-    struct rk_machine_output output = {&reply, last_reply, NULL, NULL};
+    struct rk_machine_output output = {&reply, last_reply, NULL, NULL, NULL};
     rk_buf_init(&inner);
     rk_buf_init(&outer);
     rk_request_encode(&inner, &request);

@@ -171,7 +171,7 @@ void world_close(struct world *world)
 
 static struct rk_machine_output output_to(struct ear *ear)
 {
-    return (struct rk_machine_output){ear, on_reply, on_pending, on_event};
+    return (struct rk_machine_output){ear, on_reply, on_pending, on_event, NULL};
 }
 
 enum rk_status world_apply(struct world *world, struct rk_slice data)

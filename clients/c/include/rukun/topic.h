@@ -28,11 +28,18 @@ typedef struct rukun_topic_opts {
     uint64_t tenant_in_flight_max;
     uint64_t tenant_rate_max;
     const char *dead_topic;    /* NULL: unchanged; "": the topic's own dead-letter queue */
-    const rukun_member *later; /* reserved for later versions */
+    const rukun_member *later; /* set by rukun_topic_opts_init */
+    uint64_t retry_jitter_ms;  /* 0: unchanged; RUKUN_JITTER_OFF: none */
 } rukun_topic_opts;
+
+#define RUKUN_JITTER_OFF (UINT64_MAX - 1)
 
 static inline void rukun_topic_opts_init(rukun_topic_opts *opts)
 {
+    static const rukun_member later[] = {
+        {"retry_jitter_ms", offsetof(rukun_topic_opts, retry_jitter_ms)},
+        {NULL, 0},
+    };
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
@@ -41,6 +48,7 @@ static inline void rukun_topic_opts_init(rukun_topic_opts *opts)
     opts->ttl_ms = opts->messages_max = opts->bytes_max = opts->keep_ms = RUKUN_UNCHANGED;
     opts->in_flight_max = opts->rate_max = RUKUN_UNCHANGED;
     opts->tenant_in_flight_max = opts->tenant_rate_max = RUKUN_UNCHANGED;
+    opts->later = later;
 }
 
 /* Changes the settings of a topic, and creates the topic if necessary. */

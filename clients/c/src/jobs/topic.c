@@ -13,6 +13,9 @@ enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
     if (status != RK_OK) return status;
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_CONFIGURE, topic);
+    /* An older library accepts a later member only if it is 0. */
+    if (own.retry_jitter_ms == 0) own.retry_jitter_ms = RUKUN_UNCHANGED;
+    if (own.retry_jitter_ms == RUKUN_JITTER_OFF) own.retry_jitter_ms = 0;
 #define GIVE(FIELD, name, ...)                                                             \
     if (own.name != RUKUN_UNCHANGED) {                                                     \
         request.name = own.name;                                                           \

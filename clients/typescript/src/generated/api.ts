@@ -270,6 +270,11 @@ export interface CacheGetRequest {
    * gets a token, but ends one second before its deadline. Default: 0.
    */
   wait_ms?: number | undefined;
+  /**
+   * With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds
+   * old, this request gets the next token without waiting.
+   */
+  takeover_ms?: number | undefined;
 }
 
 /** The response of `cache.get`. */
@@ -728,6 +733,8 @@ export interface ClusterGroup {
   leader: string;
   /** Raft term. */
   term: number;
+  /** State machine version in effect. Absent on nodes that support only versions below 16. */
+  machine_version?: number;
 }
 
 /**
@@ -1452,6 +1459,11 @@ export interface QueueConfigureRequest {
    */
   tenant_rate_max?: number | undefined;
   /**
+   * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
+   * its own delay. In milliseconds. Default: 0 for a new topic.
+   */
+  retry_jitter_ms?: number | undefined;
+  /**
    * Topic that receives the dead letters. An empty string restores the default. A cycle of
    * dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
    */
@@ -1506,6 +1518,8 @@ export interface QueueConsumeRequest {
   group_batch?: boolean | undefined;
   /** Add `published_at`, `first_delivered_at` and `deliveries` to each delivery. */
   details?: boolean | undefined;
+  /** Add `failures` to each delivery. */
+  report_failures?: boolean | undefined;
 }
 
 /** The response of `queue.consume`. */
@@ -1535,8 +1549,8 @@ export interface QueueConsumeResponse {
   /** With `details`: deliveries that count toward `deliveries_max`, including this one. */
   deliveries?: number;
   /**
-   * True if its deliveries keep timing out, so it may be what kills its workers. Run no other job
-   * in the same process meanwhile.
+   * True if its deliveries keep timing out, so it may be what kills its workers. Start it apart
+   * from other jobs.
    */
   alone?: boolean;
   /**
@@ -1544,6 +1558,10 @@ export interface QueueConsumeResponse {
    * once.
    */
   last_attempt?: boolean;
+  /**
+   * With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+   */
+  failures?: number;
   /** The deliveries. With `max`, this is the only field of the response. */
   messages?: Delivery[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1577,8 +1595,8 @@ export interface Delivery {
   /** With `details`: deliveries that count toward `deliveries_max`, including this one. */
   deliveries?: number;
   /**
-   * True if its deliveries keep timing out, so it may be what kills its workers. Run no other job
-   * in the same process meanwhile.
+   * True if its deliveries keep timing out, so it may be what kills its workers. Start it apart
+   * from other jobs.
    */
   alone?: boolean;
   /**
@@ -1586,6 +1604,10 @@ export interface Delivery {
    * once.
    */
   last_attempt?: boolean;
+  /**
+   * With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+   */
+  failures?: number;
 }
 
 /**
@@ -1964,6 +1986,11 @@ export interface QueueInfoResponse {
   tenant_in_flight_max?: number;
   /** Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0. */
   tenant_rate_max?: number;
+  /**
+   * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
+   * its own delay. In milliseconds. Absent if 0.
+   */
+  retry_jitter_ms?: number;
   /** Topic that receives the dead letters. Absent if it is `<topic>/dead`. */
   dead_topic?: string;
   /** Number of messages on their way to other topics. Absent if 0. */
@@ -2005,10 +2032,7 @@ export interface QueueJobRequest {
 export interface QueueJobResponse {
   /** Topic of the message. */
   topic: string;
-  /**
-   * `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. A job that was
-   * redriven from a `dead_topic` is `removed`, and has a new ID.
-   */
+  /** `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. */
   state: string;
   /** Number of deliveries. */
   attempts: number;
@@ -2216,6 +2240,8 @@ export interface QueuePeekRequest {
    * up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
    */
   search?: string | undefined;
+  /** Add `failures` and `alone` to each message. */
+  report_failures?: boolean | undefined;
 }
 
 /** The response of `queue.peek`. */
@@ -2259,6 +2285,15 @@ export interface QueuePeekMessage {
   due_at?: number;
   /** When the message became a dead letter, in Unix milliseconds. */
   failed_at?: number;
+  /**
+   * With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
+   */
+  failures?: number;
+  /**
+   * With `report_failures`: true if the message is suspected of killing its workers. Otherwise
+   * absent.
+   */
+  alone?: boolean;
 }
 
 /**
@@ -2368,6 +2403,8 @@ export interface QueuePublishRequest {
    * for the topic.
    */
   fence_name?: string | undefined;
+  /** Add `duplicate` or `results` to the response. */
+  report_duplicates?: boolean | undefined;
 }
 
 /** An item of `messages` in QueuePublishRequest. */
@@ -2425,8 +2462,23 @@ export interface QueuePublishResponse {
   id?: string;
   /** Message IDs in request order. Present if the request had `messages`. */
   ids?: string[];
+  /**
+   * With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or
+   * `unique`. Otherwise absent.
+   */
+  duplicate?: boolean;
+  /** With `report_duplicates` and `messages`: one result per message. */
+  results?: QueuePublishResult[];
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
+}
+
+/** An item of `results` in QueuePublishResponse. */
+export interface QueuePublishResult {
+  /** Message ID. */
+  id: string;
+  /** Whether the message was a duplicate. */
+  duplicate: boolean;
 }
 
 /**
@@ -2534,6 +2586,11 @@ export interface QueueReturnRequest {
   topic?: string | undefined;
   /** Milliseconds until the messages are ready again. */
   delay_ms?: number | undefined;
+  /**
+   * The handler ran and asked for this. When the message is due, it goes behind the ready messages
+   * instead of keeping its position. It also loses the mark `alone`.
+   */
+  snooze?: boolean | undefined;
 }
 
 /** The response of `queue.return`. */
@@ -2807,6 +2864,29 @@ export interface QueueUnsubscribeResponse {
   ok: boolean;
   /** True if the subscription existed. */
   deleted: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `queue.watch`.
+ *
+ * Responds as soon as a message is deleted, purged, expired or acknowledged. A worker uses it to
+ * stop a running handler. A rule that allows `queue.consume` also allows this operation.
+ *
+ * Permission: `queue.watch`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface QueueWatchRequest {
+  /** Message ID or delivery ID. */
+  id: string;
+  /** Milliseconds to wait while the message exists. Default: 0. */
+  wait_ms?: number | undefined;
+}
+
+/** The response of `queue.watch`. */
+export interface QueueWatchResponse {
+  /** True if the message no longer exists. False if the time is up. */
+  gone: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -3656,6 +3736,11 @@ export interface TopicSettings {
    */
   tenantRateMax?: number | undefined;
   /**
+   * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
+   * its own delay. In milliseconds. Default: 0 for a new topic.
+   */
+  retryJitterMs?: number | undefined;
+  /**
    * Topic that receives the dead letters. An empty string restores the default. A cycle of
    * dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
    */
@@ -3677,6 +3762,7 @@ export const topicSettingFields = {
   rateMax: "rate_max",
   tenantInFlightMax: "tenant_in_flight_max",
   tenantRateMax: "tenant_rate_max",
+  retryJitterMs: "retry_jitter_ms",
   deadTopic: "dead_topic",
 } as const;
 
@@ -3743,6 +3829,7 @@ export interface Operations {
   "queue.tenants": { request: QueueTenantsRequest; response: QueueTenantsResponse };
   "queue.top": { request: QueueTopRequest; response: QueueTopResponse };
   "queue.unsubscribe": { request: QueueUnsubscribeRequest; response: QueueUnsubscribeResponse };
+  "queue.watch": { request: QueueWatchRequest; response: QueueWatchResponse };
   "quota.delete": { request: QuotaDeleteRequest; response: QuotaDeleteResponse };
   "quota.list": { request: QuotaListRequest; response: QuotaListResponse };
   "quota.set": { request: QuotaSetRequest; response: QuotaSetResponse };
@@ -3977,6 +4064,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "queue.unsubscribe": {
     effect: "write", isWrite: true, route: "zero", routeFields: [], waits: false,
+  },
+  "queue.watch": {
+    effect: "read", isWrite: false, route: "id", routeFields: ["id"], waits: true,
   },
   "quota.delete": {
     effect: "write", isWrite: true, route: "zero", routeFields: [], waits: false,

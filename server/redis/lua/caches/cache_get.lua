@@ -1,7 +1,8 @@
 -- Reads one entry, and deals out the right to fill a miss.
 --
--- KEYS: entry, fill.  ARGV: fill_ms (0: a plain get), the largest value to return in bytes (0: any);
--- must_check; where a token is given back: its time, the channel, head of the invalidation.
+-- KEYS: entry, fill.  ARGV: "<fill_ms>[ <takeover_ms>]" (0: a plain get), the largest value to return
+-- in bytes (0: any); must_check; where a token is given back: its time, the channel, head of the
+-- invalidation.
 -- Answer: {now_us, found, value, encoding, version, ttl_ms, soft_ms, token, busy_ms}.
 -- ttl_ms and soft_ms are what is left, -1 for no bound. token: the time of the grant in
 -- microseconds, 0 if none was given; busy_ms: how long another caller may still fill.
@@ -12,7 +13,7 @@ if ARGV[2] ~= '0' then
 end
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
-local fill_ms = tonumber(ARGV[1])
+local fill_ms = tonumber(ARGV[1]) or tonumber(ARGV[1]:match('^%d+'))
 if ARGV[4] and redis.call('HGET', KEYS[2], 'last') == ARGV[4] then
     redis.call('HDEL', KEYS[2], 'until')
     redis.call('PUBLISH', ARGV[5], ARGV[6] .. string.format('%.0f', now) .. '}')
@@ -28,9 +29,10 @@ local token, busy = 0, 0
 if fill_ms > 0 and (not is_found or soft == 0) then
     -- `base` is the first grant since the key was last changed: every token from then on
     -- is good until the next change, which deletes the record.
-    local fill = redis.call('HMGET', KEYS[2], 'base', 'until')
+    local fill = redis.call('HMGET', KEYS[2], 'base', 'until', 'last')
     local left = fill[2] and tonumber(fill[2]) - now or 0
-    if left > 0 then
+    local takeover_ms = not is_found and fill[3] and ARGV[1]:match(' (%d+)')
+    if left > 0 and not (takeover_ms and now - fill[3] >= takeover_ms * 1000) then
         busy = math.ceil(left / 1000)
     elseif fill[1] or not lacks_headroom(ARGV[3], RECORDS_SHARE) then
         -- A full Redis refuses this write, and would refuse the filler's: then nobody gets the

@@ -36,7 +36,7 @@ local function receipts_read(a, base, n, has_states)
     return ids, cost, packed
 end
 
-return function(a, last, base, s)
+return function(a, last, base, s, _, is_waited)
     local has_scope = (last - RK_SETTLE_END) % RK_RECEIPT_END == 1
     if not RK_ONLY(a, 0, 'SETTLE', 'DELAY_MS BURY REASON VALUE') or
         (has_scope and not is_in_scope(a[last], call('HGET', base .. ':info', 'topic'))) then
@@ -64,6 +64,8 @@ return function(a, last, base, s)
     if s[RK_SUMMARY_COUNT] == 0 then
         s[RK_SUMMARY_DUE_AT], s[RK_SUMMARY_HAS_STATES] = math.huge, 0
     end
+    -- These jobs have no record and no unique key, so this is all that job_end would do.
+    if is_waited then ended_announce(a, ids) end
     local response = {RK_OK, now_us, 0, RK_OK}
     for i = 2, n do response[RK_REPLY_END + i] = RK_OK end
     return response, true

@@ -87,7 +87,7 @@ end
 
 return function(a, last, base, s, is_awaited)
     local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
-    local details, names = flags:match('^g?(d?)(n?)$')
+    local details, names = flags:match('^g?(d?)(n?)k?$')
     local visibility_ms = tonumber(a[RK_CONSUME_VISIBILITY_MS]) or s[RK_SUMMARY_VISIBILITY_MS]
     if not names or s[RK_SUMMARY_IS_PAUSED] == 1 or visibility_ms == 0 or
         a[RK_ARG_PREFIX]:find('+', 1, true) or -- a grace period
