@@ -109,6 +109,13 @@ async function deleteMessages(ids, isDead) {
   const { results } = await call("/queue/delete", { ids, ...isDead && await hasVersion(WORKERS_VERSION) && { dead: true } });
   return results.filter(result => result.deleted).length;
 }
+/* From this version on, queue.peek can mark the messages that are suspected of killing workers. */
+const LIFECYCLE_VERSION = 16;
+let hasLifecycle = false;
+async function peekMessages(request) {
+  hasLifecycle ||= await hasVersion(LIFECYCLE_VERSION);
+  return callExact("/queue/peek", { ...request, ...hasLifecycle && { report_failures: true } });
+}
 const jobCall = async (path, body) => await hasJobSystem() ? optional(callExact(path, body)) : null;
 const upgradeNotice = () => el("p", { class: "muted" }, "This feature becomes available when all nodes are upgraded.");
 

@@ -56,8 +56,12 @@ function payloadButton(message) {
     { class: "plain row", "aria-expanded": String(isOpen) });
 }
 
-const stateCell = message => [stateTag(message.state), message.due_at && el("small", null,
-  message.state === "delayed" ? "due " : "times out ", relative(message.due_at))];
+const suspectTag = () => el("span", { class: "tag dead",
+  title: "Its deliveries keep timing out, so workers start it apart from other jobs." }, "suspect");
+
+const stateCell = message => [stateTag(message.state), message.alone && suspectTag(),
+  message.due_at && el("small", null,
+    message.state === "delayed" ? "due " : "times out ", relative(message.due_at))];
 
 function messageColumns(messages) {
   const ids = messages.map(message => message.message_id);
@@ -92,9 +96,9 @@ async function messagesTable(topic, messages, empty) {
 async function peekPage(topic, isDead) {
   const after = viewed.stack.at(-1), { state } = viewed;
   const request = { topic, dead: isDead, limit: PAGE, ...state && { state } };
-  return unless("gone", callExact("/queue/peek", { ...request, ...after && { after } }), () => {
+  return unless("gone", peekMessages({ ...request, ...after && { after } }), () => {
     viewed.stack = [""]; /* the message before this page was removed */
-    return callExact("/queue/peek", request);
+    return peekMessages(request);
   });
 }
 

@@ -49,7 +49,7 @@ function startSearch() {
   const request = { topic, dead: isDead, ...state && { state }, ...text && { search: text } };
   endSearch();
   viewed.stack = [""];
-  search.scan = new Scan(body => callExact("/queue/peek", body), request, reason);
+  search.scan = new Scan(peekMessages, request, reason);
   return runSearch(search.scan);
 }
 

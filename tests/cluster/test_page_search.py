@@ -53,6 +53,17 @@ def in_window(page, selector):
               f"(document.querySelector({json.dumps(selector)})?.getBoundingClientRect())")
 
 
+def test_a_suspect_is_marked(rpc, visit):
+    rpc.call("queue.publish", topic="suspects", messages=[{"data": "killer"}])
+    for visibility_ms in (100, 100, 600_000):
+        rpc.call("queue.consume", topic="suspects", visibility_ms=visibility_ms, wait_ms=15000)
+    rpc.call("queue.publish", topic="suspects", data="harmless")
+    page = visit("topics/suspects")
+    shows(page, "#messages", "harmless")
+    tags = page.run("[...document.querySelectorAll('#messages .tag')].map(tag => tag.textContent)")
+    assert tags == ["in flight", "suspect", "ready"]
+
+
 def test_one_order_among_100000_dead_letters(fresh, browser):  # noqa: F811
     node = fresh(size=1, flags=["--memory-bytes", "128MiB"]).wait_ready()["n1"]
     with node.connect() as rpc:
