@@ -14,7 +14,6 @@ OUT(rukun_completions)
 
 %{
 #include <poll.h>
-#include <time.h>
 
 static int ids_push(lua_State *L, const rukun_pending *ended)
 {
@@ -24,7 +23,9 @@ static int ids_push(lua_State *L, const rukun_pending *ended)
         lua_pushstring(L, id);
         lua_rawseti(L, -2, (lua_Integer)i + 1);
     }
-    return 1;
+    if (rukun_pending_number(ended) == 0) return 1;
+    lua_pushboolean(L, 1); /* a duplicate */
+    return 2;
 }
 
 static const struct option limit_options[] = {
@@ -100,9 +101,13 @@ static void completions_wait(rukun_completions *completions, int ms)
 /* A monotonic clock in seconds, which Lua lacks. */
 static double clock_now(void)
 {
-    struct timespec now = {0, 0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+    return monotonic_seconds();
+}
+
+/* This thread's blocking calls are cancelled at that time of clock_now. 0: never. */
+static void interrupt_at(double seconds)
+{
+    interrupt_seconds = seconds;
 }
 %}
 

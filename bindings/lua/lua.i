@@ -4,12 +4,23 @@
 %{
 #include <limits.h>
 #include <stdlib.h>
+#include <time.h>
+
+static _Thread_local double interrupt_seconds; /* see interrupt_at */
+
+static double monotonic_seconds(void)
+{
+    struct timespec now = {0, 0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
 
 /* --- Ctrl-C: lua(1) answers SIGINT with a hook that raises at the next instruction. While a
  * call blocks there is none, so the call asks whether that hook is there. */
 static int interrupted(void *context)
 {
     lua_State *L = context;
+    if (interrupt_seconds > 0 && monotonic_seconds() >= interrupt_seconds) return 1;
     if (L == NULL) return 0;
     int everything = LUA_MASKCALL | LUA_MASKRET | LUA_MASKLINE | LUA_MASKCOUNT;
     return lua_gethook(L) != NULL && lua_gethookmask(L) == everything &&
@@ -410,6 +421,7 @@ NUMBER_OUT(uint64_t, version, lua_pushinteger)
 NUMBER_OUT(uint64_t, fence, lua_pushinteger)
 NUMBER_OUT(int64_t, value, lua_pushinteger)
 NUMBER_OUT(int, deleted, lua_pushboolean)
+NUMBER_OUT(int, duplicate, lua_pushboolean)
 
 %typemap(in, numinputs=0) size_t *size (size_t temp = 0) %{ $1 = &temp; %}
 %typemap(out) const void * %{ %}

@@ -29,6 +29,8 @@ OUT(rukun_completions)
 %nothread rukun_queue_nack_start;
 %nothread rukun_queue_fail_start;
 %nothread rukun_queue_snooze_start;
+%nothread rukun_queue_postpone_start;
+%nothread rukun_queue_publish_detailed_start;
 %nothread rukun_queue_extend_start;
 %nothread rukun_cache_put_start;
 %nothread rukun_cache_get_start;
@@ -38,6 +40,7 @@ OUT(rukun_completions)
 %nothread rukun_call_start;
 
 %{
+/* The ID of a duplicate is followed by True, if the publish has asked for that. */
 static PyObject *ids_of(const rukun_pending *ended)
 {
     PyObject *list = PyList_New(0);
@@ -47,6 +50,8 @@ static PyObject *ids_of(const rukun_pending *ended)
         if (text == NULL || PyList_Append(list, text) != 0) Py_CLEAR(list);
         Py_XDECREF(text);
     }
+    if (list != NULL && rukun_pending_number(ended) != 0 && PyList_Append(list, Py_True) != 0)
+        Py_CLEAR(list);
     return list;
 }
 

@@ -201,6 +201,7 @@ OUT(rukun_near)
 %typemap(argout) int *deleted {
     $result = output_add($result, PyBool_FromLong(*$1));
 }
+%apply int *deleted { int *duplicate };
 
 %typemap(in, numinputs=0) size_t *size (size_t temp = 0) { $1 = &temp; }
 %typemap(out) const void * { $result = NULL; }
@@ -252,6 +253,8 @@ OUT(rukun_near)
 %nothread rukun_delivery_id;
 %nothread rukun_delivery_message_id;
 %nothread rukun_delivery_attempt;
+%nothread rukun_delivery_failures;
+%nothread rukun_delivery_group;
 %nothread rukun_delivery_data;
 %nothread rukun_delivery_topic;
 %nothread rukun_delivery_tenant;

@@ -17,6 +17,7 @@ set(client_sources
     src/call/route.c src/call/send.c
     src/session/session.c
     src/queue/failure.c src/queue/keepalive.c src/queue/queue.c src/queue/settle.c
+    src/queue/unreceived.c
     src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
     src/cache/near_table.c
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c

@@ -69,6 +69,8 @@ const struct manual_entry manual_command_variables[] = {
     {"RUKUN_MESSAGE", "Message ID (`queue run`)."},
     {"RUKUN_DELIVERY", "Delivery ID (`queue run`)."},
     {"RUKUN_ATTEMPT", "Number of this delivery attempt, starting at 1 (`queue run`)."},
+    {"RUKUN_FAILURES", "Number of earlier attempts that failed (`queue run`)."},
+    {"RUKUN_WORKER_PID", "Process ID of the worker (`queue run`)."},
     {"RUKUN_TOPIC", "Topic of the message (`queue run`)."},
     {"RUKUN_TENANT", "Tenant of the message, or empty (`queue run`)."},
     {NULL, NULL},

@@ -11,6 +11,8 @@
 #include "cli/terminal/progress.h"
 #include "cli/terminal/screen.h"
 
+enum { REDRIVE_IDS_MAX = 1000 };
+
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
 {
     rukun_publish_opts_init(opts);
@@ -25,6 +27,8 @@ void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
 
 static int queue_publish(struct cli *cli)
 {
+    if (cli->is_lines && cli->reports_duplicate)
+        return cli_misuse("--report-duplicate cannot be combined with --lines");
     if (cli->is_lines) return cli_publish_lines(cli);
     struct rk_buf data;
     rukun_encoding encoding = RUKUN_JSON;
@@ -41,9 +45,15 @@ static int queue_publish(struct cli *cli)
     char id[RUKUN_ID_SIZE];
     rukun_error err;
     rukun_error_init(&err);
-    if (rukun_queue_publish(client, cli->arguments[0], &message, &opts, id, &err) !=
-        RUKUN_OK)
+    int duplicate = 0;
+    if (rukun_queue_publish_detailed(client, cli->arguments[0], &message, &opts, id,
+                                     cli->reports_duplicate ? &duplicate : NULL,
+                                     &err) != RUKUN_OK)
         code = cli_fail(&err);
+    else if (cli->reports_duplicate && cli->is_json)
+        printf("{\"id\":\"%s\",\"duplicate\":%s}\n", id, duplicate ? "true" : "false");
+    else if (cli->reports_duplicate)
+        printf("%s %s\n", id, duplicate ? "duplicate" : "new");
     else
         printf(cli->is_json ? "{\"id\":\"%s\"}\n" : "%s\n", id);
     rk_buf_fini(&data);
@@ -183,6 +193,7 @@ static int queue_settle(struct cli *cli, bool is_ack)
 
 static int queue_ack(struct cli *cli)
 {
+    cli_announce_own_ack(cli);
     return CLI_HAS(cli, PUBLISH) ? cli_queue_ack_publish(cli) : queue_settle(cli, true);
 }
 
@@ -206,6 +217,29 @@ static int call_page(struct cli *cli, const char *operation, struct cli_field ex
         {"after", cli->after, 0, false},
         extra};
     return cli_call_with(cli, operation, fields, 4);
+}
+
+static int redrive_ids(struct cli *cli)
+{
+    if (CLI_WANTS_MATCHES(cli) || cli->limit != 0)
+        return cli_misuse("IDs cannot be combined with --search, --reason or --limit");
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    const char *ids[REDRIVE_IDS_MAX + 1] = {NULL};
+    for (int i = 1; i < cli->argument_count; i++)
+        ids[i - 1] = cli->arguments[i];
+    rukun_redrive_opts opts;
+    rukun_redrive_opts_init(&opts);
+    opts.to = cli->to;
+    opts.ids = ids;
+    uint64_t moved = 0;
+    rukun_error err;
+    rukun_error_init(&err);
+    if (rukun_queue_redrive(cli->client, cli->arguments[0], &opts, &moved, &err) !=
+        RUKUN_OK)
+        return cli_fail(&err);
+    cli_print_count(cli, "queue.redrive", (json_int_t)moved);
+    return EXIT_DONE;
 }
 
 static int queue_info(struct cli *cli)
@@ -341,6 +375,7 @@ static json_int_t redrive_page(bool *has_more, struct cli *cli, json_int_t limit
 static int queue_redrive(struct cli *cli)
 {
     enum { PAGE = 1000 };
+    if (cli->argument_count > 1) return redrive_ids(cli);
     if (CLI_WANTS_MATCHES(cli)) return cli_queue_redrive_matches(cli);
     rukun_error err;
     rukun_error_init(&err);
@@ -387,7 +422,7 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "publish", "TOPIC [VALUE]", "publish a message to a topic",
      CLI_BIT(FILE) | CLI_BIT(LINES) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(PRIORITY) |
          CLI_BIT(DELAY) | CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
-         CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET),
+         CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET) | CLI_BIT(REPORT_DUPLICATE),
      1, 2, false, queue_publish},
     {"queue", "consume", "TOPIC ...", "receive messages without acknowledging them",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
@@ -408,7 +443,7 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER) | CLI_BIT(TIMEOUT) |
-         CLI_BIT(SNOOZE),
+         CLI_BIT(SNOOZE) | CLI_BIT(FORWARD_SIGNAL),
      1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",
      CLI_MATCHES | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,
@@ -446,8 +481,8 @@ const struct cli_command cli_queue_commands[] = {
      false, queue_drop},
     {"queue", "discard-lost", "TOPIC", "delete the messages that no node can read", 0, 1, 1,
      false, queue_discard_lost},
-    {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic",
-     CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES), 1, 1,
-     false, queue_redrive},
+    {"queue", "redrive", "TOPIC [ID ...]", "requeue the dead letters of a topic",
+     CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES), 1,
+     1 + REDRIVE_IDS_MAX, false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -25,9 +25,9 @@ def handle(job):
 async def handle_async(job):
     await asyncio.to_thread(handle, job)
 
-async def run_async(*topics):
+async def run_async(*topics, **options):
     async with await rukun.aio.connect(sys.argv[1]) as client:
-        await asyncio.gather(*(client.queue(topic).run(handle_async) for topic in topics))
+        await asyncio.gather(*(client.queue(name).run(handle_async, **options) for name in topics))
 
 def run(topic, handle=handle, **options):
     rukun.Client(sys.argv[1]).queue(topic).run(handle, **options)
@@ -55,7 +55,7 @@ def worker(node, script):
 
 @pytest.mark.parametrize(("polls", "script"), [
     (2, "run('work')"),
-    (16, "asyncio.run(run_async('idle', 'work'))"),
+    (3, "asyncio.run(run_async('idle', 'work'))"),
     (3, "other = threading.Thread(target=run, args=['work']); other.start(); run('idle'); "
         "other.join()"),
 ], ids=["threads", "asyncio", "second thread"])
@@ -157,21 +157,21 @@ OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
 
 
 @pytest.mark.parametrize("script", [
-    OWN_HANDLER + "run('work', concurrency=1)", OWN_HANDLER + "asyncio.run(run_async('work'))",
+    OWN_HANDLER + "run('work', concurrency=1)",
+    OWN_HANDLER + "asyncio.run(run_async('work', concurrency=1))",
     "import faulthandler; faulthandler.register(signal.SIGTERM, all_threads=False); "
     "run('work', concurrency=1)",
 ], ids=["threads", "asyncio", "installed in C"])
 def test_the_handler_of_the_application_stays(node, script):
-    polls = 8 if "async" in script else 1
     with worker(node, script) as process:
         assert process.stdout.readline() == "began\n"
         # faulthandler prints nothing if the signal reaches a thread that is still starting.
-        node.wait_asked("queue.consume", polls)
+        node.wait_asked("queue.consume")
         process.terminate()
         assert process.stdout.readline().startswith(("own", "Stack"))
         process.stdin.write("\n")
         process.stdin.flush()
-        node.wait_asked("queue.consume", polls + 1)  # the worker asks for another job
+        node.wait_asked("queue.consume", 2)  # the worker asks for another job
 
 
 def test_a_run_that_is_still_starting_stops_too(node):
@@ -204,7 +204,7 @@ threading.Thread(target=signal_own_thread).start()
 asyncio.run(run_async("idle"))
 """
     with worker(node, script + RESTORED) as process:
-        node.wait_asked("queue.consume", 8)
+        node.wait_asked("queue.consume")
         assert process.communicate("\n", timeout=15)[0] == "True\n"
 
 

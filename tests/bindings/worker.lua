@@ -52,3 +52,18 @@ end, { on_error = error }))
 local job = assert(queue:take({ keepalive = true }))[1]
 job:stop_keepalive()
 assert(assert(queue:take({ wait = 30 }))[1].message_id == job.message_id)
+
+-- A timeout ends the waits of its handler.
+queue = client:queue("lua-waits")
+assert(queue:configure({ deliveries_max = 1 }))
+ids = assert(queue:publish_many({ "lock", "job", "stop" }))
+local _ <close> = assert(other:lock("lua-waits"))
+local take = queue.take
+function queue.take(...)
+    if assert(queue:info()).dead == 2 then return nil, "finished", "cancelled" end
+    return take(...)
+end
+queue:run(function(waiting)
+    if waiting.data == "lock" then client:lock("lua-waits") else queue:wait(ids[3]) end
+end, { timeout = 0.1 })
+assert(reason(ids[1]):find("timeout") and reason(ids[2]):find("timeout"))

@@ -77,3 +77,36 @@ def test_the_command_of_a_cancelled_job_is_stopped(shell, topic):
     assert worker.stdout.readline() == "started\n"
     shell.say("rukun", "queue", "cancel", message)
     assert "cancelled" in finish(worker)[2] and not shell.sleeping(seconds)
+
+
+def test_a_publish_reports_a_duplicate(shell, topic):
+    words = "rukun", "queue", "publish", topic, 1, "--publish-id", "once", "--report-duplicate"
+    message, verdict = shell.say(*words).split()
+    assert verdict == "new"
+    assert shell.say(*words, "-o", "json") == f'{{"id":"{message}","duplicate":true}}'
+
+
+def test_redrive_takes_ids(shell, topic):
+    messages = [publish(shell, topic) for _ in range(2)]
+    for _ in messages:
+        shell.say("rukun", "queue", "nack", consume(shell, topic))
+    assert "Requeued 1 " in shell.say("rukun", "queue", "redrive", topic, messages[1])
+    assert [shell.call("queue.job", id=each)["state"] for each in messages] == ["dead", "ready"]
+    assert shell.run("rukun", "queue", "redrive", topic, messages[0], "--limit", 1).returncode == 64
+
+
+def test_a_command_continues_after_its_own_ack(shell, topic):
+    publish(shell, topic)
+    script = 'rukun queue ack "$RUKUN_DELIVERY" >/dev/null; sleep 0.6; echo "$RUKUN_FAILURES"'
+    assert shell.say("rukun", "queue", "run", topic, "--limit", 1, "--", "sh", "-c", script) == "0"
+
+
+def test_a_command_can_save_its_state_at_a_shutdown(shell, topic):
+    message = publish(shell, topic)
+    worker = shell.start("rukun", "queue", "run", topic, "--forward-signal", "--grace", "1m",
+                         "--snooze", "1h", "--", "sh", "-c",
+                         "trap 'echo saved; exit 75' TERM; echo began; while :; do sleep 0.1; done")
+    assert worker.stdout.readline() == "began\n"
+    worker.terminate()
+    assert finish(worker)[:2] == (0, "saved\n")
+    assert shell.call("queue.job", id=message)["state"] == "delayed"

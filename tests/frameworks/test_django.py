@@ -53,6 +53,11 @@ def test_tasks_with_django_6(django_6, environment, scenario):
     run(django_6, environment, "task_scenarios.py", scenario)
 
 
+@pytest.mark.parametrize("scenario", ["on_commit", "redrive", "default_failures", "shutdown"])
+def test_the_life_of_a_task(folder, environment, scenario):
+    run(folder / "environment/bin/python", environment, HERE / "django_transactions.py", scenario)
+
+
 def test_the_example_in_the_docs(folder, environment, tmp_path):
     page = (ROOT / "docs/clients/django.md").read_text()
     page = page.replace("10.0.0.1,10.0.0.2,10.0.0.3", environment["RUKUN_ENDPOINTS"])

@@ -89,6 +89,19 @@ def test_a_suspect_waits_for_running_tasks_but_not_for_an_eta(place, tmp_path):
     assert shop.notes(3) == ["running", "suspect", "next"]
 
 
+def test_long_suspects_run_one_at_a_time_beside_other_tasks(place, tmp_path):
+    shop = Shop(place, tmp_path, task_acks_late=True)
+    for _ in range(2):
+        shop.send("suspect", {"until_file": "go"})
+    time_out(place, "celery", 2)
+    shop.send("mail")
+    worker = shop.start("w", "-c", "3", *QUIET)
+    assert shop.notes(2) == ["suspect", "mail"]
+    assert "may have crashed earlier workers" in worker.log()
+    (tmp_path / "go").touch()
+    assert shop.notes(3) == ["suspect", "mail", "suspect"]
+
+
 def test_suspects_are_delivered_one_at_a_time(place):
     publish(place, 0, 1)
     time_out(place, "jobs", 2)

@@ -46,6 +46,13 @@ CACHE_BALLAST = [("frameworks/transport_recovery.py", old, new) for old, new in 
 # tests/pins has one version of each package, and openapi-python-client rejects the newer one.
 PINNED_HTTPX = ("frameworks/test_web.py", "httpx==0.29.0", "httpx==0.28.1")
 
+# An asyncio worker has one long poll instead of one per slot. Only the number of polls that the
+# tests wait for changes, and no assertion.
+ONE_POLL = [("bindings/test_sigterm.py", old, new) for old, new in (
+    ('(16, "asyncio', '(3, "asyncio'),
+    ('polls = 8 if "async" in script else 1', "polls = 1"),
+    ('"queue.consume", 8)', '"queue.consume")'))]
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
@@ -79,6 +86,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     ],
     "2f6f8116": [
         *CACHE_BALLAST,
+        *ONE_POLL,
         # Two workers that take turns would each see only one application.
         ("frameworks/test_uwsgi.py", '["first", "second"] * 3', '["first"] * 3 + ["second"] * 3'),
         # Another thread can write between the arguments of an unbuffered print.
@@ -93,7 +101,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
-    "e5ec8546": [PINNED_HTTPX],
+    "e5ec8546": [PINNED_HTTPX, *ONE_POLL],
 }
 
 #: Helpers that a later release only added to. They count as equal when tests are compared.

@@ -178,16 +178,24 @@ local function fill(self, key, token, compute, options)
     end)
 end
 
--- A response with the value, a fill token or neither. After a whole wait, the token has passed to
--- another waiter. A node that cannot issue tokens responds at once.
+local TAKEOVER_VERSION = 16 -- of the state machine
+
+-- A response with the value, a fill token or neither. After a whole wait, the token passes to
+-- only one waiter. A node that cannot issue tokens responds at once.
 local function wait_for_turn(self, key, token, wait_ms)
+    local takeover_ms
     while true do
-        local began = os.time()
+        local began = core.clock_now()
         local answer, message, code, details = self:call("cache.get", {
-            key = key, fill_token = token, wait_ms = wait_ms,
+            key = key, fill_token = token, wait_ms = wait_ms, takeover_ms = takeover_ms,
             fill_ms = math.max(10000, math.min(wait_ms, 60000)),
         })
-        local is_passed_on = wait_ms >= 10000 and os.time() - began >= wait_ms / 2000
+        if wait_ms > 0 and wait_ms < 10000 and
+            core.client_machine_version(self.client.handle) >= TAKEOVER_VERSION then
+            takeover_ms = wait_ms
+        end
+        local is_passed_on = (wait_ms >= 10000 or takeover_ms) and
+            core.clock_now() - began >= wait_ms / 2000
         if not answer or answer.found or answer.fill_token or not is_passed_on then
             return answer, message, code, details
         end

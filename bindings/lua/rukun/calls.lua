@@ -47,9 +47,29 @@ function calls.with_retry(retry, call, ...)
     return restore_retry(pcall(call, ...))
 end
 
+--- The job whose handler runs with a timeout, outside of a task.
+calls.timed_job = nil
+
+local waits = { lock_acquire = true, lock_acquire_many = true, lock_upgrade = true,
+                election_campaign = true, queue_consume = true, limit_take = true }
+
+local function restore_interrupt(ok, ...)
+    core.interrupt_at(0)
+    if not ok then error((...), 0) end
+    return ...
+end
+
+-- When the call must end, because it waits within a handler that has a timeout; otherwise nil.
+local function end_of_wait(name, _, _, request)
+    local job = calls.timed_job
+    if not job or job.is_settled then return nil end
+    local is_wait = waits[name] or name == "call" and tostring(request):find('"wait_ms"', 1, true)
+    return is_wait and job.times_out_at or nil
+end
+
 local function same(...) return ... end
 local function done(result, ...) if result == nil then return nil, ... end return true end
-local function first(ids, ...) if ids == nil then return nil, ... end return ids[1] end
+local function first(ids, ...) if ids == nil then return nil, ... end return ids[1], ... end
 local function found(value, ...) if value == 0 then return nil end return value, ... end
 local function flag(number, ...) if number == nil then return nil, ... end return number ~= 0 end
 
@@ -58,7 +78,7 @@ for name, shape in pairs {
     lock_extend = done, lock_upgrade = done, election_campaign = same,
     queue_publish = first, queue_publish_many = same, queue_consume = same,
     queue_ack = done, queue_ack_publish = done, queue_fail = done, queue_extend = done,
-    queue_snooze = done,
+    queue_snooze = done, queue_postpone = done, queue_publish_detailed = first,
     cache_put = same, cache_get = found, near_get = found, cache_delete = flag, cache_add = same,
     limit_take = same, call = same,
 } do
@@ -66,8 +86,11 @@ for name, shape in pairs {
     local function attempt(...)
         local running = coroutine.running()
         local loop, retry = calls.loops[running], retries[running or MAIN]
-        if not loop then return calls.with_retry(retry, block, ...) end
-        return shape(loop:await(retry, start, ...))
+        if loop then return shape(loop:await(retry, start, ...)) end
+        local ends_at = end_of_wait(name, ...)
+        if not ends_at then return calls.with_retry(retry, block, ...) end
+        core.interrupt_at(ends_at)
+        return restore_interrupt(pcall(calls.with_retry, retry, block, ...))
     end
     local function repeat_with_new_token(arguments, ...)
         local _, _, code, details = ...

@@ -2,6 +2,7 @@
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local shared = require "rukun.jobs"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
@@ -10,6 +11,7 @@ local ERROR_SECONDS = 1 -- the delay of a job whose limiter cannot be asked
 local TASK_PAUSE_SECONDS = 0.01
 local FULL_PAUSE_SECONDS = 0.25
 local DEADLINE_DEFAULT_SECONDS = 10
+local UNLIMITED_MS = 365 * 86400000
 local STALL_SECONDS_MIN = 2 -- as in the other SDKs
 
 local handlers = {}
@@ -30,7 +32,10 @@ local function call_with_timeout(handle, job, timeout)
         core.keepalive_stop_after(job.keepalive, values.milliseconds(timeout, "timeout"))
     end
     local hook, mask, count = debug.gethook()
+    if not core.loops[coroutine.running()] then core.timed_job = job end
     local function restore()
+        core.timed_job = nil
+        core.interrupt_at(0)
         if type(hook) == "function" then debug.sethook(hook, mask, count) else debug.sethook() end
     end
     local ok, result, reason = failures.call(function()
@@ -86,6 +91,30 @@ function handlers.wait_for_space(job, send)
     end
 end
 
+local function send_progress(job, fields, retry)
+    local before = core.retry_use(retry)
+    local ok, message, code, details = versions.finally(
+        function() core.retry_use(before) end,
+        function() return job.client:call("queue.progress", fields) end)
+    job.late_progress = not ok and shared.outages[code] and fields or nil
+    if ok or job.late_progress then return true end
+    return nil, message, code, details
+end
+
+--- A handler's progress report. In an outage, it is kept until the next one or the job's end.
+function handlers.report_progress(job, fields)
+    return send_progress(job, fields, core.RETRY_WHILE_AVAILABLE)
+end
+
+--- Call this before settling the job, which then accepts no report. The wait is no timeout.
+function handlers.flush_progress(job)
+    while job.late_progress and job:check() do
+        job.times_out_at = nil
+        if job.keepalive then core.keepalive_stop_after(job.keepalive, UNLIMITED_MS) end
+        send_progress(job, job.late_progress, core.RETRY_UNTIL_DEADLINE)
+    end
+end
+
 --- Whether a handler that ends with this error, or with nil, leaves its ack to the worker.
 function handlers.keeps_ack(job, problem)
     return job.pending_ack ~= nil and not job.is_settled and
@@ -135,7 +164,7 @@ function Admission:admit(job)
     if allowed then return true end
     local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
     local is_returned, rejection, rejection_code =
-        core.queue_snooze(job.client.handle, job.id, allowed == nil and ERROR_SECONDS * 1000 or 0)
+        core.queue_postpone(job.client.handle, job.id, allowed == nil and ERROR_SECONDS * 1000 or 0)
     core.retry_use(before)
     if ends_the_run[code] then
         job:stop_keepalive()

@@ -31,7 +31,8 @@ end
 -- jobs -----------------------------------------------------------------------------------
 
 --- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant, alone (its
---- deliveries keep timing out, so run nothing else in the process meanwhile), last_attempt.
+--- deliveries keep timing out, so run nothing else in the process meanwhile), last_attempt,
+--- failures (earlier nacks and timeouts).
 ---
 ---     local job <close> = ...
 ---
@@ -65,6 +66,7 @@ end
 --- if the worker has acked nothing for a deadline. The handler can then settle the job in another
 --- way. If it returns or raises that message instead, the worker keeps the ack pending.
 function Job:ack(result, options)
+    handlers.flush_progress(self)
     local may_ack = self.may_ack
     self.may_ack = false -- invalid follow-ups raise an error, which the handler may catch
     local follow_ups = shared.follow_ups(options, follow_up)
@@ -82,7 +84,9 @@ function Job:ack(result, options)
 end
 
 --- How far it is, for queue:job. Kept where the topic is configured with keep_ms.
+--- In queue:run, an outage is no error, and the latest value is sent later.
 function Job:progress(value)
+    if self.stall then return handlers.report_progress(self, { id = self.id, value = value }) end
     local ok, message, code, details =
         self.client:call("queue.progress", { id = self.id, value = value })
     return ok and true, message, code, details
@@ -91,6 +95,7 @@ end
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
 --- reason: any text or error value; queue:job, the CLI and the web UI show its first 1024 bytes.
 function Job:nack(delay, reason)
+    handlers.flush_progress(self)
     self.may_ack = false
     return settled(self, core.queue_fail(
         self.client.handle, self.id, values.wait(delay, "delay"), failures.reason(reason)))
@@ -99,6 +104,7 @@ end
 --- It can never be done: a dead letter at once. The reason stays with the message as its header
 --- "rukun-reason".
 function Job:reject(reason)
+    handlers.flush_progress(self)
     self.may_ack = false
     return settled(self, core.queue_reject(self.client.handle, self.id, reason))
 end
@@ -112,6 +118,7 @@ end
 
 --- Postpones the job by `delay` seconds without using an attempt.
 function Job:snooze(delay)
+    handlers.flush_progress(self)
     self.may_ack = false
     return settled(self, core.queue_snooze(self.client.handle, self.id,
                                            values.milliseconds(delay or false, "delay")))
@@ -188,6 +195,7 @@ local function new_job(client, deliveries, index)
         id = core.delivery_id(deliveries, index),
         message_id = core.delivery_message_id(deliveries, index),
         attempt = core.delivery_attempt(deliveries, index),
+        failures = core.delivery_failures(deliveries, index),
         headers = headers_of(deliveries, index),
         topic = core.delivery_topic(deliveries, index),
         tenant = core.delivery_tenant(deliveries, index),
@@ -222,6 +230,15 @@ function Queue:publish(data, options)
     options = values.check(options, publish_known)
     return core.queue_publish(self.client.handle, self.topic,
                               values.encode(data, options.raw), publish_options(options))
+end
+
+--- Like publish, but returns { id = ..., duplicate = whether nothing was stored }.
+function Queue:publish_detailed(data, options)
+    options = values.check(options, publish_known)
+    local id, duplicate, code, details = core.queue_publish_detailed(
+        self.client.handle, self.topic, values.encode(data, options.raw), publish_options(options))
+    if not id then return nil, duplicate, code, details end
+    return { id = id, duplicate = duplicate == true }
 end
 
 --- All or none, in this order, 1 to 1000: their ids, or nil, message, code. options as of

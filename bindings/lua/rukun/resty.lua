@@ -171,9 +171,23 @@ end
 --- Gives the message back as if it had not been handed out.
 function Job:release() return settle(self, "queue.return", {}) end
 
+local SNOOZE_VERSION = 16 -- of the state machine
+
+-- Whether all nodes accept the field `snooze`. Versions only increase.
+local function has_snooze(client)
+    if client.has_snooze then return true end
+    local cluster = client:call("cluster.info", {})
+    for _, group in ipairs(cluster and cluster.groups or { {} }) do
+        if (group.machine_version or 0) < SNOOZE_VERSION then return false end
+    end
+    client.has_snooze = true
+    return true
+end
+
 --- Postpones the job by `delay` seconds without using an attempt.
 function Job:snooze(delay)
-    return settle(self, "queue.return", { delay_ms = milliseconds(delay or false, "delay") })
+    return settle(self, "queue.return", { delay_ms = milliseconds(delay or false, "delay"),
+                                          snooze = has_snooze(self.client) or nil })
 end
 
 --- From now on the message stays out of others' sight for that many seconds.
@@ -197,14 +211,26 @@ function Queue:publish(data, options)
     return answer.id
 end
 
+--- Like publish, but returns { id = ..., duplicate = whether nothing was stored }.
+function Queue:publish_detailed(data, options)
+    local fields = message_fields(self.topic, data, check(options, publish_known))
+    fields.report_duplicates = true
+    local answer, message, code, details =
+        self.calls:call("queue.publish", "q/" .. self.topic, fields)
+    if not answer then return nil, message, code, details end
+    return { id = answer.id, duplicate = answer.duplicate == true }
+end
+
 --- A list of up to options.max (1) jobs, perhaps empty; or nil, message, code.
---- options: visibility (seconds; default the topic's), max, wait (seconds, default 0), consumer.
+--- options: visibility (seconds; default the topic's), max, wait (seconds, default 0), consumer,
+--- failures (true adds that count to each job).
 function Queue:take(options)
-    options = check(options, set("consumer", "visibility", "max", "wait"))
+    options = check(options, set("consumer", "visibility", "max", "wait", "failures"))
     local answer, message, code, details = self.client:call("queue.consume", {
         topic = self.topic, topics = self.topics, order = self.order, consumer = options.consumer,
         max = options.max or 1, wait_ms = wait_of(options.wait or 0),
         visibility_ms = milliseconds(options.visibility, "visibility"),
+        report_failures = options.failures or nil,
     })
     if not answer then return nil, message, code, details end
     local jobs = {}
@@ -214,6 +240,7 @@ function Queue:take(options)
             id = line.id, message_id = line.message_id, attempt = line.attempt,
             headers = line.headers or {}, data = take_value(line, "message"),
             alone = line.alone == true, last_attempt = line.last_attempt == true,
+            client = self.client, failures = options.failures and (line.failures or 0) or nil,
         }, Job)
     end
     return jobs

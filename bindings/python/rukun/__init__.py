@@ -39,7 +39,7 @@ from .messages import Message, carry
 from .near import Near, NearCache
 from .queue import Job, Queue
 from .queues import Queues
-from .records import JobStatus
+from .records import JobStatus, Published
 from .schedule import Schedule
 from .serializers import Serializer, TypedSerializer
 
@@ -55,5 +55,5 @@ __all__ = [
     "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
-    "Connection", "JobStatus", "JobTimeout", "Snooze",
+    "Connection", "JobStatus", "JobTimeout", "Snooze", "Published",
 ]

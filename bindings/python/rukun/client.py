@@ -15,6 +15,7 @@ from typing import Any, Literal
 from . import _rukun, errors, grants, greenlets, losses, paging, process, records, schedule, values
 from .cache import Cache
 from .election import Election
+from .handling import waits
 from .hooks import CallInfo, Connection, Hooks
 from .limiter import Limiter
 from .lock import Lock
@@ -313,7 +314,8 @@ class Client:
             client.call("lock.info", resource="orders/42")["holders"]
 
         Durations are milliseconds here (wait_ms), as on the wire."""
-        return json.loads(_rukun.call(self._handle(), operation, values.to_json(fields)))
+        return json.loads(waits.call(fields.get("wait_ms") or 0, _rukun.call, self._handle(),
+                                     operation, values.to_json(fields)))
 
     def cluster(self) -> dict[str, Any]:
         """Nodes, groups with their leaders, and the slot map."""

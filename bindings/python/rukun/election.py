@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from . import _rukun, errors, values
 from .grants import Grant
+from .handling import waits
 from .lock import Lock
 from .values import Duration
 
@@ -98,11 +99,11 @@ class Election:
     def observe(self, wait: Duration | None = None) -> Generator[Leader, None, None]:
         """Yields the current leader, then each new one. Stops after `wait` seconds without a
         new leader (None: never). Polls five times per second, so it can miss a shorter term."""
-        fence = 0
+        fence, wait_ms = 0, values.wait_milliseconds(wait)
         while True:
             try:
-                leader = Leader(*_rukun.election_observe(
-                    self._client._handle(), self._name, fence, values.wait_milliseconds(wait)))
+                leader = Leader(*waits.call(wait_ms, _rukun.election_observe,
+                                            self._client._handle(), self._name, fence, wait_ms))
             except errors.LockTimeout:
                 return
             fence = leader.fence

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from . import _rukun, errors, failures, pauses, process, values
+from .handling import progress
 from .messages import Message, ack_arguments
 from .settling import Settler, SpaceWait
 from .values import Duration
@@ -27,6 +28,7 @@ Request = tuple[str, tuple[Any, ...]]
 
 SETTLING_FAILED = "the handler returned after its attempt to settle the job had failed"
 UNSETTLED = "the consumer's loop continued or ended without settling the job"
+_UNLIMITED_SECONDS = 365 * 86_400
 
 
 class Snooze(Exception):
@@ -77,11 +79,14 @@ class BaseJob:
     encoding = 0
     raw = b""
     is_settled = False
-    #: Its deliveries keep timing out, so it may be what kills its workers. `run` therefore runs
-    #: no other job at the same time.
+    #: Its deliveries keep timing out, so it may be what kills its workers. `run` therefore
+    #: pauses other work for a few seconds, and runs one such job at a time.
     alone = False
     #: With `alone`: another timeout makes it a dead letter.
     last_attempt = False
+    #: How many earlier deliveries have failed or timed out. Unlike `attempt`, it ignores snoozes.
+    failures = 0
+    _group: str | None = None
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
@@ -108,7 +113,7 @@ class BaseJob:
         self._settling_error = SETTLING_FAILED
         self._is_cut_short = False  # the worker has stopped before the follow-ups fit
         self._timeout: str | None = None  # the reason, once the worker has given up on the handler
-        self._on_timeout: Callable[[], object] | None = None
+        self._interrupt: Callable[[], object] | None = None  # cancels an async handler
         self._process = process.current()  # that settles it implicitly
 
     @property
@@ -144,6 +149,12 @@ class BaseJob:
             return isinstance(error, errors.Gone)
         return False
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the job's worker is shutting down. The handler can still finish, or save its
+        state and `release` the job."""
+        return self._settler is not None and self._settler.is_stopping
+
     def _check_timeout(self) -> None:
         if self._timeout is not None:
             raise errors.JobTimeout(self._timeout)
@@ -160,7 +171,7 @@ class BaseJob:
         """Takes the job from its handler. Returns the nack, unless the job is settled."""
         self._timeout = f"the handler exceeded its timeout of {timeout:g} s"
         log.error("rukun: %s: %s failed: %s", self.topic, BaseJob.__repr__(self), self._timeout)
-        if (interrupt := self._on_timeout) is not None:
+        if (interrupt := self._interrupt) is not None:
             interrupt()
         return None if self.is_settled else self._nack(None, self._timeout)
 
@@ -202,6 +213,29 @@ class BaseJob:
         self._may_ack = False
         return "queue_snooze", (self.id, values.milliseconds(delay, "delay"))
 
+    def _postponement(self, delay: float) -> Request:
+        """A worker's snooze of a job that has not started."""
+        return "queue_postpone", (self.id, values.milliseconds(delay, "delay"))
+
+    def _progress(self, value: Any) -> str:
+        return values.to_json({"id": self.id, "value": self._client._codec.to_json(value)})
+
+    def _defers_progress(self, fields: str, error: errors.Error | None = None) -> bool:
+        """Leaves the report to the worker after an outage error, or behind an unsent one."""
+        if self._settler is None or self._is_inherited:
+            return False
+        is_late = self in self._settler.late_reports if error is None else errors.is_outage(error)
+        if is_late:
+            self._settler.late_reports.add(self, fields)
+        return is_late
+
+    def _progress_pauses(self) -> Iterator[float]:
+        """Yields how long to sleep until the last report is sent. A settled job accepts none."""
+        while self._settler is not None and self in self._settler.late_reports and \
+                not (self.is_stopping or self.is_lost):
+            self._limit_keepalive(_UNLIMITED_SECONDS)
+            yield progress.CHECK_SECONDS
+
     @contextlib.contextmanager
     def _settling(self, request: Request) -> Iterator[None]:
         """Surrounds a request of the application that settles the job."""
@@ -219,8 +253,8 @@ class BaseJob:
                 self._settler.note_progress()
         except Exception as error:
             self._settling_error = f"{SETTLING_FAILED}: {error}"
-            self._is_cut_short = _has_follow_ups(request) and self._settler is not None and \
-                self._settler.is_stopping and isinstance(error, (errors.Full, errors.Cancelled))
+            self._is_cut_short = _has_follow_ups(request) and self.is_stopping and \
+                isinstance(error, (errors.Full, errors.Cancelled))
             raise
         finally:
             self._is_settling = False
@@ -324,6 +358,8 @@ class Job(BaseJob):
 
     def _settle(self, request: Request, wait: SpaceWait | None = None) -> None:
         with self._settling(request):
+            for pause in self._progress_pauses():
+                time.sleep(pause)
             self._send(request, wait)
 
     def _send(self, request: Request, wait: SpaceWait | None = None) -> None:
@@ -335,8 +371,15 @@ class Job(BaseJob):
 
     def progress(self, value: Any) -> None:
         """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
-        bytes. Kept where the topic is configured with keep_ms. It does not extend the job."""
-        self._client.call("queue.progress", id=self.id, value=self._client._codec.to_json(value))
+        bytes. Kept where the topic is configured with keep_ms. It does not extend the job.
+        In a worker, an outage raises no error, and the latest value is sent afterwards."""
+        fields = self._progress(value)
+        try:
+            if not self._defers_progress(fields):
+                progress.send(self, _rukun.call, self._client._handle(), "queue.progress", fields)
+        except errors.Error as error:
+            if not self._defers_progress(fields, error):
+                raise
 
     def nack(self, delay: Duration | None = None,
              reason: str | BaseException | None = None) -> None:

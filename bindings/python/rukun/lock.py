@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from . import _rukun, arrivals, dropped, errors, grants, greenlets, losses, notices, process, values
 from ._typing import ParamSpec
 from .grants import Grant
+from .handling import waits
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -83,10 +84,11 @@ class Lock:
         try:
             wait = self._wait if wait is ... else wait
             for pause, wait in self._turns(grant, wait):
+                waits.check()
                 time.sleep(pause)
             arguments = self._request(wait, grant.caller.thread_number, greenlets.is_adapted())
             acquire = _rukun.lock_acquire if self._resources is None else _rukun.lock_acquire_many
-            grant.handle = acquire(*arguments)
+            grant.handle = waits.call(values.wait_milliseconds(wait), acquire, *arguments)
         except BaseException:
             self._grants.give_up(grant)
             raise
@@ -217,7 +219,8 @@ class Lock:
         LockHeld, LockTimeout. Deadlock: another holder waits for the same. NotOwner,
         LockLost: it was lost."""
         handle = self._held()
-        _rukun.lock_upgrade(handle, values.wait_milliseconds(wait))
+        wait_ms = values.wait_milliseconds(wait)
+        waits.call(wait_ms, _rukun.lock_upgrade, handle, wait_ms)
         self._check_upgraded(handle)
 
     def _check_upgraded(self, handle: Any) -> None:

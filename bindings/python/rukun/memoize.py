@@ -28,6 +28,7 @@ NO_TOKEN = "none"
 #: How long one caller may compute before the next one starts as well.
 _FILL_MS_MIN, _FILL_MS_MAX = 10000, 60000
 _WAIT_MS_MAX = 600000
+_TAKEOVER_VERSION = 16
 
 
 class Settings:
@@ -46,12 +47,18 @@ class Settings:
         self._times = values.options(ttl_ms=ttl_ms + stale_ms,
                                      soft_ttl_ms=ttl_ms if stale_ms else None)
 
-    def keeps_waiting(self, response: dict[str, Any], asked_at: float) -> bool:
-        """Whether to ask again, because the fill token has passed to another waiter. A node that
-        cannot issue tokens responds at once."""
+    def next_wait(self, response: dict[str, Any], asked_at: float) -> dict[str, int] | None:
+        """The fields with which to ask again after a whole wait, so that only one waiter gets the
+        fill token. A node that cannot issue tokens responds at once."""
         wait_ms = self.get_fields["wait_ms"]
-        return not response["found"] and "fill_token" not in response and \
-            wait_ms >= _FILL_MS_MIN and time.monotonic() - asked_at >= wait_ms / 2000
+        if response["found"] or "fill_token" in response or wait_ms == 0 or \
+                time.monotonic() - asked_at < wait_ms / 2000:
+            return None
+        if wait_ms >= _FILL_MS_MIN:  # the token has expired, and has passed to another waiter
+            return self.get_fields
+        if _rukun.client_machine_version(self._cache._client._handle()) < _TAKEOVER_VERSION:
+            return None
+        return self.get_fields | {"takeover_ms": wait_ms}
 
     def locate(self, keys: Keys, arguments: Arguments, named: Named) -> tuple[str, Copy]:
         """Returns the key and the copy of a call. SDKs with version 1 keys have no serializers,
@@ -152,12 +159,13 @@ class Call:
 
     def _wait_for_fill(self, token: str) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
+        fields = self._settings.get_fields
         while True:
             asked_at = time.monotonic()
-            response = self._cache._call("cache.get", key=self._key, fill_token=token,
-                                         **self._settings.get_fields)
-            if not self._settings.keeps_waiting(response, asked_at):
+            response = self._cache._call("cache.get", key=self._key, fill_token=token, **fields)
+            if (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
+            fields = again
 
     def _fill(self, **condition: Any) -> tuple[bool, Any]:
         """Computes the value. It is not stored if the key has changed since the token was issued,

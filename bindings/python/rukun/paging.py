@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Iterable
 from typing import Any, TypeVar
 
 from . import errors, records, values
@@ -28,10 +28,30 @@ def _count_dead(topic: str) -> Steps[float]:
     return int(info["dead"] + info.get("ready", 0) + info.get("delayed", 0))
 
 
-def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
+def _redrive_ids(fields: dict[str, Any], ids: list[str]) -> Steps[int]:
+    total = 0
+    while ids:
+        try:
+            page = yield "queue.redrive", fields | {"ids": ids[:_PAGE_MAX]}
+        except errors.Error as error:
+            if total > 0:
+                error.outcome = "unknown"
+            raise
+        total += page["count"]
+        if not page.get("more"):
+            ids = ids[_PAGE_MAX:]
+    return total
+
+
+def redrive(topic: str, to: str | None, limit: int | None,
+            ids: Iterable[str] | None = None) -> Steps[int]:
     """Moves at most the number of dead letters that exist at the start. Otherwise, messages
     that fail again immediately would keep it going forever."""
     fields = values.options(topic=topic, to=to)
+    if ids is not None:
+        if limit is not None:
+            raise TypeError("redrive: pass either ids or limit")
+        return (yield from _redrive_ids(fields, values.texts(ids, "ids")))
     wanted: float
     if limit is not None and not (isinstance(limit, int) and limit > _PAGE_MAX):
         page = yield "queue.redrive", fields | {"limit": limit}
@@ -90,6 +110,10 @@ def wait(id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
         try:
             job = yield "queue.job", values.options(
                 id=id, wait_ms=math.ceil(seconds * 1000) or None)
+        except errors.JobTimeout:
+            job = yield "queue.job", {"id": id}
+            if job["state"] not in records.ENDED_STATES:
+                raise
         except errors.Error as error:
             if errors.is_outage(error) and began + seconds <= time.monotonic() < until:
                 continue  # the outage has outlasted this request

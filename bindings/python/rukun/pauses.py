@@ -7,6 +7,7 @@ from collections.abc import Generator
 from typing import TYPE_CHECKING
 
 from . import _rukun, errors
+from .handling import waits
 
 if TYPE_CHECKING:
     from .client import Client
@@ -17,10 +18,11 @@ _SLICE_SECONDS = 0.05
 
 def slices(client: Client, seconds: float) -> Generator[float, None, None]:
     """Yields how long to sleep until `seconds` have passed. Raises Closed or Cancelled if the
-    client is closed or interrupted meanwhile."""
+    client is closed or interrupted meanwhile, and JobTimeout in an abandoned handler."""
     until, interrupts = time.monotonic() + seconds, client._interrupts
     while (left := until - time.monotonic()) > 0:
         yield min(left, _SLICE_SECONDS)
+        waits.check()
         if client._is_closed:
             raise errors.make(_rukun.ECLOSED, "the client is closed")
         if client._interrupts != interrupts:

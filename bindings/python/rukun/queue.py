@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import _rukun, errors, filters, paging, records, restarts, values
+from .handling import waits
 from .handling.limits import Limits
 from .job import UNSETTLED, BaseJob
 from .job import Job as Job
@@ -54,13 +55,15 @@ class Consumer:
     def _visibility(self) -> float:
         raise NotImplementedError
 
-    def _only(self, topic: str) -> Consumer:
-        """The same consumer for one of its topics."""
-        return self
+    @property
+    def _topics(self) -> list[str]:
+        only, selection = self._selection
+        return list(selection.get("topics", [only]))
 
-    def _without(self, topics: set[str]) -> Consumer | None:
-        """The same consumer without some of its topics, or None if none is left."""
-        return None if topics else self
+    def _without(self, topics: set[str]) -> Consumer:
+        """The same consumer without some of its topics. At least one must remain."""
+        assert not topics
+        return self
 
     def take(self, *, visibility: Duration | None = None, max: int = 1,
              wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
@@ -72,9 +75,9 @@ class Consumer:
         if keepalive and visibility is None:
             visibility = self._visibility()
         topic, selection = self._selection
-        return self._jobs(_rukun.queue_consume(
-            self._client._handle(), topic,
-            self._take_options(visibility, max, wait, keepalive) | selection))
+        options = self._take_options(visibility, max, wait, keepalive) | selection
+        return self._jobs(waits.call(options["wait_ms"], _rukun.queue_consume,
+                                     self._client._handle(), topic, options))
 
     @staticmethod
     def _take_options(visibility: Duration | None, max: int,
@@ -95,6 +98,8 @@ class Consumer:
                      _rukun.delivery_topic(deliveries, i), _rukun.delivery_tenant(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
         for i, job in enumerate(jobs):
+            job.failures = _rukun.delivery_failures(deliveries, i)
+            job._group = _rukun.delivery_group(deliveries, i)
             if _rukun.delivery_alone(deliveries, i):
                 job.alone = True
                 job.last_attempt = bool(_rukun.delivery_last_attempt(deliveries, i))
@@ -150,7 +155,8 @@ class Consumer:
 
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
             visibility: Duration | None = None, stop: threading.Event | None = None,
-            timeout: Duration | None = None, limit: Limiter | None = None) -> None:
+            timeout: Duration | None = None, limit: Limiter | None = None,
+            cancel_with_job: bool = False) -> None:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
@@ -161,9 +167,14 @@ class Consumer:
         acknowledges, an exception gives the message back with backoff, and is logged and
         recorded as the reason. Returned `rukun.Message`s are published with the ack.
 
-        timeout: fails the attempt of a handler that runs this long. Its thread is abandoned.
-        limit: a rate limiter. Each job takes a token, or is snoozed if there is none."""
-        limits = Limits(timeout, limit)
+        timeout: fails the attempt of a handler that runs this long. Its thread is abandoned,
+            and its waits in this SDK raise JobTimeout.
+        limit: a rate limiter. Each job takes a token, or is snoozed if there is none.
+        cancel_with_job: only for `rukun.aio`."""
+        if cancel_with_job:
+            raise TypeError("cancel_with_job: a thread cannot be cancelled; call job.check() in "
+                            "the handler, or use a rukun.aio queue")
+        limits = dict.fromkeys(self._topics, Limits(timeout, limit))
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         origin = restarts.origin_of(stop)
         if restarts.is_restart(self._label, origin):
@@ -171,7 +182,7 @@ class Consumer:
                 time.sleep(restarts.POLL_SECONDS)
             restarts.end(self._label)
         with restarts.watching(self._label, origin):
-            Runner(self, handle, concurrency, seconds, stop, lambda _: limits).run()
+            Runner(self, handle, concurrency, seconds, stop, limits).run()
 
 
 class Queue(Consumer):
@@ -217,6 +228,12 @@ class Queue(Consumer):
                                     publish_options(
                                         id, group, delay, priority, ttl, headers, unique,
                                         unique_until, deliver_at, fence, fence_name, tenant))
+
+    def publish_detailed(self, data: Any, **options: Any) -> records.Published:
+        """Like `publish`, but also tells whether `id` or `unique` made the message a duplicate."""
+        return records.Published(*_rukun.queue_publish_detailed(
+            self._client._handle(), self._topic, self._client._codec.encode(data),
+            publish_options(**options)))
 
     def publish_many(self, data: Iterable[Any], *, id: str | None = None,
                      ids: Iterable[str] | None = None, group: str | None = None,
@@ -343,22 +360,25 @@ class Queue(Consumer):
     def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
         """Returns the job's status once it is done, dead or removed, or its current status after
         `timeout` seconds. In a topic without keep_ms, the end of a job raises NotFound."""
-        return self._status(paging.run(paging.wait(id, timeout), self._client.call))
+        with waits.awaiting(id):
+            return self._status(paging.run(paging.wait(id, timeout), self._client.call))
 
     def _status(self, response: dict[str, Any]) -> records.JobStatus:
         return records.JobStatus._of(self._decoded(response, "progress", "result"))
 
     def cancel(self, id: str) -> bool:
         """Deletes the job in any state, and returns whether it existed. A running handler sees
-        `Job.is_cancelled` after its next extension."""
+        `Job.is_cancelled`."""
         return paging.run(paging.cancel(id), self._client.call)
 
-    def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
+    def redrive(self, *, to: str | None = None, limit: int | None = None,
+                ids: Iterable[str] | None = None) -> int:
         """Requeues all dead letters that exist now, or the oldest `limit`, and returns their
         number. It stops early if the destination is full.
 
-        to: any topic. By default, each dead letter returns to the topic that it came from."""
-        return paging.run(paging.redrive(self._topic, to, limit), self._client.call)
+        to: any topic. By default, each dead letter returns to the topic that it came from.
+        ids: requeues only these jobs, and skips those that are not dead letters."""
+        return paging.run(paging.redrive(self._topic, to, limit, ids), self._client.call)
 
     def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         """Copies each message that is published to this topic to the topic `to`, if its headers

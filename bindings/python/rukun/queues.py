@@ -42,15 +42,10 @@ class Queues(Consumer):
     def _visibility(self) -> float:
         return min(queue._visibility() for queue in self._queues)
 
-    def _only(self, topic: str) -> Queues:
-        return Queues(self._client, [topic], "strict", self._selection[1].get("consumer"))
-
-    def _without(self, topics: set[str]) -> Queues | None:
+    def _without(self, topics: set[str]) -> Queues:
         if not topics:
             return self
         left, options = [name for name in self.topics if name not in topics], self._selection[1]
-        if not left:
-            return None
         return Queues(self._client, left, options["order"], options.get("consumer"))
 
     def __repr__(self) -> str:

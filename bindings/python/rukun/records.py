@@ -5,9 +5,15 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
-from typing import Any, Literal, TypedDict
+from typing import Any, Literal, NamedTuple, TypedDict
 
 ENDED_STATES = ("done", "dead", "removed")
+
+
+class Published(NamedTuple):
+    id: str
+    #: Nothing was stored, and `id` is that of the first message.
+    duplicate: bool = False
 
 
 class _Subscription(TypedDict):

@@ -1,4 +1,4 @@
-"""The threads behind `Queue.run` and `rukun.worker`: one long poll feeds a pool of handlers."""
+"""The threads behind `Queue.run` and `rukun.worker`: they carry out a scheduler's steps."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ import math
 import queue
 import threading
 import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _rukun, errors, notices, termination, values
-from .handling import backpressure, crashes, follow_ups
-from .handling.limits import RECHECK_SECONDS, Limits, Pace, must_keep
+from .handling import follow_ups, waits
+from .handling.limits import Limits
+from .handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Steps, TakeToken, Wait
 from .job import BaseJob, Job
-from .limiter import Decision, Limiter
 from .settling import Settler
 
 if TYPE_CHECKING:
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("rukun")
 
+T = TypeVar("T")
+
 POLL_SECONDS = 20.0
-RETRY_SECONDS_MAX = 5.0
-_BATCH_MAX = 1000
 #: How often a timeout checks whether the handler's own ack or nack has ended.
 SETTLING_CHECK_SECONDS = 0.05
 
@@ -41,11 +41,6 @@ def settler_of(source: Consumer) -> Settler:
     return Settler(source._client._options["deadline_ms"] / 1000)
 
 
-def pause_after(error: errors.Error, pause: float) -> float:
-    """The pause before the next poll. In an outage, the poll itself waits for the cluster."""
-    return 0.1 if errors.is_outage(error) else min(max(pause * 2, 0.1), RETRY_SECONDS_MAX)
-
-
 def log_failure(job: BaseJob, error: Exception) -> None:
     if job._timeout is not None:
         return  # the timeout was logged
@@ -59,14 +54,14 @@ def log_failure(job: BaseJob, error: Exception) -> None:
 class Runner:
     """The threads of one `run`.
 
-    limits_of: the limits of a topic's handler.
+    limits: of each topic's handler.
     grace: the seconds for which running handlers can continue after a stop.
     fatal: errors that end the run if no poll has succeeded yet. Others are retried.
     on_tick: called several times per second, in the thread of `run`."""
 
     def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
                  visibility: float | None, stop: threading.Event | None,
-                 limits_of: Callable[[str], Limits], *, grace: float = math.inf,
+                 limits: Mapping[str, Limits], *, grace: float = math.inf,
                  fatal: tuple[type[errors.Error], ...] = (),
                  on_tick: Callable[[], None] = lambda: None):
         check_handler(handle, concurrency)
@@ -74,27 +69,19 @@ class Runner:
             raise TypeError("handle: an async function requires a rukun.aio queue")
         self._source = source
         self._handle = handle
-        self._concurrency = concurrency
         self._visibility = visibility
         self._stop = stop or threading.Event()
-        self._limits_of = limits_of
-        only, selection = source._selection
-        self._paces = {topic: pace for topic in selection.get("topics", [only])
-                       if (pace := limits_of(topic).pace) is not None}
         self._grace = grace
         self._fatal = fatal
         self._on_tick = on_tick
         self._settler = settler_of(source)
         self._failure: Exception | None = None
-        self._is_ending = threading.Event()
         self._is_terminated = False
         self._cancel = _rukun.cancel()
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
+        self._changed = threading.Condition()  # guards the next two
+        self._scheduler = Scheduler(limits, concurrency, self._changed.notify_all)
         self._threads: set[threading.Thread] = set()  # without the abandoned ones
-        self._running: set[Job] = set()
-        self._timed: set[Job] = set()  # whose handlers run and can still time out
-        self._held_back: set[Job] = set()  # running jobs that were held back at the last tick
-        self._changed = threading.Condition()  # guards these four and _concurrency
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
@@ -105,8 +92,9 @@ class Runner:
             poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
             try:
                 poller.start()
-                while poller.is_alive() and not self._is_terminated and not self._stop.wait(0.2):
-                    self._find_held_back()
+                while poller.is_alive() and not self._is_terminated and \
+                        not self._stop.wait(self._scheduler.tick_seconds):
+                    self._tick()
                     self._on_tick()
             finally:
                 self._finish(poller)
@@ -116,26 +104,27 @@ class Runner:
     def unfinished(self) -> list[Job]:
         """After `run`: the jobs whose handlers are still running."""
         with self._changed:
-            return list(self._running)
+            return list(self._scheduler.jobs)
 
     def _terminate(self) -> None:
-        self._is_terminated = True  # setting an event takes a lock, which a signal handler must not
+        # Setting an event takes a lock, which a signal handler must not.
+        self._is_terminated = self._scheduler.is_stopping = True
 
-    @property
-    def _is_stopping(self) -> bool:
-        return self._is_terminated or self._is_ending.is_set() or self._concurrency == 0
+    def _tick(self) -> None:
+        with self._changed:
+            for interrupt in self._scheduler.tick():
+                interrupt()
 
     def _finish(self, poller: threading.Thread) -> None:
         until = time.monotonic() + self._grace
         if self._is_terminated:
             self._stop.set()
-        self._is_ending.set()
         with self._changed:
-            self._changed.notify_all()
+            self._scheduler.stop()
         self._cancel.set()
         self._settler.stop()
         log.info("rukun: %s: stopping, with %d jobs running", self._source._label,
-                 len(self._running))
+                 len(self._scheduler.jobs))
         if poller.is_alive():
             poller.join()
 
@@ -143,7 +132,9 @@ class Runner:
             return min(max(until - time.monotonic(), 0), threading.TIMEOUT_MAX)
 
         with self._changed:
-            self._changed.wait_for(lambda: not self._running, left())
+            while self._scheduler.jobs and left() > 0:
+                self._changed.wait(min(left(), self._scheduler.tick_seconds))
+                self._tick()
             threads = list(self._threads)
         for thread in threads:
             thread.join(left())
@@ -151,13 +142,7 @@ class Runner:
 
     def _poll(self) -> None:
         try:
-            while (poll := self._wait_for_poll()) is not None:
-                jobs = self._take(*poll)
-                while (topic := crashes.suspect_topic(jobs)) is not None:
-                    self._run_alone(jobs)
-                    jobs = [] if topic in self._saturated() or topic in self._throttled() else \
-                        self._take(self._source._only(topic), 1, 0)
-                self._start_all(jobs)
+            self._drive(self._scheduler.dispatch())
         except (errors.Cancelled, errors.Closed):
             pass
         except Exception as error:
@@ -166,88 +151,66 @@ class Runner:
             for _ in range(len(self._threads)):
                 self._jobs.put(None)
 
-    def _run_alone(self, jobs: list[Job]) -> None:
-        held, others = crashes.split(jobs, self._slots_in_use() > 0)
-        for job in others:
-            job._give_back()
-        self._wait_until_idle()
-        self._start_all([job for job in held if not job.is_lost])
-        self._wait_until_idle()
+    def _drive(self, steps: Steps[T]) -> T:
+        outcome = None
+        while True:
+            with self._changed:
+                try:
+                    step = steps.send(outcome)
+                    while isinstance(step, Wait):
+                        self._changed.wait(step.seconds)
+                        step = next(steps)
+                except StopIteration as end:
+                    result: T = end.value
+                    return result
+            outcome = self._take(step) if isinstance(step, Fetch) else self._carry_out(step)
 
-    def _wait_until_idle(self) -> None:
-        with self._changed:
-            self._changed.wait_for(lambda: self._is_stopping or self._slots_in_use() == 0)
-
-    def _wait_for_poll(self) -> tuple[Consumer, int, float] | None:
-        """Waits for a free slot, and returns the arguments of `_take`, or None at the end."""
-        with self._changed:
-            while not self._is_stopping:
-                throttled = self._throttled()
-                skipped = self._saturated() | set(throttled)
-                source = self._source._without(skipped)
-                wait = min([backpressure.PARTIAL_POLL_SECONDS, *throttled.values()])
-                if source is not None and (free := self._concurrency - self._slots_in_use()) > 0:
-                    tokens = [int(pace.tokens()) for topic, pace in self._paces.items()
-                              if topic not in skipped]
-                    return source, max(min([free, *tokens]), 1), wait if skipped else POLL_SECONDS
-                self._changed.wait(wait if throttled else None)
+    def _carry_out(self, step: Start | Requeue | Send | TakeToken) -> Any:
+        try:
+            if isinstance(step, Start):
+                self._start(step.jobs)
+            elif isinstance(step, Requeue):
+                for job in step.jobs:
+                    job._give_back()
+            elif isinstance(step, Send):
+                step.job._settler = self._settler
+                step.job._send(step.request)
+            else:
+                return step.limiter.take()
+        except errors.Error as error:
+            return error
         return None
 
-    def _throttled(self) -> dict[str, float]:
-        """The topics whose limiters have no token, with the seconds until they have one."""
-        return {topic: seconds for topic, pace in self._paces.items()
-                if (seconds := pace.seconds_until(1)) > 0}
+    def _take(self, fetch: Fetch) -> list[Job] | errors.Error:
+        source = self._source._without(fetch.skipped)
+        _rukun.cancel_use(self._cancel)
+        try:
+            jobs = source.take(visibility=self._visibility, max=fetch.jobs_max, keepalive=True,
+                               wait=0 if self._fatal else min(fetch.wait, POLL_SECONDS))
+        except errors.Error as error:
+            if isinstance(error, (errors.Cancelled, errors.Closed, *self._fatal)):
+                raise
+            log.warning("rukun: %s: cannot consume: %s", source._label, error)
+            return error
+        finally:
+            _rukun.cancel_use(None)  # requeueing must not be cancelled
+        self._fatal = ()
+        return jobs
 
-    def _find_held_back(self) -> None:
+    def _start(self, jobs: list[Job]) -> None:
         with self._changed:
-            if (held := backpressure.held_back(self._running)) != self._held_back:
-                self._held_back = held
-                self._changed.notify_all()
-
-    def _slots_in_use(self) -> int:
-        with self._changed:
-            return len(self._running) - len(backpressure.held_back(self._held_back & self._running))
-
-    def _saturated(self) -> set[str]:
-        with self._changed:
-            return backpressure.saturated(self._held_back & self._running, self._concurrency)
-
-    def _take(self, source: Consumer, count: int, wait: float) -> list[Job]:
-        pause = 0.0
-        while not self._is_stopping:
-            _rukun.cancel_use(self._cancel)
-            try:
-                jobs = source.take(visibility=self._visibility, max=min(count, _BATCH_MAX),
-                                   wait=0 if self._fatal else wait, keepalive=True)
-                self._fatal = ()
-                return jobs
-            except errors.Error as error:
-                if isinstance(error, (errors.Cancelled, errors.Closed, *self._fatal)):
-                    raise
-                log.warning("rukun: %s: cannot consume: %s", source._label, error)
-                self._is_ending.wait(pause := pause_after(error, pause))
-            finally:
-                _rukun.cancel_use(None)  # requeueing must not be cancelled
-        return []
-
-    def _start_all(self, jobs: list[Job]) -> None:
-        for job in jobs:
-            if self._is_stopping:
-                job._give_back()
-            else:
-                self._start(job)
-
-    def _start(self, job: Job) -> None:
-        if job.topic in self._paces:
-            self._paces[job.topic].reserve()
-        with self._changed:
-            if len(self._running) >= len(self._threads):
+            while len(self._threads) < len(self._scheduler.jobs):
                 thread = threading.Thread(target=self._work, daemon=True,
                                           name=f"rukun-{self._source._label}-{len(self._threads)}")
-                thread.start()
+                try:
+                    thread.start()
+                except RuntimeError:  # the process has reached its limit of threads
+                    for job in jobs:
+                        self._scheduler.finish(job)
+                    raise
                 self._threads.add(thread)
-            self._running.add(job)
-        self._jobs.put(job)
+        for job in jobs:
+            self._jobs.put(job)
 
     def _work(self) -> None:
         for job in iter(self._jobs.get, None):
@@ -263,19 +226,17 @@ class Runner:
             if job._is_inherited or job._timeout is not None:
                 return  # this is a forked child of the handler, or an abandoned thread
             with self._changed:
-                self._running.remove(job)
                 if is_interrupted:  # as in 0.1.0, the other handlers continue
-                    self._concurrency -= 1
-                self._changed.notify_all()
+                    self._scheduler.concurrency -= 1
+                    self._scheduler.is_stopping |= self._scheduler.concurrency == 0
+                self._scheduler.finish(job)
 
     def _process(self, job: Job) -> None:
         job._settler = self._settler
-        limits = self._limits_of(job.topic)
         try:
-            if limits.limiter and limits.pace and not self._admit(job, limits.limiter, limits.pace):
-                return
-            with job:
-                self._handle_and_publish(job, limits.timeout)
+            if self._drive(self._scheduler.admit(job)):
+                with job:
+                    self._handle_and_publish(job, self._scheduler.limits[job.topic].timeout)
         except Exception as error:
             log_failure(job, error)
 
@@ -293,57 +254,47 @@ class Runner:
         if (request := job._resume_ack()) is not None:
             job._settle(request)
 
-    def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
-        """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
-        if (delay := pace.record(job, _take_token(limiter))) is None:
-            return True
-        try:
-            job._send(("queue_snooze", (job.id, values.milliseconds(delay, "delay"))))
-            return False
-        except errors.Error as error:
-            if not must_keep(job, error):
-                return False
-        while delay is not None:
-            pace.reserve()
-            if self._is_ending.wait(min(delay, RECHECK_SECONDS)) or job.is_lost:
-                job._give_back()
-                job.stop_keepalive()
-                return False
-            delay = pace.record(job, _take_token(limiter))
-        return True
-
     def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
-        timer = threading.Timer(timeout, self._abandon, [job, timeout, threading.current_thread()])
+        scope = waits.Scope()
+        timer = threading.Timer(timeout, self._abandon,
+                                [job, timeout, threading.current_thread(), scope])
         timer.daemon = True
         job._limit_keepalive(timeout)
-        self._timed.add(job)
         try:
             timer.start()
-            return self._call_handler(job)
+            with scope:
+                return self._call_handler(job)
         finally:
             if not job._is_inherited:  # in a child, the locks may be held forever
                 timer.cancel()
-                with self._changed:
-                    self._timed.discard(job)
 
-    def _abandon(self, job: Job, timeout: float, thread: threading.Thread) -> None:
+    def _abandon(self, job: Job, timeout: float, thread: threading.Thread,
+                 scope: waits.Scope) -> None:
         """A thread cannot be cancelled, so another one takes its place."""
-        while job in self._timed and job._defers_timeout(timeout):
-            time.sleep(SETTLING_CHECK_SECONDS)
         with self._changed:
-            if job not in self._timed:
+            while self._scheduler.is_running(job) and job._defers_timeout(timeout):
+                self._changed.wait(SETTLING_CHECK_SECONDS)
+            if not self._scheduler.is_running(job):
                 return
             nack = job._time_out(timeout)
+            self._scheduler.abandon(job)
             self._threads.remove(thread)
         if nack is not None:
             with job._requeueing():
                 job._send(nack)
+        scope.end(job._timeout)  # after the nack, whose effect the handler may be waiting for
         with self._changed:
-            self._running.remove(job)
-            self._changed.notify_all()
+            self._scheduler.finish(job)
 
     def _call_handler(self, job: Job) -> list[Any]:
-        """Returns the follow-up messages."""
+        try:
+            return self._follow_ups_of(job)
+        finally:
+            if not job._is_inherited:
+                with self._changed:
+                    self._scheduler.leave(job)
+
+    def _follow_ups_of(self, job: Job) -> list[Any]:
         created = follow_ups.watch()
         try:
             result = self._handle(job)
@@ -362,10 +313,3 @@ class Runner:
             while not task.done():
                 time.sleep(SETTLING_CHECK_SECONDS)
         return follow_ups.find(job, self._handle, result, created)
-
-
-def _take_token(limiter: Limiter) -> Decision | errors.Error:
-    try:
-        return limiter.take()
-    except errors.Error as error:
-        return error

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _rukun, errors, retries
+from .handling.progress import LateReports
 
 #: With a shorter deadline, a worker could not free a slot in time to drain the follow-ups' topic.
 _STALL_SECONDS_MIN = 2.0
@@ -26,6 +27,7 @@ class Settler:
     def __init__(self, deadline: float):
         self.deadline = deadline
         self.retry: int = _rukun.RETRY_UNTIL_SETTLED
+        self.late_reports = LateReports()
         self._pending: set[Callable[[], object]] = set()
         self._timer: threading.Timer | None = None
         self._stalled_since = -math.inf
@@ -85,6 +87,7 @@ class Settler:
                 self._timer.start()
 
     def close(self) -> None:
+        self.late_reports.close()
         if self._timer is not None and not self._pending:
             self._timer.cancel()
 

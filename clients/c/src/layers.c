@@ -10,6 +10,7 @@
 #include "pem/trust.h"
 #include "queue/keepalive.h"
 #include "queue/queue.h"
+#include "queue/unreceived.h"
 #include "topology/discovery.h"
 
 #include <stdio.h>
@@ -58,6 +59,7 @@ static void link_closed(struct rk_link *link, bool was_ready, const char *why)
 {
     rk_near_closed(link);
     rk_told_closed(link);
+    rk_unreceived_closed(link);
     rk_route_closed(link, why);
     rk_nodes_closed(link, was_ready);
 }
@@ -87,6 +89,11 @@ static void cluster_switched(struct rukun_client *client)
 }
 
 /* --- what sessions, locks, queues and caches add to calls */
+
+static bool call_prepare(struct rk_call *call)
+{
+    return call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
+}
 
 static void call_decoded(struct rk_call *call, const struct rk_reply *reply)
 {
@@ -125,6 +132,7 @@ static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 {
     rk_session_tick(client, now);
     rk_keepalive_tick(client, now);
+    rk_unreceived_tick(client);
     rk_near_tick(client, now);
     rk_told_tick(client, now);
     if (is_thread) rk_lost_tick(client, now);
@@ -139,10 +147,11 @@ static uint64_t next_tick(struct rukun_client *client)
 static const struct rk_features features = {
     .created = rk_keepalive_call_begin,
     .repeated = rk_lease_call_repeated,
-    .give_session = rk_session_give,
+    .prepare = call_prepare,
     .responded = rk_keepalive_start,
     .decoded = call_decoded,
     .abandoned = call_abandoned,
+    .failed = rk_unreceived_adopt,
     .discarded = call_discarded,
     .freed = call_freed,
     .tick = tick,
@@ -161,6 +170,7 @@ struct layers {
     struct rk_calls calls;
     struct rk_session session;
     struct rk_keepalives keepalives;
+    struct rk_unreceived unreceived;
     struct rk_fills fills;
     struct rk_near_stream near;
     struct rk_locks locks;
@@ -194,6 +204,7 @@ struct rukun_client *rk_client_new(void)
     client->calls = &all->calls;
     client->session = &all->session;
     client->keepalives = &all->keepalives;
+    client->unreceived = &all->unreceived;
     client->fills = &all->fills;
     client->near = &all->near;
     client->locks = &all->locks;
@@ -218,6 +229,7 @@ struct rukun_client *rk_client_new(void)
     rk_health_init(client);
     rk_calls_init(&all->calls, &features);
     rk_keepalives_init(&all->keepalives);
+    rk_unreceived_init(&all->unreceived);
     rk_list_init(&all->fills.abandoned);
     rk_list_init(&all->near.all);
     rk_holds_init(&all->locks.holds);

@@ -170,7 +170,7 @@ static void tool_got(struct state *state, const struct guard_note *note, uint64_
     if (state->guard->is_apart) {
         if (!is_ending(number)) {
             pass_on(state, number);
-        } else if (state->has_seen_one) {
+        } else if (state->has_seen_one || state->guard->forwards_signal) {
             pass_on(state, number);
             if (state->kill_ms == 0) state->kill_ms = now + state->guard->grace_ms;
         }

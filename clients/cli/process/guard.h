@@ -49,7 +49,8 @@ struct guard {
     int input;     /* the command's standard input; -1: the tool's own */
     bool is_apart; /* the command is for the tool alone to signal: a session of its own, and
                     * the first signal is the tool's, not the command's */
-    uint64_t grace_ms; /* between SIGTERM and SIGKILL */
+    bool forwards_signal; /* with is_apart: the first signal is the command's too */
+    uint64_t grace_ms;    /* between SIGTERM and SIGKILL */
 };
 
 /* CLOCK_BOOTTIME, which goes on while the machine sleeps. */

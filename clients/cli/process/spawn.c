@@ -135,6 +135,7 @@ static pid_t guard_start_one(const struct spawn *spawn, struct input *input, int
                               .control = pair[1],
                               .input = pipes[0],
                               .is_apart = spawn->is_apart,
+                              .forwards_signal = spawn->forwards_signal,
                               .grace_ms = spawn->grace_ms};
         guard_main(&guard);
     }

@@ -13,8 +13,9 @@ struct spawn {
     char **command;
     const void *input; /* its standard input; NULL: the tool's own */
     size_t size;
-    bool is_apart;     /* see struct guard */
-    uint64_t grace_ms; /* when it is ended, between SIGTERM and SIGKILL */
+    bool is_apart;        /* see struct guard */
+    bool forwards_signal; /* see struct guard */
+    uint64_t grace_ms;    /* when it is ended, between SIGTERM and SIGKILL */
     /* Called every beat_ms: until when (spawn_now_ms) the command may run. NULL: no bound.
      */
     uint64_t (*until)(void *context);

@@ -68,9 +68,7 @@ class Attempt:
                 return Verdict("release")
             # Working off the backlog is what frees the cluster's memory.
             started = self._start(self._backend.records.get(record.id) or record)
-        if started is not None:
-            self._execute(task, started)
-        return Verdict("ack")
+        return Verdict("ack") if started is None else self._execute(task, started)
 
     def _attempts_left(self, record: Record) -> int:
         """Counts the attempts after this one. A redrive does not reset the delivery number."""
@@ -95,7 +93,7 @@ class Attempt:
             finished_at=None, worker_ids=[*stored.worker_ids, self._worker_id],
             delivery=self._job.id, is_dead=False)
 
-    def _execute(self, task: Any, record: Record) -> None:
+    def _execute(self, task: Any, record: Record) -> Verdict:
         result = record.to_result(task)
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
@@ -105,7 +103,15 @@ class Attempt:
                 record, status="SUCCESSFUL", finished_at=time.time(), return_value=value))
         except BaseException as error:
             # Receivers of task_finished read the exception from sys.exc_info().
+            if self._backend.dead_letter_failures or record.precedes_commit:
+                self._finish(task, self._dead(record, error))
+                return Verdict("reject", error)
             self._finish(task, record.failed(error))
+        return Verdict("ack")
+
+    def _dead(self, record: Record, error: BaseException) -> Record:
+        return dataclasses.replace(record.failed(error), delivery=self._job.id, is_dead=True,
+                                   attempts_before_redrive=self._job.attempt)
 
     def _finish(self, task: Any, record: Record) -> None:
         """Stores the outcome. Raises if the return value is too large, which fails the task."""
@@ -138,8 +144,7 @@ class Attempt:
         def fail(stored: Record) -> Record | None:
             if stored.finished_at is not None and not stored.is_dead:
                 return None
-            return dataclasses.replace(stored.failed(error), delivery=self._job.id, is_dead=True,
-                                       attempts_before_redrive=self._job.attempt)
+            return self._dead(stored, error)
 
         failed = self._update(record, fail)
         if failed is None:

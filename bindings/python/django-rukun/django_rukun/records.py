@@ -26,6 +26,8 @@ log = logging.getLogger("django_rukun")
 TTL_MAX = 365 * 86400.0
 #: An unfinished record must outlast a backlog, but not stay forever after its queue is purged.
 _UNFINISHED_TTL = 30 * 86400.0
+#: Django does not report a rollback, so the record of an uncommitted task expires instead.
+_UNCOMMITTED_TTL = 600.0
 _TRACEBACK_MAX = 16000
 
 _configured: weakref.WeakKeyDictionary[rukun.Client, set[str]] = weakref.WeakKeyDictionary()
@@ -55,6 +57,8 @@ class Record:
     #: The message is in the dead-letter queue, and runs again if it is redriven.
     is_dead: bool = False
     attempts_before_redrive: int = 0
+    #: It was published inside a transaction, so it can fail merely because it ran too early.
+    precedes_commit: bool = False
 
     @classmethod
     def from_json(cls, stored: dict[str, Any]) -> Record:
@@ -116,8 +120,12 @@ class Records:
     def get(self, id: str) -> Record | None:
         return self._read(id)[0]
 
+    def reserve(self, record: Record) -> None:
+        """Stores a task whose transaction may still roll back."""
+        self._write(record, _UNCOMMITTED_TTL)
+
     def create(self, record: Record) -> None:
-        self._write(record)
+        self._write(record, self._ttl(record))
 
     def delete(self, id: str) -> None:
         self._client.cache(self._name).delete(id)
@@ -131,7 +139,7 @@ class Records:
             if changed is None:
                 return None
             try:
-                self._write(changed, if_version=version)
+                self._write(changed, self._ttl(changed), if_version=version)
                 return changed
             except rukun.VersionMismatch:
                 continue
@@ -141,11 +149,13 @@ class Records:
         entry = self._client.call("cache.get", cache=self._name, key=id, consistency="linearizable")
         return (Record.from_json(entry["value"]), entry["version"]) if entry["found"] else (None, 0)
 
-    def _write(self, record: Record, **conditions: int) -> None:
+    def _ttl(self, record: Record) -> float:
+        if record.finished_at is not None:
+            return self._result_ttl
+        return self._result_ttl + _UNFINISHED_TTL + max((record.run_after or 0) - time.time(), 0)
+
+    def _write(self, record: Record, ttl: float, **conditions: int) -> None:
         self._disable_eviction()
-        ttl = self._result_ttl
-        if record.finished_at is None:
-            ttl += _UNFINISHED_TTL + max((record.run_after or 0) - time.time(), 0)
         self._client.call("cache.put", cache=self._name, key=record.id, value=record.to_json(),
                           ttl_ms=max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions)
 

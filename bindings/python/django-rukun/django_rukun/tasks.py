@@ -3,14 +3,17 @@
     TASKS = {"default": {
         "BACKEND": "django_rukun.tasks.RukunBackend",
         "QUEUES": ["default", "mail"],
-        "OPTIONS": {"endpoints": "10.0.0.1,10.0.0.2,10.0.0.3"},
+        "OPTIONS": {"endpoints": "10.0.0.1,10.0.0.2,10.0.0.3",
+                    "enqueue_on_commit": True, "dead_letter_failures": True},
     }}"""
 
 from __future__ import annotations
 
 import bisect
 import contextlib
+import contextvars
 import datetime
+import functools
 import json
 import re
 import time
@@ -19,7 +22,9 @@ import uuid
 from typing import Any
 
 import rukun
+import rukun.aio
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
+from django.db import connections  # type: ignore[import]
 
 from .clients import shared_client
 from .framework import BaseTaskBackend, exceptions, normalize_json, signals
@@ -31,6 +36,10 @@ _PRIORITY_STEPS = (-49, -9, 0, 1, 5, 10, 20, 50, 100)
 _ATTEMPTS_MAX = 15
 _ID = re.compile("[0-9a-f]{32}")
 
+#: In a running task, `current_job.get()` has `is_stopping` and `is_cancelled`.
+current_job: contextvars.ContextVar[rukun.aio.Job | None] = contextvars.ContextVar(
+    "django_rukun.job", default=None)
+
 
 class WorkerLost(Exception):
     """The error of a task whose worker died during each attempt."""
@@ -40,6 +49,8 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
     """The value of BACKEND in TASKS. It has these OPTIONS, and passes others to `rukun.Client`:
 
     endpoints: default RUKUN_ENDPOINTS.
+    enqueue_on_commit: within `atomic`, a task is enqueued when the transaction commits.
+    dead_letter_failures: every task that fails becomes a dead letter, which can be redriven.
     namespace: the name of the results' cache, and the prefix of the topics.
     result_ttl: how long a result is kept after its task has finished.
     visibility: how long it takes until the task of a dead worker runs again.
@@ -58,6 +69,15 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
         self.result_ttl = self._number("result_ttl", 86400, 1, TTL_MAX)
         self.visibility = self._number("visibility", 30, 1, 86400)
         self.max_attempts = int(self._number("max_attempts", 5, 1, _ATTEMPTS_MAX))
+        self.enqueue_on_commit = self._flag("enqueue_on_commit")
+        self.dead_letter_failures = self._flag("dead_letter_failures")
+
+    def _flag(self, name: str) -> bool:
+        given = self._client_options.pop(name, False)
+        if not isinstance(given, bool):
+            raise ImproperlyConfigured(f"TASKS[{self.alias!r}]['OPTIONS'][{name!r}] is {given!r}; "
+                                       "use True or False")
+        return given
 
     def _number(self, name: str, default: float, least: float, most: float) -> float:
         given = self._client_options.pop(name, default)
@@ -82,25 +102,43 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
 
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         self.validate_task(task)
-        now = time.time()
         run_after = None if task.run_after is None else task.run_after.timestamp()
         record = Record(id=uuid.uuid4().hex, task=task.module_path, queue=task.queue_name,
                         arguments=json.dumps(normalize_json([args, kwargs])),
-                        priority=int(task.priority), enqueued_at=now, run_after=run_after)
+                        priority=int(task.priority), enqueued_at=time.time(), run_after=run_after)
+        result = record.to_result(task)
+        uncommitted = {connection.alias for connection in connections.all(initialized_only=True)
+                       if connection.in_atomic_block}
+        if not (uncommitted and self.enqueue_on_commit):
+            record.precedes_commit = bool(uncommitted)
+            self._publish(record, result)
+            return result
+
+        def on_commit(alias: str) -> None:
+            uncommitted.discard(alias)
+            if not uncommitted:
+                self._publish(record, result)
+
+        # This also raises for an outage or large arguments while the caller can still roll back.
+        self.records.reserve(record)
+        for alias in uncommitted:
+            connections[alias].on_commit(functools.partial(on_commit, alias))
+        return result
+
+    def _publish(self, record: Record, result: Any) -> None:
+        is_deferred = record.run_after is not None and record.run_after > time.time()
         self.records.create(record)
         try:
             self.client.queue(self.topic(record.queue)).publish(
                 record.to_json(), priority=bisect.bisect_right(_PRIORITY_STEPS, record.priority),
-                deliver_at=run_after if run_after is not None and run_after > now else None)
+                deliver_at=record.run_after if is_deferred else None)
         except rukun.Error as error:
             # During an outage the deletion would take another deadline. The record expires.
             if error.outcome == "not_done" and not isinstance(error, rukun.Unavailable):
                 with contextlib.suppress(rukun.Error):
                     self.records.delete(record.id)
             raise
-        result = record.to_result(task)
         signals.task_enqueued.send(type(self), task_result=result)
-        return result
 
     def get_result(self, result_id: str) -> Any:
         is_valid = isinstance(result_id, str) and _ID.fullmatch(result_id)

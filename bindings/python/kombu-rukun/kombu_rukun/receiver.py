@@ -18,6 +18,7 @@ from collections.abc import Callable
 from typing import Any
 
 import rukun
+from rukun.handling import crashes
 
 from . import calls, isolation
 from .link import CONNECTION_ERRORS, Link, log
@@ -81,6 +82,8 @@ class Receiver:
             True: collections.deque(), False: collections.deque()}
         self._isolation: isolation.Isolation | None = None
         self._isolated: Consumer | None = None  # whose queue has the flagged messages
+        self._budget = crashes.Budget(isolation.SECONDS_MAX)
+        self._suspect: isolation.Suspect | None = None  # the latest
         self._error: rukun.Error | None = None
         self._wake_read, self._wake_write = os.pipe()
         for descriptor in self._wake_read, self._wake_write:
@@ -111,7 +114,7 @@ class Receiver:
             ids = [job.id for job in iter(lambda: self._unbuffer(consumer), None)]
             if self._isolation is not None and consumer is self._isolated:
                 ids += [self._isolation.held.id] if self._isolation.held else []
-                self._isolation = self._isolated = None
+                self._end_isolation()
             self._send(REQUEUE, ids)
             self.fetch()
         self._wait(lambda: consumer.request is None and self._settling.keys().isdisjoint(ids))
@@ -226,12 +229,15 @@ class Receiver:
             if not other.no_ack:
                 self._cancel(other)
                 others += iter(functools.partial(self._unbuffer, other), None)
+        now, is_probe = time.monotonic(), self._isolation is not None
         if self._isolation is None:
-            self._isolation = isolation.Isolation(self._link, self._visibility, self._unsettled())
+            self._isolation = isolation.Isolation(self._link, self._visibility, self._unsettled(),
+                                                  self._budget.seconds(now))
         state, self._isolated = self._isolation, consumer
-        if suspect.last_attempt and state.is_busy(self._unsettled()):
+        if suspect.last_attempt and not is_probe and state.is_busy(self._unsettled()):
             others.append(suspect)  # a running task that crashes would make it a dead letter
         else:
+            crashes.log_pause(suspect, max(state.ends_at - now, 0))
             state.held, state.is_extending = suspect, True
             visibility = isolation.visibility_of(suspect, self._visibility)
             self._calls.start(calls.extend(self._link.client, suspect.id, visibility),
@@ -241,7 +247,15 @@ class Receiver:
     def _continue_isolation(self, may_fetch: bool) -> None:
         """Takes the next step once nothing runs, and every ack and requeue has arrived."""
         state, consumer = self._isolation, self._isolated
-        if state is None or consumer is None or state.is_busy(self._unsettled()):
+        if state is None or consumer is None:
+            return
+        now, unsettled = time.monotonic(), self._unsettled()
+        if state.is_busy(unsettled) and now < state.drains_until:
+            return
+        if state.has_delivered and state.held is None and now >= state.ends_at:
+            self._end_isolation()
+            return
+        if self._suspect is not None and self._suspect.is_running(unsettled):
             return
         if state.is_extending or self._settling or any(
                 other.request is not None or other.buffered
@@ -250,13 +264,19 @@ class Receiver:
         if state.held is not None:
             self._buffer(consumer, state.held)
             state.note_running([state.held.id])
-            state.held = None
+            self._suspect = isolation.Suspect(self._link, self._visibility, state.held.id)
+            state.held, state.has_delivered = None, True
             self._signal()
         elif 0 < consumer.window.limit <= len(consumer.window.jobs):
-            self._isolation = self._isolated = None
+            self._end_isolation()
         elif may_fetch:
             state.is_probing = True
             self._start(consumer, 1, 0)
+
+    def _end_isolation(self) -> None:
+        if self._isolation is not None:
+            self._budget.end_pause(time.monotonic(), self._isolation.ends_at)
+        self._isolation = self._isolated = None
 
     def _share(self, window: Window, wait: float) -> None:
         consumers = window.consumers
@@ -307,12 +327,12 @@ class Receiver:
         is_empty = len(jobs) < count and len(jobs) <= accepted
         consumer.empty_until = time.monotonic() + _EMPTY_SECONDS if is_empty else 0.0
         if not (is_surplus or consumer.no_ack):
-            jobs = [job for job in jobs if not self._snooze_until_eta(job)]
+            jobs = [job for job in jobs if not (job.alone and self._postpone(job))]
             suspect = next((job for job in jobs if job.alone), None)
             if accepted and suspect is not None:
                 self._isolate(consumer, suspect, [job for job in jobs if job is not suspect])
                 return
-            self._isolation = self._isolated = None
+            self._end_isolation()
         for job in jobs[:accepted]:
             self._buffer(consumer, job)
         self._send(REQUEUE, [job.id for job in jobs[accepted:]])
@@ -326,8 +346,14 @@ class Receiver:
         state.is_probing = False
         return not is_probe
 
-    def _snooze_until_eta(self, job: rukun.Job) -> bool:
-        seconds = isolation.seconds_until_eta(self._link, job) if job.alone else 0
+    def _postpone(self, job: rukun.Job) -> bool:
+        """Requeues a suspect that cannot start soon, because of its ETA or another suspect."""
+        seconds, other = isolation.seconds_until_eta(self._link, job), self._suspect
+        if seconds <= 0 and other is not None and other.is_running(self._unsettled()):
+            seconds = crashes.postponement(time.monotonic() - other.started_at)
+            if not other.has_postponed_a_task:
+                other.has_postponed_a_task = True
+                crashes.log_postponement(job, crashes.BESIDE_SUSPECT)
         if seconds > 0:
             self._send(REQUEUE, [job.id], delay_ms=math.ceil(seconds * 1000))
         return seconds > 0

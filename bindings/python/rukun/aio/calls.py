@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 
 from .. import _rukun, errors, hooks, process, retries, values
 from .. import client as _client
+from ..handling import waits as handler_waits
 from ..settling import Settler, SpaceWait
 
 R = TypeVar("R")
@@ -208,6 +209,7 @@ class Calls:
                    undo: Callable[[Any], Any] | None = None,
                    observe: Callable[[Any], None] | None = None) -> Any:
         """The same for a call that may wait long, of which the client may have a limit."""
+        handler_waits.check()
         own = self._local.get()
         if self._waits_max is not None and own.waits >= self._waits_max:
             raise errors.make(_rukun.EBUSY, f"{own.waits} calls are already waiting; raise "

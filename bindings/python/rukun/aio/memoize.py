@@ -86,14 +86,16 @@ class Call:
 
     async def _wait_for_fill(self, token: str) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
+        fields = self._settings.get_fields
         while True:
             asked_at = time.monotonic()
-            response = await self._wait_once(token)
-            if not self._settings.keeps_waiting(response, asked_at):
+            response = await self._wait_once(token, fields)
+            if (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
+            fields = again
 
-    async def _wait_once(self, token: str) -> dict[str, Any]:
-        request = asyncio.ensure_future(self._request_fill(token))
+    async def _wait_once(self, token: str, fields: dict[str, int]) -> dict[str, Any]:
+        request = asyncio.ensure_future(self._request_fill(token, fields))
         try:
             return await asyncio.shield(request)
         except asyncio.CancelledError:
@@ -104,10 +106,10 @@ class Call:
                 self._pass_on(request.result().get("fill_token"), self._key)
             raise
 
-    async def _request_fill(self, token: str) -> dict[str, Any]:
+    async def _request_fill(self, token: str, fields: dict[str, int]) -> dict[str, Any]:
         try:
             response = await self._cache._calls.call_unlimited("cache.get", **self._fields(
-                fill_token=token, **self._settings.get_fields))
+                fill_token=token, **fields))
         except errors.Error:
             if self._is_abandoned:
                 return {}

@@ -13,6 +13,7 @@ from .. import _rukun, errors, failures, filters, paging, records, restarts, run
 from .. import queue as _queue
 from .. import queues as _queues
 from .. import values
+from ..handling import progress, waits
 from ..handling.limits import Limits
 from ..job import UNSETTLED, BaseJob, Request, Snooze
 from ..messages import Message, publish_options
@@ -58,6 +59,8 @@ class Job(BaseJob):
     async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
                       request: Request, wait: SpaceWait | None = None) -> None:
         with self._settling(request):
+            for pause in self._progress_pauses():
+                await asyncio.sleep(pause)
             await self._send(outside_worker, request, wait)
 
     async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request,
@@ -71,8 +74,14 @@ class Job(BaseJob):
                                      wait=wait)
 
     async def progress(self, value: Any) -> None:
-        await self._calls.call("queue.progress", id=self.id,
-                               value=self._client._codec.to_json(value))
+        fields = self._progress(value)
+        try:
+            if not self._defers_progress(fields):
+                await self._calls.run(progress.send, self, _rukun.call_start,
+                                      await self._calls.handle(), "queue.progress", fields)
+        except errors.Error as error:
+            if not self._defers_progress(fields, error):
+                raise
 
     async def nack(self, delay: Duration | None = None,
                    reason: str | BaseException | None = None) -> None:
@@ -84,12 +93,12 @@ class Job(BaseJob):
         await self._settle(self._calls.run, ("call", ("queue.nack", values.to_json(fields))))
 
     async def _return(self) -> None:
-        self._settler = None  # requeueing is not worth waiting for
         try:
             await self._calls.run(_return_start, await self._calls.handle(), self.id)
         except _RETURN_UNSUPPORTED as first:
             try:
-                await self.nack(0)
+                await self._calls.run(_rukun.queue_nack_start, await self._calls.handle(),
+                                      self.id, 0)
             except errors.Error as error:
                 if first.outcome == "unknown":
                     error.outcome = "unknown"
@@ -158,13 +167,8 @@ class Consumer:
     async def _visibility(self) -> float:
         raise NotImplementedError
 
-    def _only(self, topic: str) -> Consumer:
-        return type(self)(self._inner._only(topic), self._calls)
-
-    def _without(self, topics: set[str]) -> Consumer | None:
-        if (inner := self._inner._without(topics)) is self._inner:
-            return self
-        return None if inner is None else type(self)(inner, self._calls)
+    def _without(self, topics: set[str]) -> Consumer:
+        return type(self)(self._inner._without(topics), self._calls) if topics else self
 
     async def take(self, *, visibility: Duration | None = None, max: int = 1,
                    wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
@@ -236,13 +240,14 @@ class Consumer:
 
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
                   visibility: Duration | None = None, stop: asyncio.Event | None = None,
-                  timeout: Duration | None = None, limit: Limiter | None = None) -> None:
+                  timeout: Duration | None = None, limit: Limiter | None = None,
+                  cancel_with_job: bool = False) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time.
 
         When `stop` is set, or on SIGTERM as in `rukun.Queue.run`, running handlers finish and it
         returns. If its task is cancelled, they are cancelled too and their jobs are requeued.
-        `timeout` cancels a handler's task."""
-        limits = Limits(timeout, limit)
+        `timeout` cancels a handler's task. With `cancel_with_job`, so does `Queue.cancel`."""
+        limits = dict.fromkeys(self._inner._topics, Limits(timeout, limit, cancel_with_job))
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         topic = self._inner._label
@@ -293,6 +298,11 @@ class Queue(Consumer):
             publish_options(id, group, delay, priority, ttl, headers, unique, unique_until,
                             deliver_at, fence, fence_name, tenant))
         return ids[0]
+
+    async def publish_detailed(self, data: Any, **options: Any) -> records.Published:
+        return records.Published(*await self._calls.run(
+            _rukun.queue_publish_detailed_start, await self._calls.handle(), self.topic,
+            self._calls.client._codec.encode(data), publish_options(**options)))
 
     async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
                            ids: Iterable[str] | None = None, **options: Any) -> list[str]:
@@ -351,14 +361,16 @@ class Queue(Consumer):
         return await self.wait(id, timeout=0)
 
     async def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
-        return self._inner._status(
-            await paging.run_async(paging.wait(id, timeout), self._calls.call))
+        with waits.awaiting(id):
+            return self._inner._status(
+                await paging.run_async(paging.wait(id, timeout), self._calls.call))
 
     async def cancel(self, id: str) -> bool:
         return await paging.run_async(paging.cancel(id), self._calls.call)
 
-    async def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
-        return await paging.run_async(paging.redrive(self.topic, to, limit), self._calls.call)
+    async def redrive(self, *, to: str | None = None, limit: int | None = None,
+                      ids: Iterable[str] | None = None) -> int:
+        return await paging.run_async(paging.redrive(self.topic, to, limit, ids), self._calls.call)
 
     async def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         await self._call("queue.subscribe", to=to, **values.options(filter=filters.to_json(filter)))

@@ -1,17 +1,16 @@
-"""The tasks behind `Queue.run`: each slot polls for a job and runs it."""
+"""The tasks behind `Queue.run`: they carry out a scheduler's steps."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .. import errors, runner, termination, values
-from ..handling import backpressure, crashes, follow_ups
-from ..handling.limits import RECHECK_SECONDS, Limits, Pace, must_keep
+from .. import errors, runner, termination
+from ..handling import follow_ups, waits
+from ..handling.limits import Limits
+from ..handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Step, Steps, Wait
 from ..job import log
-from ..limiter import Decision
 from .calls import awaited, until_over
 from .limiter import Limiter
 
@@ -23,8 +22,6 @@ T = TypeVar("T")
 #: Tasks that are cancelled together hear of it within this time. What is given back before
 #: would go to one that is cancelled as well, and cost the message a delivery each time.
 _TOGETHER_SECONDS = 0.01
-_SIGNAL_SECONDS = 0.5
-_HELD_BACK_CHECK_SECONDS = 0.5
 
 #: Handlers that ignore their cancellation. An event loop has only weak references to tasks.
 _abandoned: set[asyncio.Future[Any]] = set()
@@ -35,31 +32,25 @@ async def together() -> None:
 
 
 class Runner:
-    """The tasks of one `run`."""
+    """The tasks of one `run`: one fetches, and each job has its own.
+
+    limits: of each topic's handler."""
 
     def __init__(self, queue: Consumer, handle: Callable[[Job], Awaitable[Any]], concurrency: int,
-                 visibility: float | None, stop: asyncio.Event, limits: Limits):
+                 visibility: float | None, stop: asyncio.Event, limits: Mapping[str, Limits]):
         self._queue = queue
         self._handle = handle
-        self._concurrency = concurrency
         self._visibility = visibility
         self._loop = asyncio.get_running_loop()
         self._stop = stop
-        self._limits = limits
         self._settler = runner.settler_of(queue._inner)
-        self._is_stopping = False
+        self._scheduler = Scheduler(limits, concurrency, self._wake)
         self._is_cancelling = False  # this runner cancels its handlers
-        self._idle: set[asyncio.Task[Any] | None] = set()  # slots whose wait can be interrupted
-        self._slots: set[asyncio.Task[Any]] = set()
-        self._running: dict[Job, asyncio.Task[Any] | None] = {}  # with their slots
-        self._replaced: dict[asyncio.Task[Any] | None, Job] = {}  # slots that end with their job
-        self._isolating: asyncio.Task[Any] | None = None  # the slot that has cleared _may_poll
-        self._active_count = 0  # slots that poll, requeue or run a job
-        self._poll_count = 0  # polls in flight, each of which may need a token
-        self._turn = asyncio.Lock()  # held by the slot that polls for the next token
-        self._may_poll = asyncio.Event()  # clear while one slot deals with a suspect
-        self._may_poll.set()
-        self._has_paused = asyncio.Event()  # a slot has become inactive
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._fetching: asyncio.Task[Any] | None = None
+        self._sleepers: set[asyncio.Future[None]] = set()
+        self._ended: asyncio.Future[None] = self._loop.create_future()
+        self._failure: BaseException | None = None
 
     async def run(self) -> None:
         with termination.on_sigterm(self._terminate):
@@ -68,196 +59,142 @@ class Runner:
                 # An error, such as a missing permission, reaches the caller.
                 with errors.ignoring_outage():
                     await self._queue._visibility()
-            self._slots = {asyncio.create_task(self._work()) for _ in range(self._concurrency)}
-            watcher = asyncio.create_task(self._watch_stop())
-            try:
-                await self._supervise()
-            finally:
-                self._is_stopping = self._is_cancelling = True
-                tasks = [watcher, *self._slots]
-                for task in tasks:
-                    task.cancel()
-                for task in tasks:
-                    await until_over(task)
-                self._settler.close()
+            await self.serve()
 
-    async def _supervise(self) -> None:
-        """Waits until all slots have ended or one has failed."""
-        while True:
-            done, pending = await asyncio.wait(self._slots, timeout=_HELD_BACK_CHECK_SECONDS,
-                                               return_when=asyncio.FIRST_EXCEPTION)
-            if not pending or any(not slot.cancelled() and slot.exception() for slot in done):
-                await asyncio.gather(*done)
-                return
-            for job in backpressure.held_back(self._running):
-                self._replace(job)
+    async def serve(self) -> None:
+        """`run` without its handling of SIGTERM."""
+        watcher = asyncio.create_task(self._watch_stop())
+        poller = self._spawn(self._poll())
+        try:
+            # The ticks also deliver a signal that arrives just before the loop sleeps.
+            while self._tasks:
+                await asyncio.wait([self._ended], timeout=self._scheduler.tick_seconds)
+                for interrupt in self._scheduler.tick():
+                    interrupt()
+        finally:
+            self._is_cancelling = True
+            self._begin_stop()
+            for task in (watcher, *self._tasks - {poller}):
+                task.cancel()
+            for task in (watcher, *self._tasks):
+                await until_over(task)
+            # A task that is cancelled before its first step leaves its job behind.
+            await self._queue._give_back(list(self._scheduler.jobs))
+            self._settler.close()
+        if self._failure is not None:
+            raise self._failure
 
-    def _replace(self, job: Job) -> None:
-        """A new slot takes over from the one whose job is held back."""
-        if (slot := self._running[job]) not in self._replaced:
-            self._replaced[slot] = job
-            self._slots.add(asyncio.create_task(self._work()))
-            self._end_isolation(slot)
-        self._has_paused.set()
+    def _spawn(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        self._tasks.add(task := self._loop.create_task(coroutine))
+        task.add_done_callback(self._on_done)
+        return task
 
-    def _end_isolation(self, slot: asyncio.Task[Any] | None) -> None:
-        if self._isolating is slot:
-            self._isolating = None
-            self._may_poll.set()
-
-    def _held_back(self) -> set[Job]:
-        return backpressure.held_back(self._replaced.values())
+    def _on_done(self, task: asyncio.Task[None]) -> None:
+        self._tasks.remove(task)
+        if not task.cancelled() and task.exception() is not None:
+            self._failure = self._failure or task.exception()
+            self._begin_stop()
+        if not self._tasks:
+            _resolve(self._ended)
 
     def _terminate(self) -> None:
-        self._is_stopping = True
+        self._scheduler.is_stopping = True
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._stop.set)
 
     async def _watch_stop(self) -> None:
-        # A signal that arrives just before the loop sleeps is handled only when it wakes up.
-        stopped = asyncio.ensure_future(self._stop.wait())
-        try:
-            while not stopped.done():
-                await asyncio.wait([stopped], timeout=_SIGNAL_SECONDS)
-        finally:
-            stopped.cancel()
-        self._is_stopping = True
+        await self._stop.wait()
+        self._begin_stop()
+
+    def _begin_stop(self) -> None:
         self._settler.stop()
-        self._interrupt()
+        self._scheduler.stop()
+        if self._fetching is not None:
+            self._fetching.cancel()
 
-    def _interrupt(self) -> None:
-        for slot in filter(None, self._idle):
-            slot.cancel()
-        self._idle.clear()
+    def _wake(self) -> None:
+        while self._sleepers:
+            _resolve(self._sleepers.pop())
 
-    async def _unless_interrupted(self, waiting: Awaitable[T]) -> T | None:
-        slot = asyncio.current_task()
-        self._idle.add(slot)
+    async def _sleep(self, seconds: float | None) -> None:
+        self._sleepers.add(woken := self._loop.create_future())
+        timer = None if seconds is None else self._loop.call_later(seconds, _resolve, woken)
         try:
-            return await waiting
-        except asyncio.CancelledError:
-            if slot in self._idle and not self._is_stopping:
-                raise
-            _uncancel()
-            return None
+            await woken
         finally:
-            self._idle.discard(slot)
+            self._sleepers.discard(woken)
+            if timer is not None:
+                timer.cancel()
 
-    async def _work(self) -> None:
-        slot = asyncio.current_task()
-        assert slot is not None
-        while not self._is_stopping:
-            if not self._may_poll.is_set():
-                await self._unless_interrupted(self._may_poll.wait())
-                continue
-            pace = self._limits.pace
-            if pace is not None and not await self._unless_interrupted(self._wait_for_token(pace)):
-                continue
-            source = self._queue._without(
-                backpressure.saturated(self._replaced.values(), self._concurrency))
-            wait = runner.POLL_SECONDS if source is self._queue else \
-                backpressure.PARTIAL_POLL_SECONDS
-            if source is None:
-                await self._unless_interrupted(asyncio.sleep(wait))
-                continue
-            self._active_count += 1
+    async def _poll(self) -> None:
+        await self._drive(self._scheduler.dispatch())
+
+    async def _drive(self, steps: Steps[T]) -> T:
+        outcome: Any = None
+        while True:
             try:
-                jobs = await self._unless_interrupted(self._take(source, wait)) or []
-                if not self._may_poll.is_set():
-                    await self._queue._give_back(jobs)
-                else:
-                    await self._run_all(await self._isolate(jobs))
-            except errors.Closed:
-                return
-            finally:
-                self._active_count -= 1
-                self._has_paused.set()
-            if self._replaced.pop(slot, None) is not None:
-                self._slots.remove(slot)
-                return
-
-    async def _wait_for_token(self, pace: Pace) -> bool:
-        async with self._turn:
-            while (seconds := pace.seconds_until(self._poll_count + 1)) > 0:
-                await asyncio.sleep(min(seconds, RECHECK_SECONDS))
-        return True
-
-    async def _take(self, source: Consumer, wait: float) -> list[Job]:
-        pause = 0.0
-        while not self._is_stopping:
-            self._poll_count += 1
+                step = steps.send(outcome)
+            except StopIteration as end:
+                result: T = end.value
+                return result
             try:
-                return await source.take(visibility=self._visibility, wait=wait, keepalive=True)
-            except errors.Closed:
-                raise
-            except errors.Error as error:
-                log.warning("rukun: %s: cannot consume: %s", source._inner._label, error)
-                await asyncio.sleep(pause := runner.pause_after(error, pause))
-            finally:
-                self._poll_count -= 1
-        return []
+                outcome = await self._carry_out(step)
+            except asyncio.CancelledError:
+                if not isinstance(step, (Fetch, Wait)):
+                    raise
+                _uncancel()
+                self._scheduler.stop()  # its next steps requeue the jobs that it holds
+                outcome = []
 
-    async def _isolate(self, jobs: list[Job]) -> list[Job]:
-        """Runs suspects while the other slots pause. Returns the first jobs that are none."""
-        if crashes.suspect_topic(jobs) is None:
-            return jobs
-        self._may_poll.clear()
-        slot = self._isolating = asyncio.current_task()
+    async def _carry_out(self, step: Step) -> Any:
+        if isinstance(step, Fetch):
+            self._fetching = asyncio.current_task()
+            try:
+                return await self._take(step)
+            finally:
+                self._fetching = None
         try:
-            while (topic := crashes.suspect_topic(jobs)) is not None:
-                await self._run_alone(jobs)
-                pace = self._limits.pace
-                if slot in self._replaced or (pace is not None and pace.tokens() < 1):
-                    return []
-                jobs = await self._unless_interrupted(self._take(self._queue._only(topic), 0)) or []
-        finally:
-            self._end_isolation(slot)
-        return jobs
+            if isinstance(step, Wait):
+                await self._sleep(step.seconds)
+            elif isinstance(step, Start):
+                for job in step.jobs:
+                    self._spawn(self._process(job))
+            elif isinstance(step, Requeue):
+                await self._queue._give_back(step.jobs)
+            elif isinstance(step, Send):
+                step.job._settler = self._settler
+                await step.job._send(step.job._calls.finish, step.request)
+            else:
+                return await Limiter(step.limiter, self._queue._calls).take()
+        except errors.Error as error:
+            return error
+        return None
 
-    async def _run_alone(self, jobs: list[Job]) -> None:
-        held, others = crashes.split(jobs, len(self._running) > len(self._held_back()))
-        has_polls = self._active_count > 1 + len(self._running)
-        self._interrupt()
+    async def _take(self, fetch: Fetch) -> list[Job] | errors.Error:
+        source = self._queue._without(fetch.skipped)
         try:
-            await self._queue._give_back(others)
-            await self._unless_interrupted(self._wait_for_others(held if has_polls else []))
-        except BaseException:
-            await self._queue._give_back(held)
-            raise
-        await self._run_all([job for job in held if not job.is_lost])
-
-    async def _wait_for_others(self, held: list[Job]) -> None:
-        """A cancelled poll may already have a message, which librukun requeues on arrival. One
-        round trip on the held job outlasts that response, and another one the requeueing."""
-        for job in held * 2:
-            with contextlib.suppress(errors.Error):
-                await job.extend(self._visibility or await self._queue._visibility())
-        while self._active_count > 1 + len(self._held_back()) and not self._is_stopping:
-            self._has_paused.clear()
-            await self._has_paused.wait()
-
-    async def _run_all(self, jobs: list[Job]) -> None:
-        if self._is_stopping:
-            await self._queue._give_back(jobs)
-            return
-        for job in jobs:
-            self._running[job] = asyncio.current_task()
-            try:
-                await self._process(job)
-            finally:
-                del self._running[job]
+            return await source.take(visibility=self._visibility, max=fetch.jobs_max,
+                                     wait=min(fetch.wait, runner.POLL_SECONDS), keepalive=True)
+        except errors.Closed:
+            self._scheduler.stop()
+            return []
+        except errors.Error as error:
+            log.warning("rukun: %s: cannot consume: %s", source._inner._label, error)
+            return error
 
     async def _process(self, job: Job) -> None:
         job._settler = self._settler
-        limiter, pace = self._limits.limiter, self._limits.pace
         try:
-            if limiter and pace and \
-                    not await self._admit(job, Limiter(limiter, self._queue._calls), pace):
-                return
-            async with job:
-                await self._handle_and_publish(job, self._limits.timeout)
+            if await self._drive(self._scheduler.admit(job)):
+                async with job:
+                    await self._handle_and_publish(job, self._scheduler.limits[job.topic].timeout)
+        except asyncio.CancelledError:
+            await self._queue._give_back([job])
+            raise
         except Exception as error:
             runner.log_failure(job, error)
+        finally:
+            self._scheduler.finish(job)
 
     async def _handle_and_publish(self, job: Job, timeout: float | None) -> None:
         try:
@@ -273,32 +210,14 @@ class Runner:
         if (request := job._resume_ack()) is not None:
             await job._settle(job._calls.run, request)
 
-    async def _admit(self, job: Job, limiter: Limiter, pace: Pace) -> bool:
-        """Whether the job can start. Otherwise it is snoozed, requeued or lost, and never fails."""
-        pace.reserve()
-        try:
-            delay = pace.record(job, await _take_token(limiter))
-            if delay is not None and not await _snooze_or_keep(job, delay):
-                return False
-            while delay is not None:
-                pace.reserve()
-                if not self._is_stopping:
-                    await self._unless_interrupted(asyncio.sleep(min(delay, RECHECK_SECONDS)))
-                if self._is_stopping or job.is_lost:
-                    await self._queue._give_back([job])
-                    job.stop_keepalive()
-                    return False
-                delay = pace.record(job, await _take_token(limiter))
-        except asyncio.CancelledError:
-            await self._queue._give_back([job])
-            raise
-        return True
-
     async def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
         """The handler gets its own task, because it may ignore its cancellation."""
+        scope = waits.Scope()
+
         async def call() -> list[Any]:
             job._limit_keepalive(timeout)
-            return await self._call_handler(job)
+            with scope:
+                return await self._call_handler(job)
 
         task = asyncio.ensure_future(call())
         task.add_done_callback(_forget)
@@ -314,8 +233,9 @@ class Runner:
         if task.done():
             return task.result()
         nack = job._time_out(timeout)
-        task.cancel()
+        scope.end(job._timeout)
         _abandoned.add(task)
+        self._scheduler.abandon(job)
         if nack is not None:
             with job._requeueing():
                 await job._send(job._calls.finish, nack)
@@ -324,7 +244,9 @@ class Runner:
     async def _call_handler(self, job: Job) -> list[Any]:
         """Returns the follow-up messages. A cancellation that is not meant for `run`, such as
         that of a task which the handler awaits, fails only the job."""
-        created = follow_ups.watch()
+        created, own = follow_ups.watch(), asyncio.current_task()
+        assert own is not None
+        job._interrupt = own.cancel
         try:
             result = await awaited(self._handle(job))
             for task in follow_ups.unfinished_tasks(result):
@@ -332,12 +254,16 @@ class Runner:
                     await asyncio.sleep(runner.SETTLING_CHECK_SECONDS)
             return follow_ups.find(job, self._handle, result, created)
         except asyncio.CancelledError as error:
-            if not self._is_cancelling:
+            if not (self._is_cancelling or job.is_lost):
                 await together()  # asyncio.run() may cancel this task before the one of `run`
             if self._is_cancelling or job._is_inherited:
                 raise
             _uncancel()
+            job.check()
             raise RuntimeError(f"the handler raised {error!r}") from error
+        finally:
+            job._interrupt = None
+            self._scheduler.leave(job)
 
 
 def _uncancel() -> None:
@@ -352,18 +278,6 @@ def _forget(task: asyncio.Future[Any]) -> None:
         task.exception()  # that of an abandoned handler is not logged
 
 
-async def _snooze_or_keep(job: Job, delay: float) -> bool:
-    """Returns whether the job stays in its slot."""
-    try:
-        await job._send(job._calls.finish,
-                        ("queue_snooze", (job.id, values.milliseconds(delay, "delay"))))
-    except errors.Error as error:
-        return must_keep(job, error)
-    return False
-
-
-async def _take_token(limiter: Limiter) -> Decision | errors.Error:
-    try:
-        return await limiter.take()
-    except errors.Error as error:
-        return error
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)

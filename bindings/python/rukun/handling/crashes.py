@@ -1,20 +1,36 @@
 """Keeps a job that kills its worker from using up the attempts of other jobs.
 
-The cluster flags a delivery as `alone` if its message keeps timing out. A runner then stops
-fetching, waits for its running jobs, and runs that one by itself. Afterwards it takes single
-messages from the same topic until one has no flag."""
+The cluster flags a delivery as `alone` if its message keeps timing out. A worker pauses its other
+work for such a suspect, but only for as long as its budget allows."""
 
 from __future__ import annotations
 
+import math
 from typing import TypeVar
 
-from ..job import BaseJob
+from ..job import BaseJob, log
 
 J = TypeVar("J", bound=BaseJob)
 
+ISOLATION_SECONDS_MAX = 8.0
+#: The seconds that a budget regains per second of ordinary work.
+_REFILL = 0.1
+_POSTPONEMENT_SECONDS_MIN, _POSTPONEMENT_SECONDS_MAX = 1.0, 10.0
+BESIDE_SUSPECT = "another job that may crash the worker is running"
 
-def suspect_topic(jobs: list[J]) -> str | None:
-    return next((job.topic for job in jobs if job.alone), None)
+
+class Budget:
+    """How long a worker may pause for suspects."""
+
+    def __init__(self, seconds_max: float = ISOLATION_SECONDS_MAX):
+        self._seconds_max = seconds_max
+        self._empty_at = -math.inf
+
+    def seconds(self, now: float) -> float:
+        return min((now - self._empty_at) * _REFILL, self._seconds_max)
+
+    def end_pause(self, now: float, allowed_until: float) -> None:
+        self._empty_at = now - max(allowed_until - now, 0) / _REFILL
 
 
 def split(jobs: list[J], is_busy: bool) -> tuple[list[J], list[J]]:
@@ -25,3 +41,17 @@ def split(jobs: list[J], is_busy: bool) -> tuple[list[J], list[J]]:
     if is_busy and suspect.last_attempt:
         return [], jobs
     return [suspect], [job for job in jobs if job is not suspect]
+
+
+def postponement(run_seconds: float) -> float:
+    """The delay of a job that cannot start beside a handler that has run this long."""
+    return min(max(run_seconds / 4, _POSTPONEMENT_SECONDS_MIN), _POSTPONEMENT_SECONDS_MAX)
+
+
+def log_pause(job: BaseJob, seconds: float) -> None:
+    log.warning("rukun: %s: job %s may have crashed earlier workers; pausing other work for up to "
+                "%d s to run it alone", job.topic, job.message_id, math.ceil(seconds))
+
+
+def log_postponement(job: BaseJob, reason: str) -> None:
+    log.warning("rukun: %s: postponing job %s: %s", job.topic, job.message_id, reason)

@@ -27,7 +27,6 @@ class Pace:
         self._interval = limiter._interval
         self._burst = limiter._burst
         self._empty_at = -math.inf  # one token is regained in each interval after this time
-        self._lock = threading.Lock()
 
     def tokens(self) -> float:
         return min((time.monotonic() - self._empty_at) / self._interval, self._burst)
@@ -36,8 +35,7 @@ class Pace:
         return (tokens - self.tokens()) * self._interval
 
     def reserve(self) -> None:
-        with self._lock:
-            self._empty_at = time.monotonic() - (self.tokens() - 1) * self._interval
+        self._empty_at = time.monotonic() - (self.tokens() - 1) * self._interval
 
     def record(self, job: BaseJob, outcome: Decision | errors.Error) -> float | None:
         """Returns how long the job must wait, or None if it can start."""
@@ -45,29 +43,21 @@ class Pace:
             log.warning("rukun: %s: cannot check the rate limit, postponing %s: %s", job.topic,
                         job.id, outcome)
             outcome = Decision(False, 0, _ERROR_SECONDS)
-        with self._lock:
-            now = time.monotonic()
-            if outcome.allowed:
-                self._empty_at = max(self._empty_at, now - outcome.remaining * self._interval)
-                return None
-            delay = min(outcome.retry_after, _DELAY_SECONDS_MAX)
-            self._empty_at = now + delay - self._interval
-            return delay
-
-
-def must_keep(job: BaseJob, error: errors.Error) -> bool:
-    """Whether a job waits for its token in its slot, after its snooze has failed."""
-    if isinstance(error, (errors.StaleDelivery, errors.Gone, errors.Closed)):
-        return False
-    log.warning("rukun: %s: cannot snooze %s, so it waits for the rate limit in its slot: %s",
-                job.topic, job.id, error)
-    return True
+        now = time.monotonic()
+        if outcome.allowed:
+            self._empty_at = max(self._empty_at, now - outcome.remaining * self._interval)
+            return None
+        delay = min(outcome.retry_after, _DELAY_SECONDS_MAX)
+        self._empty_at = now + delay - self._interval
+        return delay
 
 
 class Limits:
     """limit: a limiter of either client."""
 
-    def __init__(self, timeout: Duration | None = None, limit: Any = None):
+    def __init__(self, timeout: Duration | None = None, limit: Any = None,
+                 cancel_with_job: bool = False):
+        self.cancel_with_job = cancel_with_job
         self.timeout = None if timeout is None else values.seconds(timeout, "timeout")
         if self.timeout == 0:
             raise ValueError("timeout: must be above 0; pass None for no timeout")

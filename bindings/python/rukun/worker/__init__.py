@@ -86,6 +86,8 @@ class Worker:
         self._has_unfinished_jobs = False
         self._declared_switches = 0
         self._declare_after = 0.0
+        #: The topics whose declaration a full cluster has rejected, with their default settings.
+        self._undeclared: dict[str, dict[str, Any]] = {}
 
     def handler(self, topic: str, *, retries: int | None = None, backoff: Duration | None = None,
                 backoff_max: Duration | None = None, dead_topic: str | None = None,
@@ -93,7 +95,8 @@ class Worker:
                 timezone: str | datetime.tzinfo | None = None,
                 missed: schedule.Missed | None = None,
                 overlap: schedule.Overlap | None = None, timeout: Duration | None = None,
-                limit: Limiter | aio.Limiter | None = None) -> Callable[[F], F]:
+                limit: Limiter | aio.Limiter | None = None, cancel_with_job: bool = False,
+                keep_ms: int | None = None, jitter: Duration | None = None) -> Callable[[F], F]:
         """Registers a function or an async function, which receives each job of the topic.
 
         A return acks the job, and an exception nacks it. A returned `rukun.Message`, or a list of
@@ -102,21 +105,26 @@ class Worker:
         timeout: fails the attempt after this time. An async handler is cancelled, and the thread
             of a blocking one is abandoned.
         limit: a rate limiter. Each job takes a token, or is snoozed if there is none.
+        cancel_with_job: cancels an async handler when its job is cancelled.
 
         These become settings of the topic when the worker starts:
         retries: deliveries after the first one, before the job is dead-lettered.
         backoff, backoff_max: the delay before the first retry, and the limit as it doubles.
+        jitter: the most that is randomly added to each of these delays.
         dead_topic: where dead letters go.
+        keep_ms: how long the status and result of a finished job are kept, in milliseconds.
 
         cron or every declares a schedule with the topic's name. See `rukun.Schedule.set`."""
         if not isinstance(topic, str):
             raise TypeError('topic: expected str; write @app.handler("topic")')
         settings = _retry_settings(retries, backoff, backoff_max)
-        settings |= values.options(dead_topic=dead_topic)
+        settings |= values.options(
+            dead_topic=dead_topic, keep_ms=values.number(keep_ms, "keep_ms", 0),
+            retry_jitter_ms=None if jitter is None else values.milliseconds(jitter, "jitter"))
         timing = values.options(cron=cron, every=every, timezone=timezone, missed=missed,
                                 overlap=overlap)
         fields = schedule.set_fields(self.client._codec, topic, **timing) if timing else None
-        limits = Limits(timeout, limit)
+        limits = Limits(timeout, limit, cancel_with_job)
 
         def register(function: F) -> F:
             runner.check_handler(function, 1)
@@ -126,6 +134,9 @@ class Worker:
                 raise ValueError(f"topic {topic!r} already has a handler")
             is_async = any(map(inspect.iscoroutinefunction,
                                (inspect.unwrap(function), function, type(function).__call__)))
+            if cancel_with_job and not is_async:
+                raise TypeError(f"cancel_with_job: the handler of {topic!r} is not async; call "
+                                "job.check() in it instead")
             self._handlers[topic] = _Handler(function, is_async, settings, fields, limits)
             return function
         return register
@@ -149,11 +160,12 @@ class Worker:
         defaults = _retry_settings(retries, backoff, None)
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
                                 values.seconds(self.visibility, "visibility"), event,
-                                lambda topic: self._handlers[topic].limits, grace=grace,
+                                {name: self._handlers[name].limits for name in names}, grace=grace,
                                 fatal=_FATAL,
                                 on_tick=functools.partial(self._declare_again, names, defaults))
         terminated: list[bool] = []
         self._loop, self._has_unfinished_jobs = Loop(), False
+        self._undeclared.clear()
         try:
             with termination.on_sigterm(functools.partial(terminated.append, True)):
                 if self._prepare(names, defaults, lambda pause: event.wait(pause) or terminated):
@@ -190,14 +202,15 @@ class Worker:
 
     def _declare_again(self, topics: list[str], defaults: dict[str, Any]) -> None:
         """A restored cluster lacks the settings and schedules that are newer than its backup."""
-        if self.client.connection.switches == self._declared_switches or \
-                time.monotonic() < self._declare_after:
+        if self.client.connection.switches == self._declared_switches:
+            topics = list(self._undeclared)
+        if not topics or time.monotonic() < self._declare_after:
             return
         try:
             call_with_fallback(True, lambda: self._declare_all(topics, defaults))
         except errors.Error as error:
             log.warning("rukun: the worker cannot declare its settings yet: %s", error)
-            self._declare_after = time.monotonic() + 1
+        self._declare_after = time.monotonic() + 1
 
     def _declare(self, topic: str, defaults: dict[str, Any]) -> None:
         handler = self._handlers[topic]
@@ -210,8 +223,18 @@ class Worker:
         except _FATAL as error:
             error.args = (f"cannot set up the handler of {topic!r}: {error}",)
             raise
+        except errors.Full as error:  # only running workers can free the space
+            if topic not in self._undeclared:
+                log.warning("rukun: %s: cannot apply the handler's settings until the cluster has "
+                            "space: %s", topic, error)
+            self._undeclared[topic] = defaults
+        else:
+            self._undeclared.pop(topic, None)
 
     def _handle(self, stop: threading.Event, job: Job) -> Any:
+        if (defaults := self._undeclared.get(job.topic)) is not None:
+            with contextlib.suppress(errors.Error):  # the settings decide about this job's retries
+                call_with_fallback(True, functools.partial(self._declare, job.topic, defaults))
         try:
             result = self._call(self._handlers[job.topic], job)
         except KeyboardInterrupt:
@@ -236,17 +259,18 @@ class Worker:
     async def _await(self, job: Job, result: Awaitable[Any]) -> Any:
         task, loop = asyncio.current_task(), asyncio.get_running_loop()
         assert task is not None
-        job._on_timeout = functools.partial(loop.call_soon_threadsafe, task.cancel)
+        job._interrupt = functools.partial(loop.call_soon_threadsafe, task.cancel)
         if job._timeout is not None:  # the loop was blocked
             task.cancel()
         try:
             return await result
         except asyncio.CancelledError:
             if not self._has_unfinished_jobs:
+                job.check()
                 raise
             return None  # the shutdown has requeued the job
         finally:
-            job._on_timeout = None
+            job._interrupt = None
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"

@@ -61,14 +61,21 @@ typedef struct rukun_redrive_opts {
     uint32_t struct_size;
     const char *to;            /* any topic; NULL: the topic in which each message failed */
     uint64_t limit;            /* of messages; 0: no limit */
-    const rukun_member *later; /* reserved for later versions */
+    const rukun_member *later; /* set by _init: what follows, for older libraries */
+    /* NULL, or 1 to 1000 message IDs followed by NULL. Only these are moved. */
+    const char *const *ids;
 } rukun_redrive_opts;
 
 static inline void rukun_redrive_opts_init(rukun_redrive_opts *opts)
 {
+    static const rukun_member later[] = {
+        {"ids", offsetof(rukun_redrive_opts, ids)},
+        {NULL, 0},
+    };
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
+    opts->later = later;
 }
 
 /* Requeues the dead letters of a topic, or those that it received as a dead_topic. It moves

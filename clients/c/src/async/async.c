@@ -143,7 +143,21 @@ rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client
                                        rukun_error *err)
 {
     struct rk_begin begin = {out, client, to, context, NULL};
-    enum rk_status status = rk_publish_call(&begin.call, client, topic, message, opts, err);
+    enum rk_status status =
+        rk_publish_call(&begin.call, client, topic, message, opts, false, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
+}
+
+rukun_status rukun_queue_publish_detailed_start(rukun_pending **out, rukun_client *client,
+                                                const char *topic,
+                                                const rukun_message *message,
+                                                const rukun_publish_opts *opts,
+                                                rukun_completions *to, void *context,
+                                                rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_publish_call(&begin.call, client, topic, message, opts, true, err);
     return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
 }
 
@@ -215,6 +229,16 @@ rukun_status rukun_queue_snooze_start(rukun_pending **out, rukun_client *client,
                                       const char *id, uint64_t delay_ms,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_snooze_call(&begin.call, client, id, delay_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+}
+
+rukun_status rukun_queue_postpone_start(rukun_pending **out, rukun_client *client,
+                                        const char *id, uint64_t delay_ms,
+                                        rukun_completions *to, void *context,
+                                        rukun_error *err)
 {
     struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =

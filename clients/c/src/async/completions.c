@@ -95,24 +95,11 @@ static void undone(struct rk_call *call, void *context)
     end_cancelled(context);
 }
 
-static bool has_messages(const struct rk_call *call)
-{
-    struct rk_arena arena;
-    struct rk_reply reply;
-    rk_arena_init(&arena);
-    bool is_read = call->status == RK_OK && !call->is_problem &&
-                   rk_reply_from_msgpack(&reply, call->op, false, rk_buf_slice(&call->body),
-                                         &arena) == RK_OK;
-    bool result = is_read && reply.message_count > 0;
-    rk_arena_fini(&arena);
-    return result;
-}
-
 /* Whether there is something that its caller, who has left, must not keep. */
 static bool has_got(const struct rukun_pending *pending)
 {
     if (pending->gives == RK_GIVES_LOCK) return pending->status == RK_OK;
-    return pending->gives == RK_GIVES_DELIVERIES && has_messages(pending->call);
+    return pending->gives == RK_GIVES_DELIVERIES && rk_consume_count(pending->call) > 0;
 }
 
 /* Gives it back; the end comes after that. */
@@ -153,7 +140,7 @@ static bool is_unfinished(const struct rukun_pending *pending, const struct rk_c
 {
     if (call->status != RK_OK || call->is_problem) return false;
     if (call->op == RK_OP_QUEUE_CONSUME)
-        return rk_call_has_wait_left(call) && !has_messages(call);
+        return rk_call_has_wait_left(call) && rk_consume_count(call) == 0;
     return call->op == RK_OP_QUEUE_JOB && pending->gives == RK_GIVES_LIST &&
            rk_job_wait_continues(call);
 }
@@ -338,6 +325,7 @@ static enum rk_status ids_take(struct rukun_pending *pending, struct rk_reply *r
     pending->ids = rk_calloc(ids.count, RUKUN_ID_SIZE);
     if (pending->ids == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     pending->id_count = ids.count;
+    pending->number = pending->op == RK_OP_QUEUE_PUBLISH && reply->found; /* a duplicate */
     enum rk_status status = RK_OK;
     for (uint32_t i = 0; status == RK_OK && i < ids.count; i++)
         status = rk_id_take(pending->ids + (size_t)i * RUKUN_ID_SIZE, ids.items[i], err);

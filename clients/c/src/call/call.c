@@ -130,6 +130,21 @@ static struct rk_slice subject_of(const struct rk_request *request)
     return has_id ? request->ids.items[0] : RK_SLICE_EMPTY;
 }
 
+struct rk_call *rk_call_alloc(struct rukun_client *client, enum rk_op op,
+                              struct rk_slice subject)
+{
+    struct rk_call *call = rk_calloc(1, sizeof(*call) + subject.size + 1);
+    if (call == NULL) return NULL;
+    if (subject.size > 0) memcpy(call->subject, subject.data, subject.size);
+    call->client = client;
+    rk_client_retain(client);
+    rk_buf_init(&call->fields);
+    rk_buf_init(&call->exact);
+    rk_buf_init(&call->body);
+    call->op = op;
+    return call;
+}
+
 enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
                            struct rk_request *request, uint64_t wait_ms, rukun_error *err)
 {
@@ -142,16 +157,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
         return rk_error_of_api(err, &problem);
     }
     const struct rk_op_info *info = rk_op_info(request->op);
-    struct rk_slice subject = subject_of(request);
-    struct rk_call *call = rk_calloc(1, sizeof(*call) + subject.size + 1);
+    struct rk_call *call = rk_call_alloc(client, request->op, subject_of(request));
     if (call == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
-    if (subject.size > 0) memcpy(call->subject, subject.data, subject.size);
-    call->client = client;
-    rk_client_retain(client);
-    rk_buf_init(&call->fields);
-    rk_buf_init(&call->exact);
-    rk_buf_init(&call->body);
-    call->op = request->op;
     call->is_write = info->is_write || request->op == RK_OP_LIMIT_TAKE;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->wait_ms = request->wait_ms;

@@ -46,6 +46,14 @@ struct rk_call_keepalives {
     uint32_t count;
 };
 
+/* What it takes to recover the deliveries of a queue.consume call without a response. */
+struct rk_call_consume {
+    uint64_t selection; /* a hash of its topics, consumer and visibility; 0: unknown */
+    uint32_t max;
+    bool is_repeat;                     /* of a call that has ended, under the same ID */
+    const struct rk_link *cancelled_on; /* (io) NULL: no node was asked to cancel it */
+};
+
 struct rk_call {
     struct rk_list link;         /* in calls->queued or in its link's sent list (io) */
     struct rk_heap_node timer;   /* by deadline (io) */
@@ -59,6 +67,7 @@ struct rk_call {
     uint64_t *session_number;
     struct rk_lease_change *change; /* (lock) its effect on a grant, or NULL */
     struct rk_call_keepalives keepalives;
+    struct rk_call_consume consume;
     enum rk_op op;
     bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
@@ -66,6 +75,8 @@ struct rk_call {
     uint32_t group;    /* UINT32_MAX: any node */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;
+    /* A boolean field that the first attempt adds if the cluster has RK_JOBS_VERSION. */
+    const char *optional_flag;
     size_t reason_offset; /* of a last field that may be dropped, see failure.c; 0: none */
     struct rk_buf exact; /* the same with "<name>_json", for nodes that know it; or empty */
     uint32_t exact_count;
@@ -115,13 +126,15 @@ struct rk_features {
     void (*created)(const struct rk_call *call, const struct rk_request *request);
     /* (lock) The call is about to be sent as a new request. */
     void (*repeated)(struct rk_call *call);
-    /* (io) Gives a call its session. False: the call must wait, or has ended. */
-    bool (*give_session)(struct rk_call *call);
+    /* (io) Runs before each attempt. False: the call must wait, or has ended. */
+    bool (*prepare)(struct rk_call *call);
     /* (io) The response is in call->body. RK_ENOMEM. */
     enum rk_status (*responded)(struct rk_call *call);
     void (*decoded)(struct rk_call *call, const struct rk_reply *reply);
     /* (io) Nobody waits any longer for the response to a call that was sent. */
     void (*abandoned)(const struct rk_call *call);
+    /* (io) The call is ending without a response, with call->status. */
+    void (*failed)(struct rk_call *call);
     /* Nobody takes the result in call->body. */
     void (*discarded)(const struct rk_call *call);
     void (*freed)(struct rk_call *call);
@@ -167,6 +180,9 @@ static inline bool rk_op_settles(enum rk_op op)
 }
 
 /* call.c: the callers' side. */
+/* A call without fields, group or ID. NULL: no memory. */
+struct rk_call *rk_call_alloc(struct rukun_client *client, enum rk_op op,
+                              struct rk_slice subject);
 /* A call for the request, with its group, ID and deadline. wait_ms is the whole wait, and
  * is added to the deadline. request->wait_ms is the most that one attempt waits. */
 enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,

@@ -60,6 +60,7 @@ void rk_io_finish(struct rk_call *call, enum rk_status status, const char *text)
 {
     call->status = status;
     (void)snprintf(call->text, sizeof(call->text), "%.255s", text);
+    call->client->calls->features->failed(call);
     call_end(call);
 }
 
@@ -157,7 +158,11 @@ static void give_up(struct rk_call *call, const char *event)
     char text[600];
     (void)snprintf(text, sizeof(text), "%.60s%s%s%s%s", event, why[0] != '\0' ? ": " : "",
                    why, detail[0] != '\0' ? ": " : "", detail);
-    rk_link_abandon(call);
+    /* A consume is repeated under its ID, so its deliveries must stay valid. */
+    if (call->op != RK_OP_QUEUE_CONSUME)
+        rk_link_abandon(call);
+    else if (call->via != NULL)
+        call->via->is_suspect = true;
     rk_io_finish(call, status, text);
 }
 

@@ -49,7 +49,8 @@ static bool renumber(struct rk_call *call)
  * connection stalled. It has granted nothing then. */
 static bool can_wait(const struct rk_call *call)
 {
-    return call->op == RK_OP_LOCK_ACQUIRE || call->op == RK_OP_QUEUE_CONSUME;
+    return call->op == RK_OP_LOCK_ACQUIRE ||
+           (call->op == RK_OP_QUEUE_CONSUME && !call->consume.is_repeat);
 }
 
 bool rk_route_is_held_back(const struct rk_call *call)
@@ -323,7 +324,7 @@ void rk_route_pump(struct rukun_client *client, uint64_t now)
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
         if (call->retry_ms > now) continue;
         bool may_forward = false;
-        if (call->session != NULL && !client->calls->features->give_session(call)) continue;
+        if (!client->calls->features->prepare(call)) continue;
         struct rk_link *link = pick(call, now, &may_forward);
         if (link != NULL) rk_link_send(link, call, may_forward);
     }

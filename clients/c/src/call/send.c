@@ -98,6 +98,19 @@ static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t 
     }
 }
 
+/* All attempts under one ID must have the same fields. False: no memory. */
+static bool add_optional_flag(struct rk_call *call)
+{
+    if (call->optional_flag == NULL || call->attempts > 0 ||
+        !rk_nodes_have_version(call->client, RK_JOBS_VERSION))
+        return true;
+    rk_pack_string(&call->fields, call->optional_flag);
+    rk_pack_bool(&call->fields, true);
+    call->field_count++;
+    call->optional_flag = NULL;
+    return rk_buf_check(&call->fields) == RK_OK;
+}
+
 void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
 {
     struct rukun_client *client = call->client;
@@ -107,7 +120,7 @@ void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
         call->was_sent = was_sent;
         return;
     }
-    if (!rk_by_id_add(client, call)) {
+    if (!add_optional_flag(call) || !rk_by_id_add(client, call)) {
         rk_io_finish(call, RK_ENOMEM, "out of memory");
         return;
     }
@@ -157,9 +170,11 @@ void rk_link_abandon(struct rk_call *call)
     if (rk_buf_check(&out) == RK_OK && link->stream != NULL)
         rk_link_write(link, out.data, out.size);
     rk_buf_fini(&out);
-    if (call->op == RK_OP_QUEUE_CONSUME)
+    if (call->op == RK_OP_QUEUE_CONSUME) {
+        call->consume.cancelled_on = link;
         call->client->calls->left[call->rpc_id & (call->client->calls->by_id_size - 1)] =
             call->rpc_id;
+    }
     call->client->calls->features->abandoned(call);
     rk_call_detach(call);
 }

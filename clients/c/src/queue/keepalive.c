@@ -1,4 +1,4 @@
-/* keepalive.c - schedules and batches the extensions of held deliveries. */
+/* keepalive.c - extends held deliveries in batches, and watches for their cancellation. */
 #include "queue/keepalive.h"
 #include "queue/queue.h"
 
@@ -13,6 +13,10 @@ enum {
     BATCH_MAX = 256, /* IDs per request, about 8 KiB */
     DEADLINE_MIN_MS = 1000,
     DEADLINE_MAX_MS = 5000,
+    WATCHES_MAX = 256,    /* each takes one of a connection's request slots */
+    WATCH_AFTER_MS = 100, /* so that a quick job costs no request */
+    WATCH_WAIT_MS = 60000,
+    WATCH_RETRY_MS = 1000,
 };
 
 struct rukun_keepalive {
@@ -27,6 +31,9 @@ struct rukun_keepalive {
     uint64_t stop_ms;    /* of rukun_keepalive_stop_after, or UINT64_MAX */
     enum rk_status loss; /* RK_OK, RK_ESTALE or RK_EGONE */
     bool is_settling;    /* an extension may fail because the ack has overtaken it */
+    struct rk_list unwatched;
+    uint64_t watch_ms;     /* when its next watch is due */
+    struct rk_call *watch; /* in flight, or NULL; its done_context is this keepalive */
 };
 
 /* One queue.extend request. It holds copies of the IDs, because the application may free a
@@ -60,6 +67,7 @@ void rk_keepalives_init(struct rk_keepalives *keepalives)
 {
     rk_map_init(&keepalives->by_id);
     rk_heap_init(&keepalives->by_due, is_due_before);
+    rk_list_init(&keepalives->unwatched);
 }
 
 void rk_keepalives_fini(struct rk_keepalives *keepalives)
@@ -96,6 +104,23 @@ static void stop(rukun_keepalive *keepalive)
     struct rk_keepalives *keepalives = keepalive->client->keepalives;
     rk_heap_remove(&keepalives->by_due, &keepalive->by_due);
     rk_map_remove(&keepalives->by_id, &keepalive->by_id);
+    rk_list_remove(&keepalive->unwatched);
+    if (keepalive->watch != NULL) rk_call_abandon(keepalive->watch);
+    keepalive->watch = NULL;
+}
+
+/* (lock) */
+static void lose(rukun_keepalive *keepalive, enum rk_status status)
+{
+    if (!keepalive->is_settling) keepalive->loss = status;
+    stop(keepalive);
+}
+
+/* (lock) */
+static void watch_soon(rukun_keepalive *keepalive)
+{
+    keepalive->watch_ms = rk_now_ms() + WATCH_AFTER_MS;
+    rk_list_push_back(&keepalive->client->keepalives->unwatched, &keepalive->unwatched);
 }
 
 /* (lock) */
@@ -128,6 +153,7 @@ static enum rk_status start_one(struct rk_call *call, struct rk_slice id, uint64
     keepalive->stop_ms = UINT64_MAX;
     pthread_mutex_lock(&client->lock);
     enum rk_status status = activate(keepalive);
+    if (status == RK_OK) watch_soon(keepalive);
     pthread_mutex_unlock(&client->lock);
     return status;
 }
@@ -225,8 +251,7 @@ static void batch_finish(struct rukun_client *client, struct batch *batch,
         if (reply != NULL && i < reply->result_count) status = reply->results[i].status;
         uint64_t visibility_ms = rk_sooner(batch->visibility_ms, keepalive->visibility_ms);
         if (status == RK_ESTALE || status == RK_EGONE) {
-            if (!keepalive->is_settling) keepalive->loss = status;
-            stop(keepalive);
+            lose(keepalive, status);
         } else {
             schedule(keepalive,
                      status == RK_OK ? due_after(started_ms, visibility_ms) : retry_ms);
@@ -310,8 +335,88 @@ static struct batch *batch_collect(struct rukun_client *client, uint64_t now)
     return batch;
 }
 
+static void watch_done(struct rk_call *call, void *context)
+{
+    struct rukun_client *client = call->client;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    bool is_ok = rk_call_result(call, &arena, &reply, NULL) == RK_OK;
+    rk_arena_fini(&arena);
+    pthread_mutex_lock(&client->lock);
+    client->keepalives->watch_count--;
+    if (!call->is_abandoned) { /* otherwise the keepalive may have been freed */
+        rukun_keepalive *keepalive = context;
+        keepalive->watch = NULL;
+        if (!is_ok) client->keepalives->watch_retry_ms = rk_now_ms() + WATCH_RETRY_MS;
+        if (is_ok && reply.deleted)
+            lose(keepalive, RK_EGONE);
+        else
+            watch_soon(keepalive);
+    }
+    pthread_mutex_unlock(&client->lock);
+    rk_call_free(call);
+}
+
+/* (lock) When the first of the unwatched keepalives can be watched, or UINT64_MAX. */
+static uint64_t watch_due_ms(const struct rukun_client *client)
+{
+    const struct rk_keepalives *keepalives = client->keepalives;
+    const struct rk_list *first = rk_list_first(&keepalives->unwatched);
+    if (first == NULL || keepalives->watch_count == WATCHES_MAX || client->is_closing ||
+        client->topology->machine_version < RK_JOBS_VERSION)
+        return UINT64_MAX;
+    uint64_t due_ms = RK_CONTAINER_CONST(first, rukun_keepalive, unwatched)->watch_ms;
+    return due_ms > keepalives->watch_retry_ms ? due_ms : keepalives->watch_retry_ms;
+}
+
+/* If this fails, the extensions still notice a cancellation. */
+static void watch_send(struct rukun_client *client, struct rk_slice id)
+{
+    struct rk_request request = {
+        .op = RK_OP_QUEUE_WATCH, .forward = true, .id = id, .wait_ms = WATCH_WAIT_MS};
+    request.ids = (struct rk_strings){&request.id, 1};
+    RK_SET(&request, ID);
+    RK_SET(&request, WAIT_MS);
+    struct rk_call *call = NULL;
+    if (rk_call_new(&call, client, &request, WATCH_WAIT_MS, NULL) != RK_OK) return;
+    call->deadline_ms = call->wait_until_ms + DEADLINE_MAX_MS;
+    call->retry = RUKUN_RETRY_UNTIL_DEADLINE;
+    call->has_caller = true; /* so that closing the client cancels it instead of waiting */
+    call->done = watch_done;
+    pthread_mutex_lock(&client->lock);
+    rukun_keepalive *keepalive = call->done_context = find(client, id);
+    if (keepalive != NULL) {
+        keepalive->watch = call;
+        client->keepalives->watch_count++;
+    }
+    pthread_mutex_unlock(&client->lock);
+    if (keepalive != NULL)
+        rk_io_queue(call);
+    else
+        rk_call_free(call);
+}
+
+/* Copies the ID of the next delivery to watch. False: none is due. */
+static bool watch_take_due(char out[RUKUN_ID_SIZE], struct rukun_client *client,
+                           uint64_t now)
+{
+    pthread_mutex_lock(&client->lock);
+    bool is_due = watch_due_ms(client) <= now;
+    if (is_due) {
+        struct rk_list *first = client->keepalives->unwatched.next;
+        memcpy(out, RK_CONTAINER(first, rukun_keepalive, unwatched)->id, RUKUN_ID_SIZE);
+        rk_list_remove(first);
+    }
+    pthread_mutex_unlock(&client->lock);
+    return is_due;
+}
+
 void rk_keepalive_tick(struct rukun_client *client, uint64_t now)
 {
+    char id[RUKUN_ID_SIZE];
+    while (watch_take_due(id, client, now))
+        watch_send(client, rk_slice_of_string(id));
     for (;;) {
         pthread_mutex_lock(&client->lock);
         struct batch *batch = batch_collect(client, now);
@@ -326,6 +431,7 @@ uint64_t rk_keepalive_next(struct rukun_client *client)
     pthread_mutex_lock(&client->lock);
     const rukun_keepalive *next = first_due(client);
     uint64_t due_ms = next != NULL && !client->is_closing ? next->due_ms : UINT64_MAX;
+    due_ms = rk_sooner(due_ms, watch_due_ms(client));
     pthread_mutex_unlock(&client->lock);
     return due_ms;
 }

@@ -17,6 +17,9 @@ struct rk_call;
 struct rk_keepalives {
     struct rk_map by_id;
     struct rk_heap by_due;
+    struct rk_list unwatched; /* those without a queue.watch request, oldest first */
+    uint32_t watch_count;
+    uint64_t watch_retry_ms; /* no watch starts earlier */
 };
 
 void rk_keepalives_init(struct rk_keepalives *keepalives);
@@ -34,8 +37,8 @@ void rk_keepalive_call_begin(const struct rk_call *call, const struct rk_request
 void rk_keepalive_set_visibility(struct rukun_client *client, struct rk_slice id,
                                  uint64_t visibility_ms);
 
-/* (io) Sends the extensions that are due. */
+/* (io) Sends the extensions and watches that are due. */
 void rk_keepalive_tick(struct rukun_client *client, uint64_t now);
-/* (io) When the next extension is due, or UINT64_MAX. */
+/* (io) When the next extension or watch is due, or UINT64_MAX. */
 uint64_t rk_keepalive_next(struct rukun_client *client);
 #endif

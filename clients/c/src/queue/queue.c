@@ -7,6 +7,7 @@
 
 #include "api/table.h"
 #include "base/alloc.h"
+#include "base/hash.h"
 
 enum { HEADERS_MAX = 64 };
 
@@ -15,7 +16,7 @@ struct delivery {
     char message_id[RUKUN_ID_SIZE];
     struct rk_slice data;
     rukun_encoding encoding;
-    uint32_t attempt;
+    uint32_t attempt, failures;
     uint8_t priority;
     bool is_alone, is_last_attempt;
     const char *group;     /* in the arena, or NULL */
@@ -173,7 +174,8 @@ enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err)
 
 enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_message *message,
-                               const rukun_publish_opts *opts, rukun_error *err)
+                               const rukun_publish_opts *opts, bool is_detailed,
+                               rukun_error *err)
 {
     struct rk_request request;
     struct rk_message_in item;
@@ -190,6 +192,8 @@ enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client
     RK_SET(&request, TOPIC);
     request.messages = &item;
     request.message_count = 1;
+    request.report_duplicates = is_detailed;
+    if (is_detailed) RK_SET(&request, REPORT_DUPLICATES);
     fence_fill(&request, &own);
     if (status == RK_OK) status = rk_call_new(out, client, &request, 0, err);
     rk_arena_fini(&arena);
@@ -200,14 +204,24 @@ rukun_status rukun_queue_publish(rukun_client *client, const char *topic,
                                  const rukun_message *message,
                                  const rukun_publish_opts *opts, char *id, rukun_error *err)
 {
+    return rukun_queue_publish_detailed(client, topic, message, opts, id, NULL, err);
+}
+
+rukun_status rukun_queue_publish_detailed(rukun_client *client, const char *topic,
+                                          const rukun_message *message,
+                                          const rukun_publish_opts *opts, char *id,
+                                          int *duplicate, rukun_error *err)
+{
     struct rk_call *call = NULL;
-    enum rk_status status = rk_publish_call(&call, client, topic, message, opts, err);
+    enum rk_status status =
+        rk_publish_call(&call, client, topic, message, opts, duplicate != NULL, err);
     if (status != RK_OK) return (rukun_status)status;
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_reply reply;
     status = rk_call_wait(call, &arena, &reply, err);
     if (status == RK_OK) {
+        if (duplicate != NULL) *duplicate = reply.found;
         if (id != NULL) status = rk_id_take(id, reply.id, err);
         if (status != RK_OK) rk_error_set_unknown(err);
         rk_call_free(call);
@@ -338,6 +352,7 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         to->data = from->message.bytes;
         to->encoding = (rukun_encoding)from->message.encoding;
         to->attempt = from->attempt;
+        to->failures = from->failures;
         to->priority = from->priority;
         to->is_alone = from->alone;
         to->is_last_attempt = from->last_attempt;
@@ -369,6 +384,16 @@ static enum rk_status topics_fill(struct rk_request *request,
         opts->order == RUKUN_ORDER_STRICT ? RK_ORDER_STRICT : RK_ORDER_ROUND_ROBIN;
     RK_SET(request, ORDER);
     return RK_OK;
+}
+
+/* Equal for consumes that can use each other's deliveries. Never 0. */
+static uint64_t selection_of(const struct rk_request *request)
+{
+    uint64_t hash = rk_hash_seeded(request->consumer, request->visibility_ms);
+    hash = rk_hash_seeded(request->topic, hash);
+    for (uint32_t i = 0; i < request->topics.count; i++)
+        hash = rk_hash_seeded(request->topics.items[i], hash);
+    return hash | 1;
 }
 
 enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
@@ -407,9 +432,24 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
     request.wait_ms = rk_sooner(opts->wait_ms, RK_DEADLINE_MAX_MS / 2);
     if (request.wait_ms != 0) RK_SET(&request, WAIT_MS);
     status = rk_call_new(out, client, &request, opts->wait_ms, err);
-    if (status == RK_OK && opts->keepalive)
-        (*out)->keepalives.visibility_ms = opts->visibility_ms;
-    return status;
+    if (status != RK_OK) return status;
+    if (opts->keepalive) (*out)->keepalives.visibility_ms = opts->visibility_ms;
+    (*out)->optional_flag = "report_failures";
+    (*out)->consume.selection = selection_of(&request);
+    (*out)->consume.max = opts->max;
+    return RK_OK;
+}
+
+uint32_t rk_consume_count(const struct rk_call *call)
+{
+    struct rk_arena arena;
+    struct rk_reply reply;
+    rk_arena_init(&arena);
+    bool is_read = call->status == RK_OK && !call->is_problem &&
+                   rk_reply_from_msgpack(&reply, call->op, false, rk_buf_slice(&call->body),
+                                         &arena) == RK_OK;
+    rk_arena_fini(&arena);
+    return is_read ? reply.message_count : 0;
 }
 
 static enum rk_status consume_once(rukun_deliveries **out, struct rk_call *call,
@@ -483,6 +523,11 @@ const char *rukun_delivery_message_id(const rukun_deliveries *deliveries, size_t
 uint32_t rukun_delivery_attempt(const rukun_deliveries *deliveries, size_t index)
 {
     return delivery_at(deliveries, index)->attempt;
+}
+
+uint32_t rukun_delivery_failures(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->failures;
 }
 
 int rukun_delivery_priority(const rukun_deliveries *deliveries, size_t index)

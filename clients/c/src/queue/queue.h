@@ -8,7 +8,8 @@
 /* queue.c. An error leaves *out as it is. */
 enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_message *message,
-                               const rukun_publish_opts *opts, rukun_error *err);
+                               const rukun_publish_opts *opts, bool is_detailed,
+                               rukun_error *err);
 enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *client,
                                     const char *topic, const rukun_message *messages,
                                     size_t count, const rukun_publish_opts *opts,
@@ -21,10 +22,14 @@ enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *m
 enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_consume_opts *opts,
                                rukun_error *err);
+/* The number of deliveries in the response of a consume that has ended. */
+uint32_t rk_consume_count(const struct rk_call *call);
 /* settle.c: ack, nack, extend, return. ms: of the delay (RUKUN_WAIT_FOREVER: the topic's),
  * or the timeout. */
 enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
                               enum rk_op op, const char *id, uint64_t ms, rukun_error *err);
+enum rk_status rk_snooze_call(struct rk_call **out, struct rukun_client *client,
+                              const char *id, uint64_t delay_ms, rukun_error *err);
 enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,
                                    const char *id, const rukun_message *job_result,
                                    const rukun_follow_up *follow_ups, size_t count,

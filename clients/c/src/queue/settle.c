@@ -43,6 +43,15 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
     return status;
 }
 
+enum rk_status rk_snooze_call(struct rk_call **out, struct rukun_client *client,
+                              const char *id, uint64_t delay_ms, rukun_error *err)
+{
+    enum rk_status status =
+        rk_settle_call(out, client, RK_OP_QUEUE_RETURN, id, delay_ms, err);
+    if (status == RK_OK) (*out)->optional_flag = "snooze";
+    return status;
+}
+
 static enum rk_status follow_ups_fill(struct rk_request *request,
                                       const rukun_follow_up *follow_ups, size_t count,
                                       struct rk_arena *arena, rukun_error *err)
@@ -122,6 +131,14 @@ rukun_status rukun_queue_nack(rukun_client *client, const char *id, uint64_t del
 
 rukun_status rukun_queue_snooze(rukun_client *client, const char *id, uint64_t delay_ms,
                                 rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_snooze_call(&call, client, id, delay_ms, err);
+    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
+}
+
+rukun_status rukun_queue_postpone(rukun_client *client, const char *id, uint64_t delay_ms,
+                                  rukun_error *err)
 {
     return settle(client, RK_OP_QUEUE_RETURN, id, delay_ms, err);
 }
@@ -224,6 +241,18 @@ static bool hand_back(struct rukun_client *client, struct back *back, enum rk_op
     return true;
 }
 
+static void continue_in_background(struct rk_call *call, struct back *back)
+{
+    rk_call_done done = back->done;
+    void *context = back->context;
+    back->done = NULL;
+    if (!hand_back(call->client, back, RK_OP_QUEUE_RETURN)) rk_free(back);
+    if (done == NULL)
+        rk_call_free(call);
+    else
+        done(call, context);
+}
+
 static void handed_back(struct rk_call *call, void *context)
 {
     struct back *back = context;
@@ -231,6 +260,14 @@ static void handed_back(struct rk_call *call, void *context)
     struct rk_reply reply;
     rk_arena_init(&arena);
     enum rk_status status = rk_call_decode(call, &arena, &reply);
+    /* A nack would use an attempt. Such a cluster has queue.return, so this is an outage.
+     */
+    if (status == RK_OK && rk_status_is_outage(reply.status) &&
+        call->client->topology->machine_version >= RK_JOBS_VERSION) {
+        rk_arena_fini(&arena);
+        continue_in_background(call, back);
+        return;
+    }
     bool goes_on = status == RK_OK && call->op == RK_OP_QUEUE_RETURN &&
                    is_unknown(reply.status) &&
                    hand_back(call->client, back, RK_OP_QUEUE_NACK);

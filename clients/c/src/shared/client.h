@@ -68,6 +68,7 @@ struct rukun_client {
     struct rk_calls *calls;
     struct rk_session *session;
     struct rk_keepalives *keepalives;
+    struct rk_unreceived *unreceived;
     struct rk_fills *fills;
     struct rk_near_stream *near;
     struct rk_locks *locks;

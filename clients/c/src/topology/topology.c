@@ -79,6 +79,18 @@ static bool take_groups(struct rk_topology *out, const json_t *groups)
     return out->group_count > 0;
 }
 
+/* Versions only increase, but a lagging node can report an older one. */
+static void take_machine_version(struct rk_topology *out, const json_t *groups)
+{
+    json_int_t lowest = json_array_size(groups) > 0 ? UINT32_MAX : 0;
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        json_int_t version = json_integer_value(
+            json_object_get(json_array_get(groups, i), "machine_version"));
+        if (version < lowest) lowest = version;
+    }
+    if (lowest > out->machine_version) out->machine_version = (uint32_t)lowest;
+}
+
 static bool take_slots(struct rk_topology *out, const json_t *slots)
 {
     if (!json_is_array(slots)) return false;
@@ -168,6 +180,7 @@ static const char *merge(struct rukun_client *client, const char *address,
         !take_groups(&next, json_object_get(document, "groups")) ||
         !take_slots(&next, json_object_get(document, "slots")))
         return NO_DOCUMENT;
+    take_machine_version(&next, json_object_get(document, "groups"));
     if (!rk_cluster_pin_allows(client->discovery->pin, cluster, next.restored_at != 0))
         return RK_CLUSTER_PIN_MISMATCH;
     struct rk_known_endpoint *endpoint = rk_discovery_find(client, address);
@@ -222,6 +235,15 @@ bool rk_topology_hint(struct rukun_client *client, uint32_t group, struct rk_sli
         return is_news;
     }
     return false;
+}
+
+uint32_t rukun_client_machine_version(rukun_client *client)
+{
+    if (rk_client_check(client, NULL) != RK_OK) return 0;
+    pthread_mutex_lock(&client->lock);
+    uint32_t version = client->topology->machine_version;
+    pthread_mutex_unlock(&client->lock);
+    return version;
 }
 
 /* The group of all these topics. If they differ, any node can serve the request. */

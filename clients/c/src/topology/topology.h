@@ -11,6 +11,7 @@ enum {
     RK_GROUPS_MAX = 257, /* group ids 0 .. 256 */
     RK_SLOTS = 4096,
     RK_CLUSTER_ID_SIZE = 40,
+    RK_JOBS_VERSION = 16, /* of the state machine: queue.watch, snooze, report_failures */
 };
 
 struct rk_node {
@@ -28,7 +29,8 @@ struct rk_topology {          /* written by the I/O thread (lock) */
     uint32_t node_count;
     char leaders[RK_GROUPS_MAX][64]; /* name, "" unknown */
     uint64_t terms[RK_GROUPS_MAX];
-    uint32_t group_count; /* with group 0; 0: nothing known yet */
+    uint32_t group_count;     /* with group 0; 0: nothing known yet */
+    uint32_t machine_version; /* that all groups have reached; 0: not reported */
     uint16_t slots[RK_SLOTS];
 };
 

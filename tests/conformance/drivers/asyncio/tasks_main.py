@@ -9,7 +9,7 @@ import sys
 from typing import Any
 
 import rukun.aio
-from sdk_commands import Commands, Fields, OwnAck, encode, options, resumed, write
+from sdk_commands import Commands, Fields, encode, options, resumed, write
 
 
 class TaskCommands(Commands):
@@ -18,6 +18,7 @@ class TaskCommands(Commands):
 
     def __init__(self) -> None:
         super().__init__()
+        self.is_closing = False
         self._tasks: dict[int, asyncio.Task[None]] = {}
         self._stops: dict[int, asyncio.Event] = {}
         self._callbacks: dict[tuple[int, str | None], asyncio.Future[Fields]] = {}
@@ -42,6 +43,11 @@ class TaskCommands(Commands):
     async def _callback(self, command: Fields, event: Fields) -> Any:
         message = self._callbacks[command["id"], event.get("id")] = asyncio.Future()
         write(id=command["id"], event=event)
+        while command.get("deaf") and not (message.done() or self.is_closing):
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait([message])
+        if self.is_closing:
+            raise asyncio.CancelledError
         return resumed(await message)
 
     async def election_observe(self, command: Fields) -> None:
@@ -63,9 +69,9 @@ class TaskCommands(Commands):
         async def handle(job: rukun.aio.Job) -> Any:
             try:
                 result = await self._callback(command, self.job_fields(job))
-                return await result.run(job) if isinstance(result, OwnAck) else result
+                return await self.conclude(command, job, result)
             except asyncio.CancelledError:
-                if job.is_lost:  # a timeout, which the protocol wants ignored
+                if job.is_lost and not self.is_closing:  # the protocol ignores a timeout
                     await asyncio.Event().wait()
                 raise
         await self.queue(command).run(handle, stop=self._stops[command["id"]],
@@ -83,6 +89,7 @@ async def main() -> None:
         lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     async for line in reader:
         commands.receive(json.loads(line))
+    commands.is_closing = True
 
 
 if __name__ == "__main__":

@@ -56,6 +56,8 @@ static json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
             (void)json_object_set_new(job, texts[i][0], json_string(texts[i][1]));
     (void)json_object_set_new(job, "attempt",
                               json_integer(rukun_delivery_attempt(deliveries, index)));
+    (void)json_object_set_new(job, "failures",
+                              json_integer(rukun_delivery_failures(deliveries, index)));
     (void)json_object_set_new(
         job, "data", value_new(data, size, rukun_delivery_encoding(deliveries, index)));
     return job;
@@ -82,8 +84,15 @@ static rukun_status queue_publish(struct command *command)
     opts.fence = number_of(command, "fence", 0);
     rukun_message message = message_of(field_of(command, "data"));
     char id[RUKUN_ID_SIZE];
-    rukun_status status = rukun_queue_publish(command->client, text_of(command, "topic"),
-                                              &message, &opts, id, &command->err);
+    const char *topic = text_of(command, "topic");
+    int duplicate = -1;
+    rukun_status status =
+        flag_of(command, "detailed")
+            ? rukun_queue_publish_detailed(command->client, topic, &message, &opts, id,
+                                           &duplicate, &command->err)
+            : rukun_queue_publish(command->client, topic, &message, &opts, id,
+                                  &command->err);
+    if (duplicate >= 0) result_set(command, "duplicate", json_boolean(duplicate));
     if (status == RUKUN_OK) result_set(command, "message_id", json_string(id));
     return status;
 }

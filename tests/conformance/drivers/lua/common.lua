@@ -54,22 +54,27 @@ local queue_of = common.queue_of
 function common.received(job)
     jobs[job.id] = job
     return { id = job.id, message_id = job.message_id, attempt = job.attempt, topic = job.topic,
-             data = encode(job.data), headers = job.headers, tenant = job.tenant }
+             data = encode(job.data), headers = job.headers, tenant = job.tenant,
+             failures = job.failures }
 end
 
 operations["queue.publish"] = function(command)
     local data, raw = decode(command.data)
-    return { message_id = check(queue_of(command):publish(data, {
+    local queue, options = queue_of(command), {
         raw = raw, id = command.publish_id, delay = seconds(command.delay_ms),
         priority = command.priority, group = command.group, tenant = command.tenant,
         headers = command.headers, unique = command.unique, fence = command.fence,
-    })) }
+    }
+    if not command.detailed then return { message_id = check(queue:publish(data, options)) } end
+    local published = check(queue:publish_detailed(data, options))
+    return { message_id = published.id, duplicate = published.duplicate }
 end
 
 operations["queue.take"] = function(command)
     local taken = check(queue_of(command):take({
         wait = seconds(command.wait_ms, math.huge), max = command.max,
         visibility = seconds(command.visibility_ms), keepalive = command.keepalive or nil,
+        failures = rawget(_G, "ngx") and true, -- an option only in rukun.resty
     }))
     for i, job in ipairs(taken) do taken[i] = common.received(job) end
     return { jobs = taken }

@@ -10,6 +10,7 @@ LACKS = {
     "uint64": "Lua integers are signed",
     "worker_concurrency": "queue:run handles one job at a time",
     "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",
+    "stop_notice": "only its own handler stops queue:run",
     "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
 

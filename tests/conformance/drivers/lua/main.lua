@@ -168,6 +168,10 @@ operations["queue.run"] = function(command)
     if not (command.is_stopped and code == "cancelled") then check(ok, message, code, details) end
 end
 
+operations["job.progress"] = function(command)
+    check(common.jobs[command.job]:progress((decode(command.value))))
+end
+
 operations["job.state"] = function(command)
     local ok, _, code = common.jobs[command.job]:check()
     return { lost = not ok, cancelled = code == "gone" }
@@ -178,7 +182,7 @@ operations["cache.fill"] = function(command)
         local resume = call_harness(command, {})
         if resume.fail then protocol.fail("callback", resume.fail) end
         return (decode(resume.value))
-    end, { name = "fill", ttl = seconds(command.ttl_ms) })
+    end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms) })
     return { value = encode(check(read(command.key))) }
 end
 

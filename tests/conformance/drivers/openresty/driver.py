@@ -14,6 +14,7 @@ LACKS = {
     "frozen_detection": "HTTP has no ping",
     "cancel": "calls end with the nginx request",
     "loss_notification": "rukun.resty has no background thread",
+    "unreceived": "rukun.resty has no background thread",
     "keepalive": "rukun.resty has no background thread",
     **dict.fromkeys(("upgrade", "multi_locks", "reentrant", "elections", "observe", "publish_many",
                      "consume", "worker", "worker_concurrency", "handler_timeout", "handler_limit",

@@ -12,7 +12,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 import rukun
 
@@ -77,12 +77,19 @@ class OwnAck:
             raise CallbackError("another error")
 
 
+class WaitFor(NamedTuple):
+    topic: str
+    message_id: str
+
+
 def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     if "fail" in message:
         raise CallbackError(message["fail"])
     if "snooze_ms" in message:
         raise rukun.Snooze(message["snooze_ms"] / 1000)
+    if "wait_for" in message:
+        return WaitFor(**message["wait_for"])
     if "on_full" in message:
         return OwnAck(message)
     if "publish" in message:
@@ -216,12 +223,16 @@ class Commands:
         self.jobs[job.id] = job
         return {"id": job.id, "message_id": job.message_id, "attempt": job.attempt,
                 "data": encode(job.data), "topic": job.topic, "headers": job.headers,
-                "tenant": job.tenant}
+                "tenant": job.tenant, "failures": job.failures}
 
     async def queue_publish(self, command: Fields) -> Fields:
-        return {"message_id": await done(self.queue(command).publish(
-            decode(command["data"]), id=command.get("publish_id"), **options(
-                command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence")))}
+        queue, data = self.queue(command), decode(command["data"])
+        given = {"id": command.get("publish_id"), **options(
+            command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence")}
+        if not command.get("detailed"):
+            return {"message_id": await done(queue.publish(data, **given))}
+        published = await done(queue.publish_detailed(data, **given))
+        return {"message_id": published.id, "duplicate": published.duplicate}
 
     async def queue_publish_many(self, command: Fields) -> Fields:
         return {"message_ids": await done(
@@ -253,7 +264,23 @@ class Commands:
 
     async def job_state(self, command: Fields) -> Fields:
         job = self.jobs[command["job"]]
-        return {"lost": job.is_lost, "cancelled": job.is_cancelled}
+        return {"lost": job.is_lost, "cancelled": job.is_cancelled, "stopping": job.is_stopping}
+
+    async def job_progress(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].progress(decode(command["value"])))
+
+    async def conclude(self, command: Fields, job: Any, result: Any) -> Any:
+        """Does what a `resume` has asked of a handler, and returns the handler's result."""
+        if isinstance(result, OwnAck):
+            return await result.run(job)
+        if not isinstance(result, WaitFor):
+            return result
+        try:
+            queue = self.client(command).queue(result.topic)
+            state = (await done(queue.wait(result.message_id))).state
+        except (rukun.Error, asyncio.CancelledError):
+            state = "interrupted"
+        return write(id=command["id"], event={"waited": job.id, "state": state})
 
     def run_options(self, command: Fields) -> Fields:
         limit = command.get("limit")
@@ -331,7 +358,7 @@ class Commands:
 
     def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
         return self.cache(command).memoize(name="fill", key=lambda: command["key"],
-                                           **options(command, "ttl_ms"))(function)
+                                           **options(command, "ttl_ms", "wait_ms"))(function)
 
     async def cache_put(self, command: Fields) -> Fields:
         return {"version": await done(self.cache(command).put(

@@ -10,7 +10,7 @@ import threading
 from typing import Any
 
 import rukun
-from sdk_commands import Commands, Fields, OwnAck, encode, options, resumed, write
+from sdk_commands import Commands, Fields, encode, options, resumed, write
 
 
 class ThreadCommands(Commands):
@@ -74,10 +74,10 @@ class ThreadCommands(Commands):
     async def queue_run(self, command: Fields) -> None:
         def handle(job: rukun.Job) -> Any:
             result = self._callback(command, self.job_fields(job))
-            if not isinstance(result, OwnAck):
-                return result
-            with contextlib.suppress(StopIteration):
-                result.run(job).send(None)
+            try:
+                self.conclude(command, job, result).send(None)
+            except StopIteration as finished:
+                return finished.value
         self.queue(command).run(handle, stop=self._stops[command["id"]],
                                 **self.run_options(command))
 

@@ -1,0 +1,80 @@
+"""The handlers of a worker that have not returned, and the jobs that cannot start beside them."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import math
+
+from ..job import BaseJob
+from . import crashes, waits
+
+BESIDE_ITSELF = "its previous handler is still running"
+BESIDE_GROUP = "a handler of its ordering group is still running"
+
+
+@dataclasses.dataclass(eq=False)
+class Handler:
+    job: BaseJob
+    started_at: float
+    abandoned_at: float = math.inf
+    has_postponed_a_job: bool = False
+
+    @property
+    def is_abandoned(self) -> bool:
+        return self.abandoned_at < math.inf
+
+
+class LiveHandlers:
+    """Indexed, because an asyncio worker can have thousands."""
+
+    def __init__(self) -> None:
+        #: The number of abandoned handlers of each topic.
+        self.abandoned: collections.Counter[str] = collections.Counter()
+        self._by_message: dict[tuple[str, str], Handler] = {}
+        #: The newest of each group. Any older one has settled its job.
+        self._by_group: dict[tuple[str, str | None], Handler] = {}
+        self._suspects: set[Handler] = set()  # without the abandoned ones
+
+    def of(self, job: BaseJob) -> Handler | None:
+        handler = self._by_message.get((job.topic, job.message_id))
+        return handler if handler is not None and handler.job is job else None
+
+    def add(self, job: BaseJob, now: float) -> None:
+        assert (job.topic, job.message_id) not in self._by_message
+        handler = self._by_message[job.topic, job.message_id] = Handler(job, now)
+        if job._group:
+            self._by_group[job.topic, job._group] = handler
+        if job.alone:
+            self._suspects.add(handler)
+
+    def abandon(self, handler: Handler, now: float) -> None:
+        assert not handler.is_abandoned
+        handler.abandoned_at = now
+        self.abandoned[handler.job.topic] += 1
+        self._suspects.discard(handler)
+
+    def remove(self, job: BaseJob) -> None:
+        if (handler := self.of(job)) is None:
+            return
+        del self._by_message[job.topic, job.message_id]
+        if self._by_group.get((job.topic, job._group)) is handler:
+            del self._by_group[job.topic, job._group]
+        self._suspects.discard(handler)
+        if handler.is_abandoned:
+            self.abandoned[job.topic] -= 1
+
+    def suspect(self) -> Handler | None:
+        """A running suspect. One whose follow-ups wait for space may need the others to run."""
+        return next((it for it in self._suspects if it.job._publishing_since == math.inf), None)
+
+    def blocker(self, job: BaseJob) -> tuple[Handler, str] | None:
+        """The handler that keeps the job from starting, and the reason."""
+        if handler := self._by_message.get((job.topic, job.message_id)):
+            return handler, BESIDE_ITSELF
+        if (handler := self._by_group.get((job.topic, job._group))) and not handler.job.is_settled:
+            return handler, BESIDE_GROUP
+        # A suspect that waits for another one would wait forever.
+        if job.alone and (handler := self.suspect()) and not waits.is_awaited(job.message_id):
+            return handler, crashes.BESIDE_SUSPECT
+        return None

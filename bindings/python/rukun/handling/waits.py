@@ -1,0 +1,76 @@
+"""The SDK waits inside handlers. They end when the handler is abandoned."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from .. import _rukun, errors
+
+_current: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("rukun.waits", default=None)
+#: The ID that each `Queue.wait` of this process waits for.
+_awaited: dict[object, str] = {}
+
+
+class Scope:
+    """The waits of the handler that runs within `with scope:`."""
+
+    def __init__(self) -> None:
+        self.reason: str | None = None
+        self.is_open = False  # a task that the handler has started can outlive it
+        self.cancels: set[Callable[[], object]] = set()
+
+    def __enter__(self) -> None:
+        self.is_open = True
+        _current.set(self)
+
+    def __exit__(self, *_: object) -> None:
+        self.is_open = False
+        _current.set(None)
+
+    def end(self, reason: str | None) -> None:
+        self.reason = reason
+        for cancel in self.cancels.copy():
+            cancel()
+
+
+def check(outcome: str = "not_done") -> None:
+    """Raises JobTimeout in an abandoned handler."""
+    if (scope := _current.get()) is not None and scope.is_open and scope.reason is not None:
+        error = errors.JobTimeout(scope.reason)
+        error.outcome = outcome
+        raise error
+
+
+def call(wait_ms: int | None, function: Callable[..., Any], *arguments: Any) -> Any:
+    """Makes a blocking call of librukun. One that does not wait is never interrupted."""
+    if wait_ms == 0 or (scope := _current.get()) is None or not scope.is_open:
+        return function(*arguments)
+    cancel = _rukun.cancel()
+    scope.cancels.add(interrupt := cancel.set)
+    _rukun.cancel_use(cancel)
+    try:
+        check()
+        return function(*arguments)
+    except errors.Cancelled as error:
+        check(error.outcome)
+        raise
+    finally:
+        _rukun.cancel_use(None)
+        scope.cancels.discard(interrupt)
+
+
+@contextlib.contextmanager
+def awaiting(message_id: str) -> Iterator[None]:
+    key = object()
+    _awaited[key] = message_id
+    try:
+        yield
+    finally:
+        del _awaited[key]
+
+
+def is_awaited(message_id: str) -> bool:
+    return message_id in _awaited.copy().values()
