@@ -218,7 +218,7 @@ static struct job *do_settle(struct model *model)
         assert_int_equal(q_extend(model->bench, job->delivery, 900), RK_OK);
         return NULL;
     }
-    bool is_snooze = what == 2 && pick(model, 2) == 0;
+    bool is_snooze = what == 2 && model->bench->now % 2 == 0;
     const struct rk_reply *reply =
         q_json(model->bench, what == 2 ? RK_OP_QUEUE_RETURN : RK_OP_QUEUE_NACK,
                "{'id':'%s','delay_ms':%u%s}", job->delivery, pick(model, 300),

@@ -358,7 +358,8 @@ static enum rk_status restore_meta(struct rk_machine *machine, struct rk_reader 
     return rk_buf_check(&machine->members);
 }
 
-/* IDs increase from record to record, except for what is cold or was thawed. */
+/* IDs increase from record to record, except for what is cold or was thawed, and for a
+ * job that has returned from a dead_topic. */
 static bool take_id(struct rk_machine *machine, uint8_t kind, uint64_t id)
 {
     if (kind == RK_OBJECT_SEGMENT || kind == RK_OBJECT_RUN)
@@ -370,7 +371,9 @@ static bool take_id(struct rk_machine *machine, uint8_t kind, uint64_t id)
         machine->restored_id = id;
         return true;
     }
-    return id != 0 && machine->cold_number != 0 && !rk_object_has(machine, id) &&
+    bool may_reenter =
+        machine->cold_number != 0 || machine->version >= RK_LIFECYCLE_VERSION;
+    return id != 0 && may_reenter && !rk_object_has(machine, id) &&
            (kind == RK_OBJECT_MESSAGE || kind == RK_OBJECT_DEDUP);
 }
 

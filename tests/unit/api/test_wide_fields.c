@@ -10,13 +10,13 @@ static const struct {
     const char *json;
     const char *hex;
 } golden[] = {
-    {RK_OP_TEST_WIDE, 1, "{\"topic\":\"t\"}", "011c00080174"},
+    {RK_OP_TEST_WIDE, 1, "{\"topic\":\"t\"}", "01fe00080174"},
     {RK_OP_TEST_WIDE, 8, "{\"topic\":\"t\",\"wide_count\":0}",
-     "021c000208" TOP_BIT "017400"},
-    {RK_OP_TEST_WIDE, 8, "{\"topic\":\"t\",\"wide_text\":\"x\"}", "021c000308000101740178"},
+     "02fe000208" TOP_BIT "017400"},
+    {RK_OP_TEST_WIDE, 8, "{\"topic\":\"t\",\"wide_text\":\"x\"}", "02fe000308000101740178"},
     {RK_OP_TEST_WIDE, 9,
      "{\"topic\":\"t\",\"wide_count\":5,\"wide_text\":\"x\",\"wide_list\":[\"a\"]}",
-     "021c000508" TOP_BIT "0100808080808080040174050178010161"},
+     "02fe000508" TOP_BIT "0100808080808080040174050178010161"},
     {RK_OP_TEST_NEW, 8, "{\"wide_text\":\"x\"}",
      "02ff02030000" TOP_BIT TOP_BIT "0100070178"},
 };
@@ -77,21 +77,21 @@ static void test_malformed_and_newer_requests(void **state)
         const char *hex;
         enum rk_status status;
     } cases[] = {
-        {"021c00000174", RK_EPROTO},             /* no words */
-        {"021c0001080174", RK_EPROTO},           /* one word */
-        {"021c000208000174", RK_EPROTO},         /* an empty last word */
-        {"021c040308000101740178", RK_EPROTO},   /* an unknown flag */
-        {"021c00030800010174017800", RK_EPROTO}, /* a trailing byte */
-        {"021c02030800000101000174"
+        {"02fe00000174", RK_EPROTO},             /* no words */
+        {"02fe0001080174", RK_EPROTO},           /* one word */
+        {"02fe000208000174", RK_EPROTO},         /* an empty last word */
+        {"02fe040308000101740178", RK_EPROTO},   /* an unknown flag */
+        {"02fe00030800010174017800", RK_EPROTO}, /* a trailing byte */
+        {"02fe02030800000101000174"
          "0178",
          RK_EPROTO}, /* a default of an absent field */
-        {"021c02020800" TOP_BIT TOP_BIT "017400", RK_EPROTO}, /* a default of zero */
+        {"02fe02020800" TOP_BIT TOP_BIT "017400", RK_EPROTO}, /* a default of zero */
         {"02ff000200" TOP_BIT "07", RK_EPROTO},      /* the required field 128 is missing */
         {"01ff0000", RK_EPROTO},                     /* likewise */
-        {"021c00020801017400", RK_EUNSUPPORTED},     /* the unknown field 64 */
+        {"02fe00020801017400", RK_EUNSUPPORTED},     /* the unknown field 64 */
         {"0229000308000101740178", RK_EUNSUPPORTED}, /* field 128 in queue.pause */
-        {"021c0006080000000001017400", RK_EUNSUPPORTED}, /* an unknown word */
-        {"021c00ffffffffffffffffff01", RK_EUNSUPPORTED},
+        {"02fe0006080000000001017400", RK_EUNSUPPORTED}, /* an unknown word */
+        {"02fe00ffffffffffffffffff01", RK_EUNSUPPORTED},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rk_request request;

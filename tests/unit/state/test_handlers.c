@@ -35,7 +35,8 @@ static void test_operations_outside_the_machine(void **state)
                         op == RK_OP_CACHE_HISTORY || op == RK_OP_QUEUE_FIND ||
                         op == RK_OP_CACHE_LIST || op == RK_OP_CACHE_FIND ||
                         op == RK_OP_SCHEDULE_RUN || op == RK_OP_LIMIT_TAKE ||
-                        op == RK_OP_TOKEN_ACCESS_KEY || op == RK_OP_TOPIC_WATCH;
+                        op == RK_OP_TOKEN_ACCESS_KEY || op == RK_OP_TOPIC_WATCH ||
+                        op == RK_OP_QUEUE_WATCH;
         assert_int_equal(info != NULL && info->embedded == RK_EMBEDDED_NODE, is_wired);
     }
 }
