@@ -1,5 +1,6 @@
 #include "rukund/commands/migrate_file.h"
 
+#include "api/dead_letter.h"
 #include "api/message_clock.h"
 #include "base/alloc.h"
 #include "base/slot.h"
@@ -78,6 +79,18 @@ static enum rk_status version_raise(struct rk_machine *machine, uint32_t version
     enum rk_status status = rk_segments_apply(machine, &encoded);
     rk_buf_fini(&encoded);
     return status;
+}
+
+static uint32_t version_needed(const struct rk_content *content)
+{
+    if (content->kind == RK_CONTENT_TOPIC && content->topic.settings.retry_jitter_ms != 0)
+        return RK_LIFECYCLE_VERSION;
+    if (content->kind != RK_CONTENT_MESSAGE) return RK_MACHINE_VERSION_FIRST;
+    const struct rk_slice headers = content->message.headers, name = RK_HEADER_ATTEMPTS;
+    if (headers.size != 0 &&
+        memmem(headers.data, headers.size, name.data, name.size) != NULL)
+        return RK_LIFECYCLE_VERSION;
+    return content->message.timeouts != 0 ? RK_WORKERS_VERSION : RK_MACHINE_VERSION_FIRST;
 }
 
 /* The group with the most spillable bytes, if all together have too many. */
@@ -169,8 +182,7 @@ enum rk_status rk_migrate_file_take(void *context, const struct rk_content *cont
     if (content->kind == RK_CONTENT_CACHE) return cache_take(file, content);
     struct rk_machine *machine = machine_of(file, content, id);
     if (content->kind == RK_CONTENT_ENTRY) status = entry_begin(machine, content);
-    if (content->kind == RK_CONTENT_MESSAGE && content->message.timeouts != 0)
-        status = version_raise(machine, RK_WORKERS_VERSION);
+    if (status == RK_OK) status = version_raise(machine, version_needed(content));
     if (content->kind == RK_CONTENT_TOPIC)
         rk_machine_fill_above(machine, rk_clock_of_redis_number(content->topic.last));
     if (content->kind == RK_CONTENT_WINDOW)
