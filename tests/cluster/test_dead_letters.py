@@ -113,7 +113,10 @@ def test_the_id_names_the_job_through_redrives(queues, keep_ms):
         status = call("queue.job", id=message, wait_ms=15000)
         assert (status["state"], status["reason"], status["failures"]) == ("dead", "declined", 1)
         assert call("queue.job", id=letter["id"])["topic"] == queues.dead
+        began = time.monotonic()
         assert call("queue.redrive", topic=queues.dead, **selection)["count"] == 1
+        # The response waits for the relay, unless that is slow.
+        assert call("queue.job", id=message)["state"] == "ready" or time.monotonic() - began > 0.05
         [line] = queues.lines(queues.topic, 1)
         assert all(name.startswith("rukun-") for name in line["headers"] | letter["headers"])
         status = call("queue.job", id=message)
