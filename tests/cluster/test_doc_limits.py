@@ -127,6 +127,7 @@ def from_job_constants():
             "RK_FANOUT_COPIES_MAX", "RK_FANOUT_SIZE_MAX"),
         "Messages that one `queue.peek` searches": constants("server/broker/search.c")(
             "EXAMINED_MAX", "SEARCHED_MAX"),
+        "ID of a job": [constant("core/api/dead_letter.h", "RK_DEAD_JOB_MS")],
         "Late ack": [constant("core/api/dead_letter.h", "RK_LATE_ACK_MS")],
         "Messages that one": [constant("core/state/queues/queues_read.c", "PEEK_LOOKS_MAX")],
         "Subscriptions to a topic": [constant("core/state/routes.h", "RK_TOPIC_SUBSCRIPTIONS_MAX")],
