@@ -13,6 +13,8 @@ const (
 	fillTriesMax = 4
 	// The range of the time that one caller may compute before the next one starts as well.
 	fillTimeMin, fillTimeMax = 10 * time.Second, time.Minute
+	// takeoverVersion is the machine version that added takeover_ms.
+	takeoverVersion = 16
 )
 
 // FillOptions modify Cache.Fill.
@@ -22,7 +24,7 @@ type FillOptions struct {
 	// Stale is the time after TTL during which callers get the old value while one of them
 	// refreshes it. It requires TTL.
 	Stale time.Duration
-	// Wait is how long to wait for another caller's result before computing the value too.
+	// Wait is how long to wait for another caller's result before one waiter computes it too.
 	// Default: 30 seconds.
 	Wait time.Duration
 	// OnError, if set, receives an error of the cache, and Fill then returns the computed value
@@ -135,11 +137,16 @@ func (f *fill) waitForTurn(ctx context.Context) (response api.CacheGetResponse, 
 	for {
 		began := time.Now()
 		err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
-		// After a whole wait, the token has passed to another waiter. A node that cannot issue tokens
-		// responds at once.
-		isPassedOn := f.options.Wait >= fillTimeMin && time.Since(began) >= f.options.Wait/2
-		if err != nil || response.Found || response.FillToken != "" || !isPassedOn {
+		// A node that cannot issue tokens responds at once.
+		if err != nil || response.Found || response.FillToken != "" || time.Since(began) < f.options.Wait/2 {
 			return response, err
+		}
+		// After a long wait, the token has passed to another waiter. A short one has to ask for that.
+		if f.options.Wait < fillTimeMin {
+			if request.WaitMs == 0 || !f.cache.client.cluster.HasVersion(takeoverVersion) {
+				return response, nil
+			}
+			request.TakeoverMs = request.WaitMs
 		}
 		request.FillToken = ""
 	}

@@ -53,6 +53,8 @@ type callOptions struct {
 	counted bool
 	// hasFallback ends the call as soon as the client is unavailable.
 	hasFallback bool
+	// flag names a field that is sent as true if the cluster has jobControlVersion.
+	flag string
 }
 
 // invoke is send for a call that the call hook gets to see.
@@ -93,10 +95,12 @@ type call struct {
 	sent              time.Time // of the latest attempt
 	switches          int64     // the cluster's Switches at the latest attempt
 	attempts          int
-	unsure            int    // attempts that no node has reported as not done
-	inFlight          bool   // an attempt was pending when the call ended
-	rejection         *Error // the latest transient rejection
-	trouble           string // what happened to the latest failed attempt
+	unsure            int       // attempts that no node has reported as not done
+	inFlight          bool      // an attempt was pending when the call ended
+	rejection         *Error    // the latest transient rejection
+	trouble           string    // what happened to the latest failed attempt
+	failure           *Error    // of the latest run
+	undone            chan bool // whether the node has confirmed the end of an abandoned attempt
 }
 
 type commonFields struct{ requestID, deadline, position, forward bool }
@@ -146,7 +150,7 @@ func (k *call) finish() {
 	if k.change != nil {
 		k.client.locks.endChange(k)
 	}
-	if k.id != nil {
+	if k.id != nil && !k.recoverConsume() {
 		k.client.sequence.close(k.id)
 	}
 	k.client.leave()
@@ -238,27 +242,5 @@ func (k *call) addSlots(route api.Route, value []byte) {
 			}
 			k.target.Slots = append(k.target.Slots, number)
 		}
-	}
-}
-
-// requeueUnclaimed makes the messages of a consume whose caller has gone available at once.
-func (c *Client) requeueUnclaimed(ctx context.Context, result []byte) {
-	var response api.QueueConsumeResponse
-	if msgpack.Unmarshal(result, &response) != nil {
-		return
-	}
-	var ids []string
-	for i := range response.Messages {
-		ids = append(ids, response.Messages[i].ID)
-	}
-	if len(ids) == 0 && response.ID != "" { // a consume without max
-		ids = []string{response.ID}
-	}
-	if len(ids) == 0 {
-		return
-	}
-	// Older nodes lack queue.return. If the nack fails too, the visibility timeout requeues them.
-	if c.invoke(ctx, api.QueueReturnRequest{IDs: ids}, nil, callOptions{timeout: requeueTimeout}) != nil {
-		_ = c.invoke(ctx, api.QueueNackRequest{IDs: ids, DelayMs: api.Ptr[int64](0)}, nil, callOptions{timeout: requeueTimeout})
 	}
 }

@@ -51,7 +51,7 @@ func (k *call) run(ctx context.Context, response any) *Error {
 		}
 	}
 	result, err := k.retry(&limits)
-	if err != nil {
+	if k.failure = err; err != nil {
 		if isResultOfApply(err.Code) && err.Outcome == OutcomeNotDone {
 			k.unsure = 0
 		}
@@ -183,6 +183,9 @@ func (k *call) commonFields(route *cluster.Route) transport.Fields {
 			fields.AddString("position", position)
 		}
 	}
+	if k.options.flag != "" && k.client.cluster.HasVersion(jobControlVersion) {
+		fields.AddBool(k.options.flag, true)
+	}
 	if !route.Forward && !k.given.forward {
 		fields.AddBool("forward", false)
 	}
@@ -204,9 +207,13 @@ func (k *call) abandon(conn *transport.Conn, id uint64, replies <-chan transport
 		return
 	}
 	conn.Cancel(id)
+	undone := make(chan bool, 1)
+	k.undone = undone
 	k.client.background(func(ctx context.Context) {
 		select {
 		case reply := <-replies:
+			undone <- reply.Result != nil || reply.Err == transport.ErrCancelled ||
+				reply.Problem != nil && problemError(reply.Problem, "").Outcome == OutcomeNotDone
 			if reply.Result != nil {
 				undo(ctx, reply.Result)
 			}

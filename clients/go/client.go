@@ -28,6 +28,7 @@ type Client struct {
 	positions  positions
 	locks      *lockTable
 	keepalives keepalives
+	watches    chan struct{} // a semaphore, see Job.watch
 	notifier   stateNotifier
 	// tokenAdvice says how to replace a rejected token. It is empty if the token is fixed.
 	tokenAdvice string
@@ -63,7 +64,7 @@ func Connect(ctx context.Context, options ...Option) (*Client, error) {
 	}
 	c := &Client{
 		config: config, id: "c" + hex.EncodeToString(id[:]), tokenAdvice: config.token.advice,
-		closing: make(chan struct{}), idle: make(chan struct{}, 1),
+		closing: make(chan struct{}), idle: make(chan struct{}, 1), watches: make(chan struct{}, watchesMax),
 	}
 	c.backgroundCtx, c.stopBackground = context.WithCancel(context.WithValue(context.Background(), backgroundKey{}, c))
 	c.locks = newLockTable(c)

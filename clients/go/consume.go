@@ -95,7 +95,7 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 		sent := time.Now()
 		request.WaitMs = budget.next()
 		var response api.QueueConsumeResponse
-		k, err := c.client.newCall(ctx, &request, callOptions{})
+		k, err := c.client.newCall(ctx, &request, callOptions{flag: "report_failures"})
 		if err == nil {
 			err = k.await(ctx, &response, &budget)
 			k.finish()

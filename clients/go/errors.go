@@ -40,6 +40,8 @@ type Error struct {
 	cause error
 	// isTokenLate marks a rejected token that its file or function may still replace.
 	isTokenLate bool
+	// resolved is closed once a failed consume has left no deliveries behind. It can be nil.
+	resolved <-chan struct{}
 }
 
 func (e *Error) Error() string {

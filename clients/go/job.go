@@ -23,6 +23,9 @@ type Job struct {
 	MessageID string
 	// Attempt is the number of this delivery, starting at 1.
 	Attempt int
+	// Failures is the number of nacks and timeouts since the publish or redrive. Unlike Attempt, it
+	// does not count snoozes and releases. It is 0 until all nodes support it.
+	Failures int
 	// Data is the message body.
 	Data Value
 
@@ -40,6 +43,8 @@ type Job struct {
 	lastAttempt bool       // Set only with alone.
 	kept        atomic.Bool
 	settled     atomic.Bool
+	progress    progressSender
+	processed   atomic.Bool           // Its worker is done with it.
 	abandoned   atomic.Bool           // A stopping worker has given up on settling it.
 	settleErr   atomic.Pointer[error] // Of the last attempt to settle that failed.
 	pending     atomic.Pointer[pendingAck]
@@ -52,7 +57,7 @@ func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job 
 	}
 	return &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
 		Topic: topic, Headers: d.Headers, Group: d.Group, Tenant: d.Tenant, Priority: int(d.Priority),
-		client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
+		Failures: int(d.Failures), client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
 }
 
 // String identifies the job in logs.
@@ -160,18 +165,19 @@ func (c *Client) nackInstead(ctx context.Context, first error, request *api.Queu
 	return err
 }
 
-// Snooze postpones the message by up to 30 days, without using an attempt.
+// Snooze postpones the message by up to 30 days, without using an attempt. The message then goes
+// behind those that are ready.
 func (j *Job) Snooze(ctx context.Context, delay time.Duration) error {
-	return j.settle(ctx, api.QueueReturnRequest{}.Method(), j.sendReturn(ctx, delay))
+	return j.settle(ctx, api.QueueReturnRequest{}.Method(), j.sendReturn(ctx, delay, callOptions{flag: "snooze"}))
 }
 
-func (j *Job) sendReturn(ctx context.Context, delay time.Duration) func(time.Duration) error {
+func (j *Job) sendReturn(ctx context.Context, delay time.Duration, options callOptions) func(time.Duration) error {
 	request := api.QueueReturnRequest{ID: j.ID}
 	if delay > 0 {
 		request.DelayMs = api.Ptr(millis(delay))
 	}
 	return func(timeout time.Duration) error {
-		options := callOptions{timeout: timeout}
+		options.timeout = timeout
 		if j.runner != nil {
 			options.final = isSnoozeTooNew
 		}
@@ -227,6 +233,9 @@ func (c *Client) releaseAll(ctx context.Context, jobs []*Job) {
 func (j *Job) record(err error) error {
 	if err == nil {
 		j.settled.Store(true)
+		if j.runner != nil {
+			j.runner.noteSettled(j)
+		}
 	} else {
 		j.settleErr.Store(&err)
 	}
@@ -241,14 +250,14 @@ func (j *Job) Extend(ctx context.Context, visibility time.Duration) error {
 	return j.client.Call(ctx, &api.QueueExtendRequest{ID: j.ID, VisibilityMs: millis(visibility)}, nil)
 }
 
-// Progress stores a value of up to 4 KiB for Queue.Job, if the topic has KeepMs set. It does not
-// extend the job.
-func (j *Job) Progress(ctx context.Context, progress any) error {
-	value, err := encodeValue("progress", progress)
-	if err != nil {
-		return err
+// Stopping returns a channel that is closed when the job's worker begins to stop. The handler then
+// has until the shutdown timeout to finish, or to save its state and snooze. Outside a worker, the
+// channel is nil.
+func (j *Job) Stopping() <-chan struct{} {
+	if j.runner == nil {
+		return nil
 	}
-	return j.client.Call(ctx, &api.QueueProgressRequest{ID: j.ID, Value: value}, nil)
+	return j.runner.stopping
 }
 
 // Context returns a context that is cancelled if the job's keepalive finds that the job is lost.

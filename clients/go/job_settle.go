@@ -19,6 +19,7 @@ func (j *Job) settle(ctx context.Context, operation string, send func(timeout ti
 	c.keepalives.addSettling(j.keepalive, 1)
 	defer c.keepalives.addSettling(j.keepalive, -1)
 	j.pending.Store(nil)
+	j.progress.await(ctx, j.Stopping())
 	err = j.runner.persist(ctx, j, started, send)
 	if j.pending.Load() == nil {
 		j.StopKeepalive()

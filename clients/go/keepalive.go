@@ -149,6 +149,17 @@ func (s *keepalives) interrupt(k *keepalive, why error) bool {
 	return k.settling == 0
 }
 
+// noteGone has the effect of an extension that fails with ErrGone.
+func (s *keepalives) noteGone(k *keepalive) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, active := s.active[k]; active && k.settling == 0 {
+		s.lose(k, ErrGone)
+	} else if active {
+		k.ended = ErrGone
+	}
+}
+
 // endedWhileSettling returns a loss if repeating an ack or nack has become pointless.
 func (s *keepalives) endedWhileSettling(k *keepalive) error {
 	s.mu.Lock()

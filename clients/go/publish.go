@@ -70,21 +70,41 @@ func WithHeaderInjector(inject func(ctx context.Context, headers map[string]stri
 //
 // If the outcome of an error is unknown, publishing again is safe only with PublishOptions.ID.
 func (q *Queue) Publish(ctx context.Context, data any, options ...PublishOptions) (string, error) {
+	published, err := q.publish(ctx, data, options, false)
+	return published.ID, err
+}
+
+// Published is the result of Queue.PublishDetailed.
+type Published struct {
+	// ID is that of the new message, or of the earlier one if Duplicate is set.
+	ID string
+	// Duplicate means that nothing was stored, because of PublishOptions.ID or Unique.
+	Duplicate bool
+}
+
+// PublishDetailed is Publish, and also reports whether the message was a duplicate. It fails until
+// all nodes support that.
+func (q *Queue) PublishDetailed(ctx context.Context, data any, options ...PublishOptions) (Published, error) {
+	return q.publish(ctx, data, options, true)
+}
+
+func (q *Queue) publish(ctx context.Context, data any, options []PublishOptions, isDetailed bool) (Published, error) {
 	o, err := only(options)
 	if err != nil {
-		return "", err
+		return Published{}, err
 	}
 	m, err := q.client.newMessage(ctx, "data", data, o)
 	if err != nil {
-		return "", err
+		return Published{}, err
 	}
 	var response api.QueuePublishResponse
 	err = q.client.Call(ctx, &api.QueuePublishRequest{
 		Topic: q.topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique, DelayMs: m.DelayMs,
 		DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group, TTLMs: m.TTLMs,
 		Headers: m.Headers, Tenant: m.Tenant, Fence: o.Fence, FenceName: o.FenceName,
+		ReportDuplicates: isDetailed,
 	}, &response)
-	return response.ID, err
+	return Published{response.ID, response.Duplicate}, err
 }
 
 // PublishMany stores 1 to 1,000 messages in order, all or none, and returns their IDs. The options

@@ -2,10 +2,33 @@ package rukun
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"rukun.invalid/rukun/api"
 )
+
+// awaitedJobs has the message IDs for which this process is in Queue.Wait.
+var awaitedJobs = multiset{counts: map[string]int{}}
+
+type multiset struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (s *multiset) add(key string, delta int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.counts[key] += delta; s.counts[key] == 0 {
+		delete(s.counts, key)
+	}
+}
+
+func (s *multiset) has(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.counts[key] > 0
+}
 
 // Status returns the status of a message, by the ID that Publish returned. Progress, results and
 // finished jobs are available only if the topic has KeepMs set. An unknown ID is ErrNotFound.
@@ -24,6 +47,8 @@ func (q *Queue) Job(ctx context.Context, id string) (api.QueueJobResponse, error
 func (q *Queue) Wait(ctx context.Context, id string, timeout time.Duration) (status api.QueueJobResponse, err error) {
 	request, budget := api.QueueJobRequest{ID: id}, q.client.newWaitBudget(timeout)
 	defer q.client.reportCall(ctx, request.Method(), budget.started, &err)
+	awaitedJobs.add(id, 1)
+	defer awaitedJobs.add(id, -1)
 	for {
 		request.WaitMs, status = nonZero(budget.next()), api.QueueJobResponse{}
 		k, err := q.client.newCall(ctx, &request, callOptions{})
@@ -41,7 +66,7 @@ func (q *Queue) Wait(ctx context.Context, id string, timeout time.Duration) (sta
 }
 
 // Cancel deletes a message in any state, and reports whether it existed. The context of a running
-// handler is cancelled at the job's next extension, and Job.Err then returns ErrGone.
+// handler is cancelled, and Job.Err then returns ErrGone.
 func (q *Queue) Cancel(ctx context.Context, id string) (bool, error) {
 	response, err := fetch[api.QueueDeleteResponse](ctx, q.client, &api.QueueDeleteRequest{ID: id})
 	if codeOf(err) == ErrGone {

@@ -23,8 +23,10 @@ type runner struct {
 	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
 	started   bool                        // A poll has succeeded.
 	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
-	busy      atomic.Int64                // The started jobs. Only the polling goroutine adds to it.
-	freed     chan struct{}               // Signals that busy has fallen or heldBack has changed.
+	isolation isolationBudget
+	stopping  <-chan struct{}
+	busy      atomic.Int64  // The started jobs. Only the polling goroutine adds to it.
+	freed     chan struct{} // Signals that a slot or a topic may have become free.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
@@ -33,18 +35,22 @@ type runner struct {
 	running map[*Job]struct{}
 	// heldBack has those of them that wait for an ack. See watchAck.
 	heldBack map[*Job]struct{}
+	gate     gate
 	// See isWaitFutile.
 	stalledSince, rejectedAt time.Time
 }
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
-	return &runner{consumer: consumer, routeOf: routeOf, options: options,
+	return &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
 
 func (r *runner) run(ctx context.Context) error {
 	detached := withoutHolder(withoutCancel(ctx))
+	ctx, stop := context.WithCancel(ctx)
+	r.stopping = ctx.Done()
 	err := r.poll(ctx, detached)
+	stop()
 	now := time.Now()
 	r.stoppedAt.Store(&now)
 	if shutdownErr := r.shutDown(detached); err == nil {
@@ -109,6 +115,13 @@ func (r *runner) retry(ctx context.Context, what string, isStartup bool, step fu
 		}
 		r.options.OnError(nil, fmt.Errorf("%s, retrying: %w", what, err))
 		_ = r.consumer.client.sleep(ctx, pause) // The next step notices why a sleep ended early.
+		// Another consume could hide further jobs in the same way.
+		if known := asError(err); known != nil && known.resolved != nil {
+			select {
+			case <-known.resolved:
+			case <-ctx.Done():
+			}
+		}
 	}
 	return nil
 }
@@ -156,10 +169,9 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 	for _, job := range jobs {
 		job.runner = r
 	}
-	for _, job := range jobs {
-		if job.alone {
-			return r.isolate(ctx, detached, job, jobs)
-		}
+	if suspect := r.suspectIn(jobs); suspect != nil {
+		r.isolate(ctx, detached, suspect, jobs)
+		return nil
 	}
 	r.probe = nil
 	r.start(ctx, detached, jobs...)
@@ -209,11 +221,17 @@ func (r *runner) process(ctx, detached context.Context, job *Job, route *route) 
 	defer func() {
 		job.keepalive.cancel()
 		r.busy.Add(-1)
+		job.processed.Store(true)
 		r.wake()
 		r.active.Done()
 	}()
+	defer time.AfterFunc(watchAfter, job.watch).Stop()
 	var result error
-	isAdmitted := route.limiter == nil || r.admit(ctx, detached, job, route)
+	isAdmitted := r.enter(ctx, detached, job)
+	if isAdmitted && route.limiter != nil && !r.admit(ctx, detached, job, route) {
+		isAdmitted = false
+		r.leave(job)
+	}
 	if isAdmitted {
 		result = r.resumeAck(job, route.run(job))
 	}

@@ -75,6 +75,7 @@ func (r *runner) watchAck(job *Job) (end func()) {
 		defer r.mu.Unlock()
 		if _, isRunning := r.running[job]; isRunning && !hasEnded {
 			r.heldBack[job] = struct{}{}
+			r.gate.notify()
 			r.wake()
 		}
 	})
@@ -95,19 +96,27 @@ func (r *runner) slotsInUse() int {
 	return int(r.busy.Load()) - len(r.heldBack)
 }
 
+// hasSlot reports whether a started job is neither finished nor held back.
+func (r *runner) hasSlot(job *Job) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, isHeldBack := r.heldBack[job]
+	return !isHeldBack && !job.processed.Load()
+}
+
 // unsaturated returns the consumer without the topics that have more than Concurrency held-back
-// acks, or nil if none is left. That limits a topic's jobs in this worker to twice Concurrency.
+// acks and abandoned handlers, or nil if none is left. That limits a topic's jobs in this worker to
+// twice Concurrency.
 func (r *runner) unsaturated(consumer *Consumer) *Consumer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.heldBack) <= r.options.Concurrency {
-		return consumer
-	}
 	counts := map[string]int{}
 	for job := range r.heldBack {
 		counts[job.Topic]++
 	}
-	return consumer.filter(func(topic string) bool { return counts[topic] <= r.options.Concurrency })
+	return consumer.filter(func(topic string) bool {
+		return counts[topic]+r.gate.abandoned[topic] <= r.options.Concurrency
+	})
 }
 
 // filter returns the consumer with the topics that pass the test, or nil if none does.

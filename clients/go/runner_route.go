@@ -63,6 +63,7 @@ func (r *route) run(job *Job) error {
 		isDue := fullAt == nil || time.Since(*fullAt) >= r.timeout
 		expired := fmt.Errorf("%w of %s", ErrHandlerTimeout, r.timeout)
 		if isDue && job.client.keepalives.interrupt(job.keepalive, expired) {
+			job.runner.abandon(job)
 			return expired
 		}
 		timer.Reset(timeoutRecheck)
@@ -140,10 +141,8 @@ func (r *runner) admit(ctx, detached context.Context, job *Job, route *route) bo
 	if decision.Allowed {
 		return true
 	}
-	err := r.persist(detached, job, time.Now(), job.sendReturn(detached, decision.RetryAfter))
-	if err == nil || isLoss(err) || errors.Is(err, ErrClosed) {
-		job.settled.Store(true)
-		job.StopKeepalive()
+	err := r.giveBack(detached, job, decision.RetryAfter)
+	if err == nil {
 		return false
 	}
 	r.options.OnError(job, fmt.Errorf("cannot snooze, waiting for the rate limit instead: %w", err))
@@ -176,6 +175,7 @@ func callHandler(handler Handler, job *Job, result chan<- error) {
 		if value := recover(); value != nil {
 			err = panicError(value)
 		}
+		job.runner.leave(job)
 		result <- err
 	}()
 	err = handler(job.Context(), job)

@@ -38,9 +38,9 @@ func asSnooze(err error) (snooze *snoozeError) {
 // itself.
 //
 // ctx has the values of the worker's context. It is cancelled if the job is lost (see Job.Err), and
-// at the handler's timeout or the shutdown timeout, but not when a graceful shutdown begins. It has
-// no lock holder, so handlers exclude each other even if the worker runs under a lock or with a
-// context from WithHolder.
+// at the handler's timeout or the shutdown timeout, but not when a graceful shutdown begins (see
+// Job.Stopping). It has no lock holder, so handlers exclude each other even if the worker runs under
+// a lock or with a context from WithHolder.
 type Handler func(ctx context.Context, job *Job) error
 
 // WorkerOptions modify Consumer.Run and Client.NewWorker.
@@ -52,7 +52,8 @@ type WorkerOptions struct {
 	// needs permission for queue.info.
 	Visibility time.Duration
 	// Timeout limits the run time of a handler. The worker then cancels its context, nacks the job
-	// with ErrHandlerTimeout and frees the slot, even if the handler continues. Default: none.
+	// with ErrHandlerTimeout and frees the slot. It skips a topic while more than Concurrency of
+	// its handlers continue after their timeout. Default: none.
 	Timeout time.Duration
 	// Limiter must grant one token before a job starts. Otherwise, the job is snoozed.
 	Limiter *Limiter
@@ -130,6 +131,10 @@ type HandlerOptions struct {
 	// MaxBackoff is the longest delay. With Backoff, it defaults to 5 minutes or Backoff, whichever
 	// is longer.
 	MaxBackoff time.Duration
+	// Jitter is the longest random time that is added to each backoff.
+	Jitter time.Duration
+	// Keep is how long the status and result of a finished job stay available.
+	Keep time.Duration
 	// DeadTopic receives the dead letters.
 	DeadTopic string
 	// Schedule declares a schedule with the topic's name that publishes to the topic. Its Topic is
@@ -213,7 +218,8 @@ func (w *Worker) declare(ctx context.Context, topic string, o HandlerOptions) er
 		}
 	}
 	settings := api.QueueConfigureRequest{DeliveriesMax: nonZero(int64(o.MaxDeliveries)),
-		RetryMs: nonZero(millis(o.Backoff)), RetryMaxMs: nonZero(millis(o.MaxBackoff))}
+		RetryMs: nonZero(millis(o.Backoff)), RetryMaxMs: nonZero(millis(o.MaxBackoff)),
+		RetryJitterMs: nonZero(millis(o.Jitter)), KeepMs: nonZero(millis(o.Keep))}
 	if o.DeadTopic != "" {
 		settings.DeadTopic = &o.DeadTopic
 	}

@@ -139,7 +139,8 @@ func TestWorkerDeclaresItsTopicsAndRoutesJobs(t *testing.T) {
 	worker := client.NewWorker()
 	worker.Handle(first.Topic(), func(ctx context.Context, job *rukun.Job) error {
 		return job.Ack(ctx, rukun.AckOptions{Publish: []rukun.Message{{Topic: second.Topic(), Data: job.Data}}})
-	}, rukun.HandlerOptions{MaxDeliveries: 3, Backoff: 10 * time.Minute, DeadTopic: "failed"})
+	}, rukun.HandlerOptions{MaxDeliveries: 3, Backoff: 10 * time.Minute, DeadTopic: "failed",
+		Jitter: time.Second, Keep: time.Minute})
 	received := make(chan string, 1)
 	worker.Handle(second.Topic(), func(_ context.Context, job *rukun.Job) error {
 		received <- job.Data.String()
@@ -151,6 +152,7 @@ func TestWorkerDeclaresItsTopicsAndRoutesJobs(t *testing.T) {
 	info := ok(first.Info(ctx))
 	equal(t, []any{info.DeliveriesMax, info.RetryMs, info.RetryMaxMs, info.DeadTopic},
 		[]any{int64(3), int64(600000), int64(600000), "failed"})
+	equal(t, []int64{info.RetryJitterMs, info.KeepMs}, []int64{1000, 60000})
 	equal(t, ok(client.Schedule(second.Topic()).Info(ctx)).Topic, second.Topic())
 	cancel()
 	must(t, receive(t, result))

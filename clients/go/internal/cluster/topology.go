@@ -26,6 +26,7 @@ type topology struct {
 	restoredAt     int64
 	size           int // the number of nodes, including those without an address
 	membersVersion int64
+	machineVersion int64           // that all groups have reached, or 0 if no node reports it
 	nodes          map[string]node // by name
 	groups         [maxGroup + 1]group
 	slots          [slot.Count]uint16
@@ -65,10 +66,17 @@ func (t *topology) merge(info *api.ClusterInfoResponse) bool {
 			}
 		}
 	}
+	lowest := info.Groups[0].MachineVersion
 	for _, g := range info.Groups {
+		if g.MachineVersion < lowest {
+			lowest = g.MachineVersion
+		}
 		if known := &t.groups[g.ID]; g.Term > known.term || g.Term == known.term && g.Leader != "" {
 			*known = group{g.Leader, g.Term}
 		}
+	}
+	if lowest > t.machineVersion {
+		t.machineVersion = lowest
 	}
 	for _, r := range info.Slots {
 		for s := r[0]; s <= r[1]; s++ {

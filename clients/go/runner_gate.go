@@ -1,0 +1,222 @@
+package rukun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"sync"
+	"time"
+)
+
+const (
+	// gateWait is how long a job waits in its slot for a handler that should be about to return.
+	gateWait = 2 * time.Second
+	// The range of the delay with which a blocked job is returned.
+	postponeMin, postponeMax = time.Second, 10 * time.Second
+	// hungAfter is the time after its timeout from which a handler fails the retries of its job.
+	hungAfter = time.Minute
+)
+
+// The reasons why a job cannot start beside a live handler.
+const (
+	sameJob      = "its previous handler is still running"
+	sameGroup    = "a handler of its ordering group is still running"
+	otherSuspect = "another job that may crash the worker is running"
+)
+
+var errHung = errors.New("the handler of an earlier attempt exceeded its timeout and is still running")
+
+// liveHandler is a handler that has not returned, even if its job has timed out or is lost.
+type liveHandler struct {
+	job         *Job
+	startedAt   time.Time
+	abandonedAt time.Time // Zero until its timeout.
+	logOnce     sync.Once
+}
+
+type nameInTopic struct{ topic, name string }
+
+// gate keeps track of a worker's live handlers. It is guarded by runner.mu.
+type gate struct {
+	byMessage, byGroup map[nameInTopic]*liveHandler
+	suspects           map[*liveHandler]struct{} // Without the abandoned ones.
+	abandoned          map[string]int            // By topic.
+	changed            chan struct{}             // Nil unless a job waits.
+}
+
+func newGate() gate {
+	return gate{byMessage: map[nameInTopic]*liveHandler{}, byGroup: map[nameInTopic]*liveHandler{},
+		suspects: map[*liveHandler]struct{}{}, abandoned: map[string]int{}}
+}
+
+func (g *gate) add(job *Job) {
+	h := &liveHandler{job: job, startedAt: time.Now()}
+	g.byMessage[nameInTopic{job.Topic, job.MessageID}] = h
+	if job.Group != "" {
+		g.byGroup[nameInTopic{job.Topic, job.Group}] = h
+	}
+	if job.alone {
+		g.suspects[h] = struct{}{}
+	}
+}
+
+// handlerOf returns nil unless the handler of this very delivery is live.
+func (g *gate) handlerOf(job *Job) *liveHandler {
+	if h := g.byMessage[nameInTopic{job.Topic, job.MessageID}]; h != nil && h.job == job {
+		return h
+	}
+	return nil
+}
+
+func (g *gate) freeGroup(h *liveHandler) {
+	if key := (nameInTopic{h.job.Topic, h.job.Group}); g.byGroup[key] == h {
+		delete(g.byGroup, key)
+	}
+	g.notify()
+}
+
+func (g *gate) notify() {
+	if g.changed != nil {
+		close(g.changed)
+		g.changed = nil
+	}
+}
+
+// liveSuspect requires r.mu.
+func (r *runner) liveSuspect() *liveHandler {
+	for h := range r.gate.suspects {
+		if _, isHeldBack := r.heldBack[h.job]; !isHeldBack {
+			return h
+		}
+	}
+	return nil
+}
+
+// blocker returns a handler beside which the job must not start, or nil. It requires r.mu.
+func (r *runner) blocker(job *Job) (_ *liveHandler, why string) {
+	if h := r.gate.byMessage[nameInTopic{job.Topic, job.MessageID}]; h != nil {
+		return h, sameJob
+	}
+	if h := r.gate.byGroup[nameInTopic{job.Topic, job.Group}]; h != nil {
+		return h, sameGroup
+	}
+	// If the running suspect waits for this one, postponing it would be a deadlock.
+	if job.alone && !awaitedJobs.has(job.MessageID) {
+		return r.liveSuspect(), otherSuspect
+	}
+	return nil, ""
+}
+
+// blockage is why a job could not start at one moment.
+type blockage struct {
+	by          *liveHandler
+	why         string
+	abandonedAt time.Time
+	changed     <-chan struct{}
+}
+
+// tryEnter returns nil if it has registered the job's handler.
+func (r *runner) tryEnter(job *Job) *blockage {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h, why := r.blocker(job)
+	if h == nil {
+		r.gate.add(job)
+		return nil
+	}
+	if r.gate.changed == nil {
+		r.gate.changed = make(chan struct{})
+	}
+	return &blockage{h, why, h.abandonedAt, r.gate.changed}
+}
+
+// awaitEntry repeats tryEnter until the time is up, the job is lost or the worker stops.
+func (r *runner) awaitEntry(job *Job, b *blockage, limit time.Duration) *blockage {
+	ctx, cancel := context.WithTimeout(job.Context(), limit)
+	defer cancel()
+	for ; b != nil; b = r.tryEnter(job) {
+		select {
+		case <-b.changed:
+		case <-ctx.Done():
+			return b
+		case <-r.stopping:
+			return b
+		}
+	}
+	return nil
+}
+
+// enter reports whether the job can start, and the caller then has to call leave. Otherwise it has
+// disposed of the job. A blocked job is not held for long, because a crash would use its attempt.
+func (r *runner) enter(ctx, detached context.Context, job *Job) bool {
+	b := r.tryEnter(job)
+	if b != nil && b.why != otherSuspect && b.abandonedAt.IsZero() && !job.lastAttempt {
+		b = r.awaitEntry(job, b, gateWait)
+	}
+	if b == nil {
+		return true
+	}
+	if b.why == sameJob && !b.abandonedAt.IsZero() && time.Since(b.abandonedAt) > hungAfter {
+		r.settle(detached, job, errHung)
+		return false
+	}
+	b.by.logOnce.Do(func() { log.Printf("rukun: %s: postponing job %s: %s", job.Topic, job.MessageID, b.why) })
+	delay := minDuration(time.Since(b.by.startedAt)/4, postponeMax)
+	if delay < postponeMin {
+		delay = postponeMin
+	}
+	err := r.giveBack(ctx, job, delay)
+	if err == nil {
+		return false
+	}
+	if ctx.Err() == nil {
+		r.options.OnError(job, fmt.Errorf("cannot postpone, waiting in a slot instead: %w", err))
+		if r.awaitEntry(job, b, Forever) == nil {
+			return true
+		}
+	}
+	r.requeue(detached, []*Job{job})
+	return false
+}
+
+// leave records that the job's handler has returned, or will not start.
+func (r *runner) leave(job *Job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.gate.handlerOf(job)
+	delete(r.gate.byMessage, nameInTopic{job.Topic, job.MessageID})
+	delete(r.gate.suspects, h)
+	r.gate.freeGroup(h)
+	if !h.abandonedAt.IsZero() {
+		r.gate.abandoned[job.Topic]--
+		r.wake()
+	}
+}
+
+// noteSettled lets the ordering group continue if a live handler has settled its job itself.
+func (r *runner) noteSettled(job *Job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if h := r.gate.handlerOf(job); h != nil && h.abandonedAt.IsZero() {
+		r.gate.freeGroup(h)
+	}
+}
+
+// abandon records that the worker no longer waits for the job's handler.
+func (r *runner) abandon(job *Job) {
+	count := 0
+	r.mu.Lock()
+	if h := r.gate.handlerOf(job); h != nil {
+		h.abandonedAt = time.Now()
+		delete(r.gate.suspects, h)
+		r.gate.abandoned[job.Topic]++
+		count = r.gate.abandoned[job.Topic]
+		r.gate.notify()
+	}
+	r.mu.Unlock()
+	if count == r.options.Concurrency+1 {
+		log.Printf("rukun: %s: %d handlers are still running after their timeout; "+
+			"taking no jobs from this topic until some return", job.Topic, count)
+	}
+}
