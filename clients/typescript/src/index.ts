@@ -33,7 +33,8 @@ export type { AckOptions, NackOptions, RejectOptions } from "./queue/job";
 export type { FollowUp, PublishManyOptions, PublishOptions } from "./queue/publish";
 export { Queue } from "./queue/queue";
 export type {
-  HeaderCondition, JobWaitOptions, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
+  HeaderCondition, JobWaitOptions, Published, PurgeOptions, QueueSettings, SubscribeOptions,
+  TenantsOptions,
 } from "./queue/queue";
 export { Worker } from "./queue/worker";
 export type { HandlerOptions, WorkerOptions } from "./queue/worker";

@@ -3,6 +3,7 @@
 import { checkOptions } from "./core/arguments";
 import { now } from "./core/clock";
 import { CallOptions, Core } from "./core/core";
+import { withHandlerSignal } from "./core/handler-scope";
 import { outlast } from "./core/outage";
 import { RukunError } from "./errors";
 import { optionalMs, optionNames, positiveInteger, requiredName, waitMs } from "./fields";
@@ -82,8 +83,9 @@ export class Limiter {
   async acquire(options: LimiterAcquireOptions = {}): Promise<Decision> {
     checkOptions(options, ACQUIRE_OPTIONS);
     const until = now() + waitMs("waitMs", options.waitMs, Infinity);
+    const call = withHandlerSignal(options);
     for (;;) {
-      const decision = await outlast(this.core, until, options.signal, () => this.request(options));
+      const decision = await outlast(this.core, until, call.signal, () => this.request(call));
       if (decision.allowed) return decision;
       const { retryAfterMs } = decision;
       const leftMs = until - now();
@@ -93,7 +95,7 @@ export class Limiter {
           { retryAfterMs });
       }
       await this.core.sleep(Math.min(retryAfterMs + 1 + Math.random() * JITTER_MS, leftMs),
-        options.signal);
+        call.signal);
     }
   }
 

@@ -24,13 +24,14 @@ describe("handlers", () => {
     const received: unknown[] = [];
     const running = fixture.client.worker()
       .handle(first.topic, (job) => job.ack({ publish: { topic: second.topic, data: job.data } }),
-        { deliveriesMax: 3, retryMs: 600_000, deadTopic: "failed" })
+        { deliveriesMax: 3, retryMs: 600_000, deadTopic: "failed", retryJitterMs: 5, keepMs: 9000 })
       .handle(second.topic, (job) => received.push(job.data), { schedule: { everyMs: 3_600_000 } })
       .run({ signal: stop.signal, onError });
     await until(() => received.length === 1);
     const info = await first.info();
     assert.deepEqual([info.deliveries_max, info.retry_ms, info.retry_max_ms, info.dead_topic],
       [3, 600_000, 600_000, "failed"]);
+    assert.deepEqual([info.retry_jitter_ms, info.keep_ms], [5, 9000]);
     assert.ok(await fixture.client.schedule(second.topic).delete());
 
     (fixture.client as unknown as { core: { onSwitch(why: string): void } }).core.onSwitch("test");
@@ -109,6 +110,26 @@ describe("handlers", () => {
       (job) => Promise.all([job.ack(), fixture.client.queue(job.topic).cancel(job.messageId)]),
       { visibilityMs: 300 });
     assert.deepEqual(errors.map(({ code }) => code), ["gone"]);
+  });
+
+  it("ends the waits of a handler at its timeout, but not those that outlive it", async () => {
+    const [{ client }, idle, returned] = [fixture, fixture.queue(), gate()];
+    const limiter = client.limiter(idle.topic, { rate: 1, perMs: 600_000 });
+    await limiter.take();
+    let later: Promise<Job[]> | undefined;
+    let codes: unknown[] = [];
+    await client.withLock(idle.topic, { holder: {} }, async () => {
+      await runOne("queue.ack", [], async () => {
+        later = returned.opened.then(() => idle.take({ waitMs: 1 }));
+        const waits = [limiter.acquire(), idle.take({ waitMs: Infinity }), idle.consume().next(),
+          client.lock(idle.topic, { holder: {} })];
+        codes = await Promise.all(waits.map((wait) => wait.catch(({ code }) => code)));
+      }, { timeoutMs: 50 });
+      await until(() => codes.length > 0);
+    });
+    assert.deepEqual(codes, Array(4).fill("cancelled"));
+    returned.open();
+    assert.deepEqual(await later, []);
   });
 
   it("snoozes a job whose limiter fails", async () => {

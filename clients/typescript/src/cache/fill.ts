@@ -4,6 +4,7 @@ import { onAbort } from "../core/abort";
 import { checkOptions, milliseconds } from "../core/arguments";
 import { now } from "../core/clock";
 import { CallOptions, Core, ignore, RequestOptions, WAIT_MAX_MS } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
 import { abortError, isRukunError, RukunError } from "../errors";
 import { optionalMs, optionNames, requireFunction, waitMs } from "../fields";
 import { CacheGetResponse } from "../generated/api";
@@ -15,7 +16,7 @@ export interface FillOptions extends CallOptions {
   ttlMs: number;
   /** For this long after the TTL, other callers get the old value while one refreshes it. */
   staleMs?: number | undefined;
-  /** How long to wait for another caller's value before computing it too. Default: 30,000. */
+  /** How long to wait for another caller before one waiter computes too. Default: 30,000. */
   waitMs?: number | undefined;
   /**
    * If the cache fails, this receives the error, and the call returns the function's result. While
@@ -30,6 +31,8 @@ const RUNS_MAX = 4;
 /** The range of how long one caller may compute before the next one starts too. */
 const FILL_MIN_MS = 10_000;
 const FILL_MAX_MS = 60_000;
+/** The machine version that added `takeover_ms`. */
+const TAKEOVER_VERSION = 16;
 
 /** @internal One call of `getOrFill`. */
 export class Fill {
@@ -48,7 +51,7 @@ export class Fill {
     this.ttlMs = milliseconds("ttlMs", options.ttlMs, 1, Number.MAX_SAFE_INTEGER);
     this.staleMs = optionalMs("staleMs", options.staleMs) ?? 0;
     this.waitMs = Math.min(waitMs("waitMs", options.waitMs, 30_000), WAIT_MAX_MS);
-    const { signal, deadlineMs, onError } = options;
+    const { signal, deadlineMs, onError } = withHandlerSignal(options);
     this.call = { signal, deadlineMs, hasFallback: onError !== undefined };
   }
 
@@ -79,14 +82,18 @@ export class Fill {
   private async waitForTurn(): Promise<CacheGetResponse> {
     const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
     const undo = (late: CacheGetResponse): void => this.release(late.fill_token);
-    for (;;) {
+    for (let takeoverMs: number | undefined; ;) {
       const began = now();
       const response = await this.core.request("cache.get",
-        { ...this.entry, fill_ms: fillMs, wait_ms: this.waitMs }, { ...this.call, undo });
-      // After a whole wait, the token has passed to another waiter. A node that cannot issue tokens
-      // responds at once.
-      const isPassedOn = this.waitMs >= FILL_MIN_MS && now() - began >= this.waitMs / 2;
-      if (response.found || response.fill_token !== undefined || !isPassedOn) return response;
+        { ...this.entry, fill_ms: fillMs, wait_ms: this.waitMs, takeover_ms: takeoverMs },
+        { ...this.call, undo });
+      // A node that cannot issue tokens responds at once.
+      const hasWaited = this.waitMs > 0 && now() - began >= this.waitMs / 2;
+      if (response.found || response.fill_token !== undefined || !hasWaited) return response;
+      // After a long wait, the token has passed to another waiter. A short one has to ask for that.
+      if (this.waitMs >= FILL_MIN_MS) continue;
+      if (!this.core.hasVersion(TAKEOVER_VERSION)) return response;
+      takeoverMs = this.waitMs;
     }
   }
 

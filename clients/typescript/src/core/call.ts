@@ -51,6 +51,13 @@ export class Call<R = unknown> {
   lingerMs = 0;
   /** Whether the cluster must remember the request ID after the call, until `Dispatcher.forget`. */
   keepsSeq = false;
+  /** Whether it uses the request ID of an earlier call, to learn the outcome of that one. */
+  isRepeat = false;
+  /** A field that is still to be added. See `RequestOptions`. */
+  flag: string | undefined;
+  /** Set when an attempt is cancelled. Resolves with whether the node has confirmed its end. */
+  isUndone: Promise<boolean> | undefined = undefined;
+  confirmUndo: (isUndone: boolean) => void = ignore;
 
   /** The number in the request ID. 0 for a read. */
   seq = 0;
@@ -100,6 +107,7 @@ export class Call<R = unknown> {
     this.isPart = options.isPart === true;
     checkSignal(options.signal);
     this.signal = options.signal;
+    this.flag = options.flag;
     this.undo = options.undo;
     this.isBackground = options.background === true;
     this.deadlineAt = this.startedAt + this.waitMs + (options.deadlineMs === undefined ?
@@ -112,6 +120,11 @@ export class Call<R = unknown> {
     const fields = decodeValue(this.body) as object;
     const leftMs = Math.max(Math.ceil(this.startedAt + this.waitMs - time), 1);
     this.body = encode({ ...fields, wait_ms: leftMs });
+  }
+
+  addFlag(name: string): void {
+    this.body = encode({ ...decodeValue(this.body) as object, [name]: true });
+    this.flag = undefined;
   }
 
   /** Whether an attempt may have been applied, given that the call ends with this code. */

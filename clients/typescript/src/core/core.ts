@@ -4,6 +4,8 @@ import type { Method, Operations } from "../generated/api";
 
 /** The longest `wait_ms` or deadline of one request. A longer wait takes several requests. */
 export const WAIT_MAX_MS = 600_000;
+/** The machine version that added `queue.watch`, and the flags `snooze` and `report_failures`. */
+export const JOB_CONTROL_VERSION = 16;
 
 export type Fields<M extends Method> = Operations[M]["request"];
 export type Response<M extends Method> = Operations[M]["response"];
@@ -30,6 +32,8 @@ export interface RequestOptions<R> extends CallOptions {
   hasFallback?: boolean | undefined;
   /** The request is part of a call that is passed to `observe`, so `onCall` does not receive it. */
   isPart?: boolean | undefined;
+  /** A field that is sent as true if the cluster has `JOB_CONTROL_VERSION`. */
+  flag?: "snooze" | "report_failures" | undefined;
 }
 
 export interface Core {
@@ -49,6 +53,9 @@ export interface Core {
    */
   request<M extends Method>(
     method: M, fields: Fields<M>, options?: RequestOptions<Response<M>>): Promise<Response<M>>;
+
+  /** Whether all groups are known to have reached this machine version. */
+  hasVersion(version: number): boolean;
 
   /** Reports a call that has just started to `onCall` when it ends, and returns its result. */
   observe<R>(operation: Method, result: Promise<R>): Promise<R>;

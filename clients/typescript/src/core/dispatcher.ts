@@ -9,7 +9,9 @@ import { onAbort, wait } from "./abort";
 import { Call } from "./call";
 import { Alarm, now } from "./clock";
 import { CallHandler, Cluster } from "./cluster";
-import { Core, Fields, ignore, RequestOptions, Response, WAIT_MAX_MS } from "./core";
+import {
+  Core, Fields, ignore, JOB_CONTROL_VERSION, RequestOptions, Response, WAIT_MAX_MS,
+} from "./core";
 import { callHook, CallReport, Hook, StateChange } from "./hooks";
 import { ProcessAnchor } from "./lifetime";
 import { Opaque } from "./opaque";
@@ -17,6 +19,7 @@ import type { Settings } from "./options";
 import { isReturnTooNew, markLateToken, TOKEN_PAUSE_MS } from "./outage";
 import { Positions } from "./positions";
 import { delay, nextIteration } from "./timers";
+import { recoverConsume } from "./unreceived";
 
 const CALLS_MAX = 65536;
 const RETRY_FIRST_MS = 10;
@@ -28,6 +31,7 @@ const DEADLINE_RESOLUTION_MS = 5;
 /** How long closing the client waits for background calls. */
 const DRAIN_MS = 1000;
 const DRAIN_POLL_MS = 2;
+const VERSION_RECHECK_MS = 500;
 
 /** Exponential backoff with full jitter. */
 function backoffMs(call: Call): number {
@@ -100,6 +104,13 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
     return wait(ms, signal, this.closing);
+  }
+
+  hasVersion(version: number): boolean {
+    const known = this.cluster.topology.machineVersion;
+    // A new cluster raises its version just after it starts.
+    if (known > 0 && known < version) this.cluster.doubt(now() + VERSION_RECHECK_MS);
+    return known >= version;
   }
 
   /** Creates a call without sending it. Throws if an argument is invalid. */
@@ -251,7 +262,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       call.reject = (failure) => resolve(rejectAtCaller(failure));
       this.calls.add(call);
       if (!call.isBackground) this.anchor.retain();
-      if (call.isWrite) this.assignSeq(call);
+      if (call.isWrite && !call.isRepeat) this.assignSeq(call);
       this.deadlines.set(call.deadlineAt);
       if (signal && !isAborted) {
         call.stopListening = onAbort(signal, () => this.abandon(call, abortError(signal)));
@@ -272,6 +283,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     const connection = this.cluster.route(call, time);
     if (!connection) return false;
     if (time > call.startedAt) call.shortenWait(time);
+    if (call.flag && this.hasVersion(JOB_CONTROL_VERSION)) call.addFlag(call.flag);
     const error = connection.send(call, {
       deadlineMs: Math.min(Math.max(Math.ceil(call.deadlineAt - time), 1), WAIT_MAX_MS),
       // The fields `client` and `seq` of lock.cancel name its target. It is idempotent anyway.
@@ -366,7 +378,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       }
       case "cancelled":
         // An earlier connection closed, or the node stalled. The cluster has granted nothing.
-        if (!call.isWrite || !call.info.waits) return undefined;
+        if (!call.isWrite || !call.info.waits || call.isRepeat) return undefined;
         this.assignSeq(call);
         call.unsureCount = 0;
         call.lastCode = undefined;
@@ -427,6 +439,8 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   private fail(call: Call, error: RukunError): void {
     if (call.mayBeApplied(error.code)) withUnknownOutcome(error);
     call.isResolved = error.outcome === "not_done";
+    if (call.method === "queue.consume" && call.undo && !call.isRepeat &&
+        call.mayBeApplied(error.code)) recoverConsume(this, call, error);
     this.queued.delete(call);
     this.end(call);
     call.reject(error);

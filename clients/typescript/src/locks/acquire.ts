@@ -5,6 +5,7 @@ import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
 import type { Call } from "../core/call";
 import { now } from "../core/clock";
 import { RequestOptions, WAIT_MAX_MS } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
 import { isLateToken, isOutage, pauseOrThrow } from "../core/outage";
 import { closedError, isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type { LockAcquireRequest, LockAcquireResponse } from "../generated/api";
@@ -23,6 +24,7 @@ const REPEATS_MAX = 3;
 
 export class Acquisition {
   readonly claim: Claim;
+  private readonly options: LockOptions;
   private readonly request: LockAcquireRequest;
   private readonly resources: string[];
   private readonly waitMs: number;
@@ -41,7 +43,7 @@ export class Acquisition {
    * @throws RukunError if an argument is invalid.
    */
   constructor(
-    private readonly locks: Locks, target: LockTarget, private readonly options: LockOptions,
+    private readonly locks: Locks, target: LockTarget, options: LockOptions,
     private readonly isScope: boolean,
   ) {
     checkOptions(options, LOCK_OPTIONS);
@@ -49,7 +51,8 @@ export class Acquisition {
     this.waitMs = readWaitMs(options);
     this.deadlineMs =
       milliseconds("deadlineMs", options.deadlineMs ?? locks.dispatcher.deadlineMs, 1, Infinity);
-    this.callOptions = { signal: options.signal, deadlineMs: this.deadlineMs, isPart: true };
+    const { signal } = this.options = withHandlerSignal(options);
+    this.callOptions = { signal, deadlineMs: this.deadlineMs, isPart: true };
     this.request = acquireRequest(target, options);
     this.resources = resourcesOf(this.request);
     this.claim = locks.owners.claim(this.resources, options, isScope);

@@ -4,6 +4,7 @@
 import { CALL_OPTIONS, checkOptions, text } from "../core/arguments";
 import { now } from "../core/clock";
 import type { CallOptions } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
 import { outlast } from "../core/outage";
 import { abortError, isRukunError, RukunError } from "../errors";
 import type { LockInfoResponse } from "../generated/api";
@@ -127,7 +128,7 @@ export class Election {
    */
   async *observe(options: WaitOptions = {}): AsyncGenerator<Leader, void, undefined> {
     checkOptions(options, WAIT_OPTIONS);
-    const { signal, deadlineMs } = options;
+    const { signal, deadlineMs } = withHandlerSignal(options);
     const waitMs = readWaitMs(options);
     const { dispatcher } = this.locks;
     let last: Leader | undefined;

@@ -3,6 +3,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { invalid, text } from "../core/arguments";
+import { outsideHandlerScope } from "../core/handler-scope";
 import type { Hold } from "./hold";
 import { LockOptions, NAME_BYTES_MAX } from "./options";
 
@@ -38,7 +39,7 @@ export function inScope<A, T>(claim: Claim, work: (argument: A) => T, argument: 
 
 /** The client's timers and sockets inherit an arbitrary scope, which must not reach user code. */
 export function outsideScopes(work: () => void): void {
-  scopes.run(undefined, work);
+  scopes.run(undefined, outsideHandlerScope, work);
 }
 
 /** The innermost scope that has not ended. A callback can start work that outlives it. */

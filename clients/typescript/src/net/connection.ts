@@ -173,6 +173,9 @@ export class Connection {
   cancel(call: Call): void {
     this.notify("cancel", call.rpcId);
     this.cancelled.set(call.rpcId, call);
+    call.isUndone = new Promise((resolve) => {
+      call.confirmUndo = resolve;
+    });
     if (!this.isConfirming) this.confirmCancellations();
     this.detach(call);
   }
@@ -202,6 +205,7 @@ export class Connection {
     else this.socket.destroy();
     const calls = [...this.calls.values()];
     for (const call of calls) this.detach(call);
+    for (const call of this.cancelled.values()) call.confirmUndo(false);
     this.handler?.onClose(why, calls);
   }
 
@@ -226,6 +230,7 @@ export class Connection {
     if (!this.isConfirming) return;
     this.ask("lock.info", PING, () => {
       for (const id of ids) {
+        this.cancelled.get(id)?.confirmUndo(true);
         this.cancelled.delete(id);
         this.sizes.delete(id);
       }
@@ -297,11 +302,12 @@ export class Connection {
       this.rejected(problem);
     } else {
       const respond = this.questions.get(id);
-      const undo = this.cancelled.get(id)?.undo;
+      const cancelled = this.cancelled.get(id);
       this.questions.delete(id);
       this.cancelled.delete(id);
       respond?.(problem, result);
-      if (!problem) undo?.(result);
+      if (!problem) cancelled?.undo?.(result);
+      cancelled?.confirmUndo(problem?.outcome !== "unknown");
     }
   };
 

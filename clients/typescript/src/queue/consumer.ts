@@ -2,6 +2,7 @@
 
 import { checkOptions, checkSignal, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
 import {
   list, optionNames, positiveInteger, requiredName, requireFunction, waitMs,
 } from "../fields";
@@ -73,7 +74,7 @@ function pollOf(options: TakeOptions, defaultWaitMs: number): Poll {
     waitMs: waitMs("waitMs", options.waitMs, defaultWaitMs),
     visibilityMs: visibilityOf(options),
     keepalive: options.keepalive ?? false,
-    stop: options.signal,
+    stop: withHandlerSignal(options).signal,
   };
 }
 
@@ -98,7 +99,7 @@ export class Consumer<T = unknown> {
 
   /** Returns up to `max` jobs, or none after `waitMs`. The caller must settle them. */
   async take(options: TakeOptions = {}): Promise<Job<T>[]> {
-    return await this.source.take(pollOf(options, 0), options);
+    return await this.source.take(pollOf(options, 0), withHandlerSignal(options));
   }
 
   /**

@@ -1,6 +1,7 @@
 // One delivery of a message, and the ways to settle it.
 
-import { checkOptions, milliseconds } from "../core/arguments";
+import { onAbort } from "../core/abort";
+import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
 import { CallOptions, Core, ignore } from "../core/core";
 import { isOutage } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
@@ -8,6 +9,7 @@ import { callOptions, optionalMs, optionNames, requireFunction } from "../fields
 import { Delivery, QueueAckRequest, QueueNackRequest } from "../generated/api";
 import { encodeValue } from "../values";
 import { Keepalive, Loss } from "./keepalive";
+import { ProgressSender } from "./progress";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
@@ -59,6 +61,11 @@ export class Job<T = unknown> {
   readonly data: T;
   /** The delivery number, starting at 1. */
   readonly attempt: number;
+  /**
+   * The number of nacks and timeouts since the publish or redrive. Unlike `attempt`, it does not
+   * count snoozes and releases. It is 0 until all nodes support it.
+   */
+  readonly failures: number;
   readonly priority: number;
   readonly group: string | undefined;
   readonly tenant: string | undefined;
@@ -74,6 +81,8 @@ export class Job<T = unknown> {
   readonly isLastAttempt: boolean;
   /** @internal Called when an ack becomes pending. */
   onPending: () => void = ignore;
+  /** @internal */
+  endWatch: () => void = ignore;
   /** An ack that has rejected with `full` in a handler. The worker resumes it. */
   private pendingAck: { fields: QueueAckRequest; rejection: RukunError } | undefined;
   private settled = false;
@@ -86,6 +95,11 @@ export class Job<T = unknown> {
   private isKept = false;
   private loss: RukunError | undefined;
   private controller: AbortController | undefined;
+  /** Each job has its own, so that a handler's listeners do not pile up in the worker. */
+  private stopNotice: AbortController | undefined;
+  private removeStopListener = ignore;
+  private progressSender: ProgressSender | undefined;
+  private isDetached = false;
 
   /** @internal `stop` is the signal of the call, loop or worker that received the job. */
   constructor(private readonly core: Core, delivery: Delivery, topic: string,
@@ -95,6 +109,7 @@ export class Job<T = unknown> {
     this.topic = delivery.topic ?? topic;
     this.data = delivery.message as T;
     this.attempt = delivery.attempt;
+    this.failures = delivery.failures ?? 0;
     this.priority = delivery.priority ?? 0;
     this.group = delivery.group;
     this.tenant = delivery.tenant;
@@ -119,6 +134,23 @@ export class Job<T = unknown> {
       if (this.loss !== undefined) this.controller.abort(this.loss);
     }
     return this.controller.signal;
+  }
+
+  /**
+   * Aborts when the job's worker begins to stop. The handler then has until the shutdown timeout to
+   * finish, or to save its state and snooze. Outside a worker, it never aborts.
+   */
+  get stopping(): AbortSignal {
+    if (this.stopNotice === undefined) {
+      const notice = this.stopNotice = new AbortController();
+      const source = this.worker?.stopSignal;
+      if (source?.aborted) {
+        notice.abort();
+      } else if (source && !this.isDetached) {
+        this.removeStopListener = onAbort(source, () => notice.abort());
+      }
+    }
+    return this.stopNotice.signal;
   }
 
   /** Whether `signal` is aborted. */
@@ -182,7 +214,8 @@ export class Job<T = unknown> {
   /** Postpones the message by up to 30 days, without using an attempt. */
   snooze(delayMs: number, options: CallOptions = {}): Promise<void> {
     return this.settle(() => this.sendReturn(
-      milliseconds("delayMs", delayMs, 0, Number.MAX_SAFE_INTEGER), callOptions(options)));
+      milliseconds("delayMs", delayMs, 0, Number.MAX_SAFE_INTEGER), callOptions(options),
+      "snooze"));
   }
 
   /** Requeues the message immediately. This counts neither as a delivery nor as a failure. */
@@ -203,10 +236,18 @@ export class Job<T = unknown> {
     }
   }
 
-  /** Records a value of up to 4 KiB for `queue.job`, if the topic has `keepMs` set. */
+  /**
+   * Records a value of up to 4 KiB for `queue.job`, if the topic has `keepMs` set. In a worker, an
+   * outage is not an error: the call resolves within 2 s, and the latest value is sent later.
+   */
   async progress(value: unknown, options: CallOptions = {}): Promise<void> {
-    await this.core.request("queue.progress",
-      { id: this.id, value: encodeValue(value, "value") }, callOptions(options));
+    const fields = { id: this.id, value: encodeValue(value, "value") };
+    checkSignal(callOptions(options).signal);
+    if (!this.worker || this.isDetached || this.isLost || options.signal?.aborted) {
+      await this.core.request("queue.progress", fields, options);
+    } else {
+      await (this.progressSender ??= new ProgressSender(this.core)).report(fields, options);
+    }
   }
 
   /**
@@ -248,6 +289,7 @@ export class Job<T = unknown> {
   /** Stops extending the job. Unless it is settled, it is redelivered after its timeout. */
   stopKeepalive(): void {
     this.keepalive?.stop();
+    this.endWatch();
   }
 
   /** What `JSON.stringify` and `console.log` show. */
@@ -330,8 +372,17 @@ export class Job<T = unknown> {
   /** @internal Stops extending the job, and tells its holder to stop. */
   interrupt(reason: RukunError): void {
     this.stopKeepalive();
+    this.progressSender?.stop();
     this.loss ??= reason;
     this.controller?.abort(this.loss);
+  }
+
+  /** @internal Called when the worker is done with the job. */
+  detach(): void {
+    this.isDetached = true;
+    this.progressSender?.stop();
+    this.removeStopListener();
+    this.endWatch();
   }
 
   private noteLoss(error: unknown): void {
@@ -370,10 +421,10 @@ export class Job<T = unknown> {
     return this.send("queue.nack", options, (attempt) => nack(this.core, fields, attempt));
   }
 
-  private sendReturn(delayMs: number, options: SendOptions): Promise<unknown> {
+  private sendReturn(delayMs: number, options: SendOptions, flag?: "snooze"): Promise<unknown> {
     const fields = { id: this.id, delay_ms: delayMs || undefined };
     return this.send("queue.return", options,
-      (attempt) => this.core.request("queue.return", fields, attempt));
+      (attempt) => this.core.request("queue.return", fields, { ...attempt, flag }));
   }
 
   private send(
@@ -382,11 +433,13 @@ export class Job<T = unknown> {
   ): Promise<unknown> {
     const { core, worker } = this;
     if (!worker) return request(options);
-    return core.observe(operation, settleRepeatedly(core, worker, options, (attempt) => {
+    const settle = (): Promise<void> => settleRepeatedly(core, worker, options, (attempt) => {
       // Backpressure rejects a request before the cluster looks at the delivery.
       const loss = this.lossWhileSettling;
       return loss ? Promise.reject(this.lossError(loss, LOSSES[loss])) : request(attempt);
-    }, isFinal));
+    }, isFinal);
+    const reported = this.progressSender?.untilSent(options, worker.stopSignal);
+    return core.observe(operation, reported?.then(settle) ?? settle());
   }
 
   /** Unless an ack is pending, a failure stops the keepalive too, which causes a redelivery. */
@@ -403,6 +456,7 @@ export class Job<T = unknown> {
         if (!this.pendingAck) this.stopKeepalive();
       }
       this.settled = true;
+      this.worker?.noteSettled(this);
     } catch (error) {
       this.settleFailure = { error };
       throw error;

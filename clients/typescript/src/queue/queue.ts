@@ -3,11 +3,13 @@
 import { checkOptions } from "../core/arguments";
 import { now } from "../core/clock";
 import { CallOptions, Core } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
 import { outlast } from "../core/outage";
 import { isRukunError } from "../errors";
 import { callOptions, optionalMs, optionNames, waitMs } from "../fields";
 import * as api from "../generated/api";
 import { listSubscriptions, pages } from "../listing";
+import { whileAwaited } from "./awaited";
 import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
 import { Consumer } from "./consumer";
 import { PublishManyOptions, publishManyRequest, PublishOptions, publishRequest } from "./publish";
@@ -15,6 +17,13 @@ import { POLL_MAX_MS } from "./source";
 
 /** Omitted settings keep their values. For the limits, 0 means no limit. */
 export interface QueueSettings extends CallOptions, api.TopicSettings {}
+
+export interface Published {
+  /** That of the new message, or of the earlier one if `duplicate` is set. */
+  id: string;
+  /** Whether nothing was stored, because of the option `id` or `unique`. */
+  duplicate: boolean;
+}
 
 export interface PurgeOptions extends CallOptions {
   /** Purges the topic's dead-letter queue instead. */
@@ -65,6 +74,13 @@ export class Queue<T = unknown> extends Consumer<T> {
   async publish(data: T, options: PublishOptions = {}): Promise<string> {
     const request = publishRequest(this.topic, data, options);
     return (await this.core.request("queue.publish", request, options)).id as string;
+  }
+
+  /** Like `publish`, and also reports a duplicate. It fails until all nodes support that. */
+  async publishDetailed(data: T, options: PublishOptions = {}): Promise<Published> {
+    const request = { ...publishRequest(this.topic, data, options), report_duplicates: true };
+    const { id, duplicate = false } = await this.core.request("queue.publish", request, options);
+    return { id: id as string, duplicate };
   }
 
   /** Stores 1 to 1,000 messages in order, all or none, and returns their IDs. */
@@ -135,7 +151,8 @@ export class Queue<T = unknown> extends Consumer<T> {
   async wait(messageId: string, options: JobWaitOptions = {}): Promise<api.QueueJobResponse> {
     checkOptions(options, WAIT_OPTIONS);
     const until = now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
-    return await this.core.observe("queue.job", this.waitUntil(messageId, until, options));
+    const status = this.waitUntil(messageId, until, withHandlerSignal(options));
+    return await this.core.observe("queue.job", whileAwaited(messageId, status));
   }
 
   private async waitUntil(id: string, until: number,
@@ -152,7 +169,7 @@ export class Queue<T = unknown> extends Consumer<T> {
 
   /**
    * Deletes a message in any state, and returns whether it existed. The `job.signal` of a running
-   * handler aborts with the code `gone` at the job's next extension.
+   * handler aborts with the code `gone`.
    */
   async cancel(messageId: string, options: CallOptions = {}): Promise<boolean> {
     try {

@@ -1,6 +1,7 @@
 // Sends nacks and returns, in forms that a cluster with older nodes also accepts.
 
 import { Core, ignore } from "../core/core";
+import { isOutage, isReturnTooNew } from "../core/outage";
 import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import { QueueNackRequest, QueueReturnRequest } from "../generated/api";
 import { ErrorCode } from "../generated/errors";
@@ -41,6 +42,21 @@ export async function requeue(core: Core, fields: QueueReturnRequest,
   } catch (error) {
     if (!isRukunError(error) || !UNSUPPORTED.has(error.code)) throw error;
     await fallBack(error, core.request("queue.nack", { ...fields, delay_ms: 0 }, options));
+  }
+}
+
+/** Requeues deliveries that no caller has received, also after an outage. Never rejects. */
+export async function returnUnclaimed(core: Core, ids: string[]): Promise<void> {
+  const options = { background: true };
+  for (;;) {
+    try {
+      return void await core.request("queue.return", { ids }, options);
+    } catch (error) {
+      const { code, message } = error as RukunError;
+      if (isOutage(error) && !isReturnTooNew(code, message)) continue;
+      if (!UNSUPPORTED.has(code)) return;
+      return void await core.request("queue.nack", { ids, delay_ms: 0 }, options).catch(ignore);
+    }
   }
 }
 

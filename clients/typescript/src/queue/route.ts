@@ -2,6 +2,7 @@
 
 import { describe, invalid, milliseconds } from "../core/arguments";
 import { ignore } from "../core/core";
+import { inHandlerScope } from "../core/handler-scope";
 import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
 import { RukunError } from "../errors";
 import { requireFunction } from "../fields";
@@ -13,11 +14,18 @@ import { Job } from "./job";
 export interface RouteOptions {
   /**
    * Limits the run time of a handler, up to 24 days. The worker then aborts `job.signal`, nacks the
-   * job and frees the slot, even if the handler continues. Default: Infinity.
+   * job and frees the slot. It skips a topic while more than `concurrency` of its handlers continue
+   * after their timeout. Default: Infinity.
    */
   timeoutMs?: number | undefined;
   /** Must grant one token before a job starts. Otherwise, the job is snoozed. */
   limiter?: Limiter | undefined;
+}
+
+export interface HandlerObserver<T> {
+  /** The handler has returned or thrown, possibly long after its timeout. */
+  onReturn(job: Job<T>): void;
+  onTimeout(job: Job<T>): void;
 }
 
 const EXPIRED = Symbol("expired");
@@ -42,10 +50,18 @@ export class Route<T> {
   }
 
   /** Calls the handler. At the timeout, it leaves the handler behind. */
-  async run(job: Job<T>): Promise<unknown> {
+  async run(job: Job<T>, observer: HandlerObserver<T>): Promise<void> {
     const { handler, timeoutMs } = this;
-    if (timeoutMs === Infinity) return await handler(job);
+    const call = async (): Promise<void> => {
+      try {
+        await handler(job);
+      } finally {
+        observer.onReturn(job);
+      }
+    };
+    if (timeoutMs === Infinity) return await call();
 
+    const waits = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     // Backpressure on the handler's own ack is not a failure, so the timeout waits for the ack, and
     // then lets the handler return. It restarts after `full`, so that the handler can react.
@@ -61,7 +77,7 @@ export class Route<T> {
       restart();
     });
     try {
-      if (await Promise.race([handler(job), expired]) !== EXPIRED) return;
+      if (await Promise.race([inHandlerScope(waits.signal, call), expired]) !== EXPIRED) return;
     } finally {
       job.onPending = ignore;
       clearTimeout(timer);
@@ -69,7 +85,9 @@ export class Route<T> {
     const error =
       new RukunError("cancelled", `the handler exceeded its timeout of ${timeoutMs} ms`);
     error.name = "TimeoutError";
+    observer.onTimeout(job);
     job.interrupt(error);
+    waits.abort(error);
     throw error;
   }
 }

@@ -1,16 +1,19 @@
 // One run of a worker: one long poll feeds a limited number of concurrent handlers.
 
-import { onAbort } from "../core/abort";
+import { onAbort, wait } from "../core/abort";
 import { now } from "../core/clock";
 import { CallOptions, ignore } from "../core/core";
 import { isLateToken, isOutage } from "../core/outage";
 import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
+import { recoveryOf } from "../core/unreceived";
 import { isRukunError, RukunError } from "../errors";
+import { Gate } from "./gate";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
-import { Route } from "./route";
+import { HandlerObserver, Route } from "./route";
 import { Settler } from "./settling";
 import { BATCH_MAX, Source } from "./source";
+import { watch } from "./watch";
 
 const POLL_MS = 20_000;
 /** While topics are skipped, so that they are resumed soon. */
@@ -22,6 +25,10 @@ const PARTIAL_POLL_MS = 1000;
 const HOLD_BACK_MS = 1000;
 /** Replaces a shorter deadline, which would end before `watchAck` can take effect. */
 const STALL_MIN_MS = 2 * HOLD_BACK_MS;
+/** The longest time for which suspects hold back other work. */
+const ISOLATION_MAX_MS = 8000;
+/** How many seconds of ordinary work regain one second of isolation. */
+const ISOLATION_REFILL = 10;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5000;
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -39,12 +46,16 @@ export interface RunnerSettings<T> {
   deadlineMs: number | undefined;
 }
 
-export class Runner<T> implements Settler {
+export class Runner<T> implements Settler, HandlerObserver<T> {
   stoppedAt = Infinity;
   private readonly running = new Set<Job<T>>();
   /** The running jobs that take no slot. See `watchAck`. */
   private readonly heldBack = new Set<Job<T>>();
   private readonly stopping = new AbortController();
+  readonly stopSignal = this.stopping.signal;
+  private readonly gate = new Gate<T>(this.heldBack, this.stopSignal);
+  /** When the whole time for isolation is available again. */
+  private isolationFullAt = -Infinity;
   /** Resolves the promise that `changed` returned last. */
   private wake = ignore;
   private stalledSince = -Infinity;
@@ -82,6 +93,7 @@ export class Runner<T> implements Settler {
   watchAck(job: Job<T>, ack: Promise<unknown>): Promise<unknown> {
     const timer = setTimeout(() => {
       if (this.running.has(job)) this.heldBack.add(job);
+      this.gate.notify();
       this.wake();
     }, HOLD_BACK_MS);
     return ack.finally(() => {
@@ -103,19 +115,35 @@ export class Runner<T> implements Settler {
     this.stalledSince = now();
   }
 
+  noteSettled(job: Job<T>): void {
+    this.gate.noteSettled(job);
+  }
+
+  onReturn(job: Job<T>): void {
+    this.gate.leave(job);
+    if (!this.running.has(job)) this.wake();
+  }
+
+  onTimeout(job: Job<T>): void {
+    const count = this.settings.concurrency + 1;
+    if (this.gate.abandon(job) && this.gate.abandonedCount(job.topic) === count) {
+      console.warn(`rukun: ${job.topic}: ${count} handlers are still running after their ` +
+        "timeout; taking no jobs from this topic until some return");
+    }
+  }
+
   private get slotsInUse(): number {
     return this.running.size - this.heldBack.size;
   }
 
   /**
-   * Leaves out the topics that have more than `concurrency` held-back acks. That limits a topic's
-   * jobs in this worker to twice the concurrency.
+   * Leaves out the topics that have more than `concurrency` held-back acks and abandoned handlers.
+   * That limits a topic's jobs in this worker to twice the concurrency.
    */
   private unsaturated(source: Source<T>): Source<T> | undefined {
-    const { concurrency } = this.settings;
-    if (this.heldBack.size <= concurrency) return source;
     const held = [...this.heldBack];
-    return source.filter((name) => held.filter((job) => job.topic === name).length <= concurrency);
+    return source.filter((name) => this.gate.abandonedCount(name) +
+      held.filter((job) => job.topic === name).length <= this.settings.concurrency);
   }
 
   /**
@@ -157,9 +185,13 @@ export class Runner<T> implements Settler {
     });
   }
 
-  /** Waits until no slot is in use, or the worker stops. */
-  private async untilIdle(): Promise<void> {
-    while (this.slotsInUse > 0 && !this.stopping.signal.aborted) await this.changed();
+  /** Also resolves at the time `end`, and when the worker stops. */
+  private async waitWhile(end: number, condition: () => boolean): Promise<void> {
+    while (condition() && now() < end && !this.stopping.signal.aborted) {
+      const timer = setTimeout(() => this.wake(), end - now());
+      await this.changed();
+      clearTimeout(timer);
+    }
   }
 
   private async poll(): Promise<void> {
@@ -195,6 +227,9 @@ export class Runner<T> implements Settler {
         // The step has waited already, and a long pause would delay the recovery.
         if (isOutage(error) && !isLateToken(error)) pauseMs = RETRY_FIRST_MS;
         await this.source.core.sleep(pauseMs, signal).catch(ignore);
+        // Another consume could hide further jobs in the same way.
+        const [recovery, { closing }] = [recoveryOf(error), this.source.core];
+        if (recovery) await wait(Infinity, signal, closing, recovery).catch(ignore);
         pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS);
       }
     }
@@ -219,26 +254,39 @@ export class Runner<T> implements Settler {
       { max, waitMs, visibilityMs, keepalive: true, stop }, { signal, deadlineMs });
     this.hasPolled = true;
     for (const job of jobs) job.worker = this;
-    const suspect = jobs.find((job) => job.mustRunAlone);
-    this.probe = suspect && this.source.filter((topic) => topic === suspect.topic);
-    await (suspect ? this.isolate(suspect, jobs) : this.start(jobs, nextIteration));
+    const suspect = jobs.find((job) => this.gate.mayIsolate(job));
+    this.probe = undefined;
+    await (suspect ? this.isolate(suspect, jobs, probe !== undefined) : this.start(jobs));
   }
 
   /**
    * Runs a job that may have killed earlier workers with no other job in this worker, so that
-   * another crash uses up only its own attempts. Its former neighbors are usually next in its
-   * topic, so the following polls take one job at a time from there.
+   * another crash uses up only its own attempts. When the time for isolation is spent, the job
+   * continues beside ordinary ones. Its former neighbors are usually next in its topic, so the
+   * following polls take one job at a time from there.
    */
-  private async isolate(suspect: Job<T>, batch: Job<T>[]): Promise<void> {
+  private async isolate(suspect: Job<T>, batch: Job<T>[], hasDrained: boolean): Promise<void> {
+    const budgetMs =
+      ISOLATION_MAX_MS - Math.max(this.isolationFullAt - now(), 0) / ISOLATION_REFILL;
+    const end = now() + budgetMs;
     // A running job that kills the process would turn a held last attempt into a dead letter.
-    const mayHold = !suspect.isLastAttempt || this.slotsInUse === 0;
+    const mayHold = !suspect.isLastAttempt || hasDrained || this.slotsInUse === 0;
+    if (mayHold) {
+      console.warn(`rukun: ${suspect.topic}: job ${suspect.messageId} may have crashed earlier ` +
+        `workers; pausing other work for up to ${Math.round(budgetMs / 1000)} s to run it alone`);
+    }
     await Promise.all(batch.filter((job) => job !== suspect || !mayHold)
       .map((job) => job.giveBack(this.stopping.signal)));
+    if (!hasDrained) await this.waitWhile(end - budgetMs / 2, () => this.slotsInUse > 0);
     // Jobs remain besides the suspect if the worker is stopping, or may not return them.
-    const idle = (): Promise<void> => this.untilIdle();
-    await idle();
-    await this.start(batch.filter((job) => job.isOpen), idle);
-    await idle();
+    const held = batch.filter((job) => job.isOpen);
+    const finished = (): Promise<void> => this.waitWhile(end,
+      () => held.some((job) => this.running.has(job) && !this.heldBack.has(job)));
+    await this.start(held, () => finished().then(nextIteration));
+    await finished();
+    const leftMs = Math.max(end - now(), 0);
+    this.isolationFullAt = now() + (ISOLATION_MAX_MS - leftMs) * ISOLATION_REFILL;
+    if (leftMs > 0 || !mayHold) this.probe = this.source.filter((topic) => topic === suspect.topic);
   }
 
   /**
@@ -246,7 +294,7 @@ export class Runner<T> implements Settler {
    * pause, handlers that block the event loop would hold back all acks and extensions until the
    * last of them has finished.
    */
-  private async start(jobs: Job<T>[], pause: () => Promise<unknown>): Promise<void> {
+  private async start(jobs: Job<T>[], pause: () => Promise<void> = nextIteration): Promise<void> {
     for (const [at, job] of jobs.entries()) {
       if (at > 0) await pause();
       if (this.stopping.signal.aborted) return void await this.source.requeue(jobs.slice(at));
@@ -256,17 +304,21 @@ export class Runner<T> implements Settler {
 
   private async process(job: Job<T>): Promise<void> {
     this.running.add(job);
+    job.endWatch = watch(this.source.core, job);
     const report = (error: unknown): Promise<void> => this.report(error, job);
     const pause = (ms: number): Promise<boolean> =>
       this.source.core.sleep(ms, this.stopping.signal).then(() => true, () => false);
     const route = this.settings.routeOf(job.topic);
+    let hasStarted = false;
     try {
-      if (route.admission && !await route.admission.admit(job, report, pause)) {
+      if (!(this.gate.tryEnter(job) || await this.gate.enter(job, report)) ||
+          (route.admission && !await route.admission.admit(job, report, pause))) {
         if (job.isOpen && !job.isLost) await this.source.requeue([job]);
       } else if (job.isOpen) { // Otherwise, the worker has reached its shutdown timeout.
+        hasStarted = true;
         await job.process(async () => {
           try {
-            await route.run(job);
+            await route.run(job, this);
           } catch (error) {
             if (!job.keepsAck(error)) throw error;
           } finally {
@@ -279,6 +331,8 @@ export class Runner<T> implements Settler {
     } catch (error) {
       if (!this.isFinished && !job.isStopError(error)) await report(error);
     }
+    if (!hasStarted) this.gate.leave(job);
+    job.detach();
     this.running.delete(job);
     this.heldBack.delete(job);
     this.wake();

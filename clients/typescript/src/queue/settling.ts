@@ -16,11 +16,13 @@ export type SendOptions = Omit<RequestOptions<unknown>, "undo">;
 export interface Settler {
   /** When the worker began to stop. Infinity while it runs. */
   readonly stoppedAt: number;
+  readonly stopSignal: AbortSignal;
   /** Passes on the outcome of the job's ack with follow-ups. */
   watchAck(job: { readonly topic: string }, ack: Promise<unknown>): Promise<unknown>;
   /** Records a rejection of follow-ups, and returns whether waiting for space cannot help. */
   isWaitFutile(rejection: RukunError): boolean;
   noteProgress(): void;
+  noteSettled(job: { readonly topic: string }): void;
 }
 
 /** Whether the error is `inner`, quotes it, or has it as a cause or a member of its aggregate. */

@@ -1,13 +1,13 @@
 // Receives jobs from one or several topics. The iterator and the worker build on this.
 
 import { now } from "../core/clock";
-import { CallOptions, Core, ignore } from "../core/core";
+import { CallOptions, Core } from "../core/core";
 import { outlast, pauseOrThrow } from "../core/outage";
 import { isRukunError } from "../errors";
 import { QueueConsumeRequest, QueueConsumeResponse } from "../generated/api";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
-import { cleanUp, requeue } from "./requeue";
+import { cleanUp, requeue, returnUnclaimed } from "./requeue";
 
 /** The most messages or IDs in one request. */
 export const BATCH_MAX = 1000;
@@ -88,7 +88,9 @@ export class Source<T> {
 
   private async receive(poll: Poll, call: CallOptions, until: number): Promise<Job<T>[]> {
     const { core, topics, undo } = this;
-    const options = { signal: call.signal, deadlineMs: call.deadlineMs, undo, isPart: true };
+    const options = {
+      signal: call.signal, deadlineMs: call.deadlineMs, undo, isPart: true, flag: "report_failures",
+    } as const;
     for (;;) {
       const visibilityMs = poll.visibilityMs ??
         (poll.keepalive ? await this.visibilityMs(call, until) : undefined);
@@ -122,7 +124,6 @@ export class Source<T> {
   }
 
   private readonly undo = ({ messages = [] }: QueueConsumeResponse): void => {
-    if (messages.length === 0) return;
-    requeue(this.core, { ids: messages.map(({ id }) => id) }, { background: true }).catch(ignore);
+    if (messages.length > 0) void returnUnclaimed(this.core, messages.map(({ id }) => id));
   };
 }

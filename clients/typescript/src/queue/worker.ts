@@ -23,13 +23,14 @@ export interface WorkerOptions extends ConsumerOptions {
  * or `retryMs`, whichever is longer.
  */
 export interface HandlerOptions extends RouteOptions,
-  Pick<TopicSettings, "deliveriesMax" | "retryMs" | "retryMaxMs" | "deadTopic"> {
+  Pick<TopicSettings,
+    "deliveriesMax" | "retryMs" | "retryMaxMs" | "retryJitterMs" | "keepMs" | "deadTopic"> {
   /** Declares a schedule with the topic's name that publishes to the topic. */
   schedule?: Omit<ScheduleOptions, "topic" | keyof CallOptions> | undefined;
 }
 
-const HANDLER_OPTIONS = new Set<keyof HandlerOptions>(
-  ["timeoutMs", "limiter", "deliveriesMax", "retryMs", "retryMaxMs", "deadTopic", "schedule"]);
+const HANDLER_OPTIONS = new Set<keyof HandlerOptions>(["timeoutMs", "limiter", "deliveriesMax",
+  "retryMs", "retryMaxMs", "retryJitterMs", "keepMs", "deadTopic", "schedule"]);
 /** That of a new topic. */
 const RETRY_MAX_MS = 300_000;
 
@@ -78,10 +79,10 @@ export class Worker {
   }
 
   private async declare(topic: string, options: HandlerOptions, call: CallOptions): Promise<void> {
-    const { deliveriesMax, retryMs, deadTopic, schedule } = options;
+    const { deliveriesMax, retryMs, retryJitterMs, keepMs, deadTopic, schedule } = options;
     const retryMaxMs = options.retryMaxMs ??
       (retryMs === undefined ? undefined : Math.max(retryMs, RETRY_MAX_MS));
-    const settings = { deliveriesMax, retryMs, retryMaxMs, deadTopic };
+    const settings = { deliveriesMax, retryMs, retryMaxMs, retryJitterMs, keepMs, deadTopic };
     if (Object.values(settings).some((value) => value !== undefined)) {
       await new Queue(this.core, topic).configure({ ...settings, ...call });
     }

@@ -1,0 +1,171 @@
+// Keeps a job from starting beside a handler that it must not overlap with.
+
+import { wait } from "../core/abort";
+import { now } from "../core/clock";
+import { ignore } from "../core/core";
+import { isAwaited } from "./awaited";
+import type { Job } from "./job";
+
+/** How long a job waits in its slot for a handler that should be about to return. */
+const WAIT_MS = 2000;
+/** The range of the delay with which a blocked job is returned. */
+const POSTPONE_MIN_MS = 1000;
+const POSTPONE_MAX_MS = 10_000;
+/** The time after its timeout from which a handler fails the retries of its job. */
+const HUNG_AFTER_MS = 60_000;
+
+const SAME_JOB = "its previous handler is still running";
+const SAME_GROUP = "a handler of its ordering group is still running";
+const OTHER_SUSPECT = "another job that may crash the worker is running";
+const HUNG = "the handler of an earlier attempt exceeded its timeout and is still running";
+
+/** A handler that has not returned, even if its job has timed out or is lost. */
+interface LiveHandler<T> {
+  readonly job: Job<T>;
+  readonly startedAt: number;
+  /** Infinity until its timeout. */
+  abandonedAt: number;
+  isLogged: boolean;
+}
+
+interface Blockage<T> {
+  by: LiveHandler<T>;
+  why: string;
+}
+
+function keyOf({ topic }: { topic: string }, name: string | undefined): string {
+  return `${topic}\0${name ?? ""}`;
+}
+
+/** @internal The live handlers of one worker. */
+export class Gate<T> {
+  private readonly byMessage = new Map<string, LiveHandler<T>>();
+  private readonly byGroup = new Map<string, LiveHandler<T>>();
+  /** Without the abandoned ones. */
+  private readonly suspects = new Set<LiveHandler<T>>();
+  private readonly abandonedByTopic = new Map<string, number>();
+  private readonly waiters = new Set<() => void>();
+
+  constructor(private readonly heldBack: ReadonlySet<Job<T>>,
+    private readonly stopping: AbortSignal) {}
+
+  abandonedCount(topic: string): number {
+    return this.abandonedByTopic.get(topic) ?? 0;
+  }
+
+  /** Whether the job is a suspect whose turn has come. */
+  mayIsolate(job: Job<T>): boolean {
+    return job.mustRunAlone && !this.liveSuspect() && !this.blockage(job);
+  }
+
+  /** Registers the job's handler unless it is blocked. The caller then has to call `leave`. */
+  tryEnter(job: Job<T>): boolean {
+    if (this.blockage(job)) return false;
+    const handler = { job, startedAt: now(), abandonedAt: Infinity, isLogged: false };
+    this.byMessage.set(keyOf(job, job.messageId), handler);
+    if (job.group) this.byGroup.set(keyOf(job, job.group), handler);
+    if (job.mustRunAlone) this.suspects.add(handler);
+    return true;
+  }
+
+  /**
+   * Waits for a blocked job's turn, or disposes of the job. It is not held for long, because a
+   * crash would use its attempt.
+   *
+   * @returns Whether the job has entered. If not, the caller requeues a job that is still open.
+   */
+  async enter(job: Job<T>, report: (error: unknown) => Promise<void>): Promise<boolean> {
+    const blockage = this.blockage(job);
+    if (!blockage) return this.tryEnter(job);
+    const { by, why } = blockage;
+    const isBrief = why !== OTHER_SUSPECT && by.abandonedAt === Infinity && !job.isLastAttempt;
+    if (isBrief && await this.awaitEntry(job, now() + WAIT_MS)) return true;
+    if (this.isOver(job)) return false;
+    if (why === SAME_JOB && now() - by.abandonedAt > HUNG_AFTER_MS) {
+      await job.nack({ reason: HUNG });
+      await report(new Error(HUNG));
+      return false;
+    }
+    if (!by.isLogged) console.warn(`rukun: ${job.topic}: postponing job ${job.messageId}: ${why}`);
+    by.isLogged = true;
+    const delayMs = Math.max(Math.round((now() - by.startedAt) / 4), POSTPONE_MIN_MS);
+    const error = await job.giveBack(this.stopping, Math.min(delayMs, POSTPONE_MAX_MS));
+    if (this.isOver(job)) return false;
+    await report(error);
+    return await this.awaitEntry(job, Infinity);
+  }
+
+  /** Records that the job's handler has returned, or will not start. */
+  leave(job: Job<T>): void {
+    const handler = this.handlerOf(job);
+    if (!handler) return;
+    this.byMessage.delete(keyOf(job, job.messageId));
+    this.suspects.delete(handler);
+    if (handler.abandonedAt < Infinity) {
+      this.abandonedByTopic.set(job.topic, this.abandonedCount(job.topic) - 1);
+    }
+    this.freeGroup(handler);
+  }
+
+  /** Lets the ordering group continue if a live handler has settled its job itself. */
+  noteSettled(job: Job<T>): void {
+    const handler = this.handlerOf(job);
+    if (handler?.abandonedAt === Infinity) this.freeGroup(handler);
+  }
+
+  /** Records that the worker no longer waits for the handler. Returns whether that is live. */
+  abandon(job: Job<T>): boolean {
+    const handler = this.handlerOf(job);
+    if (!handler) return false;
+    handler.abandonedAt = now();
+    this.suspects.delete(handler);
+    this.abandonedByTopic.set(job.topic, this.abandonedCount(job.topic) + 1);
+    this.notify();
+    return true;
+  }
+
+  /** Makes the waiting jobs try again. */
+  notify(): void {
+    for (const wake of this.waiters) wake();
+  }
+
+  private handlerOf(job: Job<T>): LiveHandler<T> | undefined {
+    const handler = this.byMessage.get(keyOf(job, job.messageId));
+    return handler?.job === job ? handler : undefined;
+  }
+
+  private freeGroup(handler: LiveHandler<T>): void {
+    const key = keyOf(handler.job, handler.job.group);
+    if (this.byGroup.get(key) === handler) this.byGroup.delete(key);
+    this.notify();
+  }
+
+  private liveSuspect(): LiveHandler<T> | undefined {
+    return [...this.suspects].find(({ job }) => !this.heldBack.has(job));
+  }
+
+  private blockage(job: Job<T>): Blockage<T> | undefined {
+    const twin = this.byMessage.get(keyOf(job, job.messageId));
+    if (twin) return { by: twin, why: SAME_JOB };
+    const predecessor = this.byGroup.get(keyOf(job, job.group));
+    if (predecessor) return { by: predecessor, why: SAME_GROUP };
+    // If the running suspect waits for this one, postponing it would be a deadlock.
+    const suspect = job.mustRunAlone && !isAwaited(job.messageId) ? this.liveSuspect() : undefined;
+    return suspect && { by: suspect, why: OTHER_SUSPECT };
+  }
+
+  private isOver(job: Job<T>): boolean {
+    return job.isLost || this.stopping.aborted;
+  }
+
+  private async awaitEntry(job: Job<T>, until: number): Promise<boolean> {
+    while (!this.isOver(job) && now() < until) {
+      if (this.tryEnter(job)) return true;
+      let wake = ignore;
+      const changed = new Promise<void>((resolve) => this.waiters.add(wake = resolve));
+      await wait(until - now(), job.signal, this.stopping, changed).catch(ignore);
+      this.waiters.delete(wake);
+    }
+    return false;
+  }
+}
