@@ -63,6 +63,19 @@ class TestFill:
         assert [command.result()["value"] for command in (first, *waiters)] == [{"n": 1}] * 3
         assert sdk.connect().do("cache.fill", **fill)["value"] == {"n": 1}
 
+    def test_waiters_take_over_a_slow_fill_one_at_a_time(self, sdk: Sdk) -> None:
+        proxy, fill = sdk.proxy(), {"cache": sdk.name("cache"), "key": "k", "ttl_ms": LONG_MS}
+        client = sdk.connect(proxy)
+        callers = [client.start("cache.fill", **fill, wait_ms=200) for _ in range(3)]
+        for caller in callers:
+            caller.event()
+        grants = [it.request for it in proxy.exchanges("cache.get")
+                  if "fill_token" in (it.response or {})]
+        assert len(grants) == 3 and any(it.get("takeover_ms") == 200 for it in grants)
+        for caller in callers:
+            caller.control("resume", value=encode(1))
+        assert [caller.result()["value"] for caller in callers] == [1] * 3
+
     def test_the_next_caller_computes_after_a_failure(self, sdk: Sdk) -> None:
         proxy, fill = sdk.proxy(), {"cache": sdk.name("cache"), "key": "k", "ttl_ms": LONG_MS}
         first = sdk.connect(proxy).start("cache.fill", **fill)

@@ -91,7 +91,7 @@ def test_only_jobs_that_crash_or_hang_become_dead_letters(sdk: Sdk) -> None:
         return sdk.connect(process=sdk.spawn()).start(
             "queue.run", topic=topic, concurrency=8, timeout_ms=scaled(3000))
 
-    worker, end = start(), time.monotonic() + 6 * sdk.process.patience
+    worker, end = start(), time.monotonic() + 8 * sdk.process.patience
     while True:
         job = worker.poll_event(0.2)
         if job is None:

@@ -207,10 +207,13 @@ class Process:
         for command in list(self._pending.values()):
             command.finish({"error": {"code": "driver", "message": self._failure}})
 
-    def take_log(self) -> str:
-        """Returns what the driver has written to stderr since the last call."""
+    def read_log(self) -> str:
+        """Returns what the driver has written to stderr since `take_log`."""
         self._log.seek(0)
-        text = self._log.read()
+        return self._log.read()
+
+    def take_log(self) -> str:
+        text = self.read_log()
         self._log.truncate(0)
         return text
 

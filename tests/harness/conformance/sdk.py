@@ -81,6 +81,7 @@ class Job(Handle):
         self.id: str = fields["id"]
         self.message_id: str = fields["message_id"]
         self.attempt: int = fields["attempt"]
+        self.failures: int | None = fields.get("failures")
         self.data: Any = fields["data"]
         self.topic: str = fields["topic"]
         self.headers: dict[str, str] = fields.get("headers") or {}

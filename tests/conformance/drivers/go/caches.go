@@ -30,9 +30,13 @@ var cacheHandlers = map[string]handler{
 	},
 	"cache.fill": func(ctx context.Context, c *command) (fields, error) {
 		var filled rukun.Value
+		options := rukun.FillOptions{TTL: c.TTLMs.duration()}
+		if c.WaitMs != nil {
+			options.Wait = c.WaitMs.duration()
+		}
 		err := c.cache().Fill(ctx, c.Key, &filled, func(ctx context.Context) (any, error) {
 			return c.callback(ctx, "", fields{})
-		}, rukun.FillOptions{TTL: c.TTLMs.duration()})
+		}, options)
 		return fields{"value": valueFields(filled)}, err
 	},
 }

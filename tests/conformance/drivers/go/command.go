@@ -57,7 +57,9 @@ type command struct {
 		Data  value
 	}
 
-	OnFull string `json:"on_full"`
+	Deaf, Detailed bool
+	WaitFor        *command `json:"wait_for"`
+	OnFull         string   `json:"on_full"`
 
 	Cron, Timezone, Prefix string
 	EveryMs                millis `json:"every_ms"`

@@ -11,9 +11,14 @@ import (
 
 var queueHandlers = map[string]handler{
 	"queue.publish": func(ctx context.Context, c *command) (fields, error) {
-		id, err := c.queue().Publish(ctx, c.Data.native, rukun.PublishOptions{
+		options := rukun.PublishOptions{
 			ID: c.PublishID, Delay: c.DelayMs.duration(), Priority: c.Priority, Group: c.Group,
-			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence})
+			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence}
+		if c.Detailed {
+			published, err := c.queue().PublishDetailed(ctx, c.Data.native, options)
+			return fields{"message_id": published.ID, "duplicate": published.Duplicate}, err
+		}
+		id, err := c.queue().Publish(ctx, c.Data.native, options)
 		return fields{"message_id": id}, err
 	},
 	"queue.publish_many": func(ctx context.Context, c *command) (fields, error) {
@@ -45,8 +50,17 @@ var queueHandlers = map[string]handler{
 	"job.extend": func(ctx context.Context, c *command) (fields, error) {
 		return nil, c.job().Extend(ctx, c.VisibilityMs.duration())
 	},
+	"job.progress": func(ctx context.Context, c *command) (fields, error) {
+		return nil, c.job().Progress(ctx, c.Value.native)
+	},
 	"job.state": func(_ context.Context, c *command) (fields, error) {
-		return fields{"lost": c.job().Context().Err() != nil,
+		isStopping := false
+		select {
+		case <-c.job().Stopping():
+			isStopping = true
+		default:
+		}
+		return fields{"lost": c.job().Context().Err() != nil, "stopping": isStopping,
 			"cancelled": errors.Is(c.job().Err(), rukun.ErrGone)}, nil
 	},
 	"queue.cancel": func(ctx context.Context, c *command) (fields, error) {
@@ -120,13 +134,19 @@ func run(ctx context.Context, c *command) (fields, error) {
 	}
 	return nil, c.consumer().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
 		waiting := ctx
-		if c.TimeoutMs != 0 {
+		if c.TimeoutMs != 0 || c.Deaf {
 			waiting = context.Background()
 		}
 		message, err := c.awaitResume(waiting, job.ID, keep(job))
 		switch {
 		case err != nil:
 			return err
+		case message.WaitFor != nil:
+			status, err := c.client().Queue(message.WaitFor.Topic).Wait(ctx, message.WaitFor.MessageID, rukun.Forever)
+			if err != nil {
+				status.State = "interrupted"
+			}
+			write(fields{"id": c.ID, "event": fields{"waited": job.ID, "state": status.State}})
 		case message.SnoozeMs != nil:
 			return rukun.Snooze(message.SnoozeMs.duration())
 		case message.Publish != nil:
@@ -167,7 +187,7 @@ func statusFields(status api.QueueJobResponse, err error) (fields, error) {
 // keep registers a job for later commands and describes it.
 func keep(job *rukun.Job) fields {
 	jobs.put(job.ID, job)
-	return fields{"id": job.ID, "message_id": job.MessageID, "attempt": job.Attempt,
+	return fields{"id": job.ID, "message_id": job.MessageID, "attempt": job.Attempt, "failures": job.Failures,
 		"data": valueFields(job.Data), "topic": job.Topic, "headers": job.Headers, "tenant": job.Tenant}
 }
 

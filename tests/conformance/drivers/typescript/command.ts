@@ -18,7 +18,7 @@ export interface Command {
   wait_ms?: number; lease_ms?: number; max_hold_ms?: number;
   topic: string; topics?: string[]; data: Value; items: Value[]; publish_id?: string;
   delay_ms?: number; group?: string; tenant?: string; headers?: Record<string, string>;
-  unique?: string; fence?: number; filter?: Record<string, string>;
+  detailed?: boolean; unique?: string; fence?: number; filter?: Record<string, string>;
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
@@ -36,6 +36,7 @@ export interface Control {
   snooze_ms?: number;
   publish?: FollowUps;
   lazy?: boolean;
+  wait_for?: { topic: string; message_id: string };
   on_full?: string;
 }
 

@@ -2,15 +2,17 @@
 
 import type { api, FollowUp, Job, RukunError } from "rukun";
 import { Command, FollowUps, Handlers, lookUp } from "./command";
-import { decode, encode } from "./values";
+import { decode, encode, Value } from "./values";
 
 const jobs = new Map<string, Job>();
 
 /** Registers a job for later commands and describes it. */
 function keep(job: Job): object {
-  const { id, attempt, topic, headers, tenant } = job;
+  const { id, attempt, failures, topic, headers, tenant, messageId, data } = job;
   jobs.set(id, job);
-  return { id, attempt, topic, headers, tenant, message_id: job.messageId, data: encode(job.data) };
+  return {
+    id, attempt, failures, topic, headers, tenant, message_id: messageId, data: encode(data),
+  };
 }
 
 function* followUps(items: FollowUps): Generator<FollowUp> {
@@ -24,11 +26,14 @@ function statusFields(status: api.QueueJobResponse): object {
 
 export const queueHandlers: Handlers = {
   async "queue.publish"({ priority, group, tenant, headers, unique, fence, ...c }, task) {
-    const id = await task.client.queue(c.topic).publish(decode(c.data), {
+    const [queue, data] = [task.client.queue(c.topic), decode(c.data)];
+    const options = {
       priority, group, tenant, headers, unique, fence,
       id: c.publish_id, delayMs: c.delay_ms, signal: task.signal,
-    });
-    return { message_id: id };
+    };
+    if (!c.detailed) return { message_id: await queue.publish(data, options) };
+    const { id, duplicate } = await queue.publishDetailed(data, options);
+    return { message_id: id, duplicate };
   },
 
   async "queue.publish_many"({ topic, items }, { client, signal }) {
@@ -55,8 +60,13 @@ export const queueHandlers: Handlers = {
     const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
     const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
     await consumer.run(async (job) => {
-      const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull } =
+      const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other } =
         await task.untilResumed(keep(job), job.id);
+      if (other) {
+        const { state } = await task.client.queue(other.topic).wait(other.message_id)
+          .catch(() => ({ state: "interrupted" }));
+        task.emit({ waited: job.id, state });
+      }
       if (snoozeMs !== undefined) await job.snooze(snoozeMs);
       if (publish === undefined) return;
       try {
@@ -89,9 +99,12 @@ export const queueHandlers: Handlers = {
 
   "job.extend": (c, { signal }) => lookUp(jobs, c.job).extend(c.visibility_ms, { signal }),
 
+  "job.progress": (c, { signal }) =>
+    lookUp(jobs, c.job).progress(decode(c.value as Value), { signal }),
+
   async "job.state"({ job }) {
-    const { aborted, reason } = lookUp(jobs, job).signal;
-    return { lost: aborted, cancelled: reason?.code === "gone" };
+    const { signal: { aborted, reason }, stopping } = lookUp(jobs, job);
+    return { lost: aborted, cancelled: reason?.code === "gone", stopping: stopping.aborted };
   },
 
   async "queue.cancel"(c, { client, signal }) {

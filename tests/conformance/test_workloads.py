@@ -1,0 +1,29 @@
+"""Generated workloads for workers. README.md describes the plans and the checks."""
+
+import concurrent.futures
+import os
+
+import pytest
+from harness.conformance.sdk import Sdk
+from harness.conformance.workloads.plan import Plan
+from harness.conformance.workloads.workload import Workload
+from harness.waiting import SCALE
+
+SAMPLE = 1
+SEEDS = [int(seed) for seed in os.environ.get("RUKUN_TEST_WORKLOADS", "").replace(",", " ").split()]
+
+
+@pytest.mark.needs("worker")
+@pytest.mark.parametrize("seed", [
+    pytest.param(seed, marks=pytest.mark.full if seed == SAMPLE else pytest.mark.slow)
+    for seed in SEEDS or range(6 * SCALE)])
+def test_a_workload(sdk: Sdk, seed: int) -> None:
+    workloads = [Workload(sdk, "mixed", Plan.mixed(seed, sdk.has("worker_concurrency")))]
+    if sdk.has("handler_timeout"):
+        workloads.append(Workload(sdk, "stalling", Plan.stalling(seed)))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        runs = [pool.submit(workload.run) for workload in workloads]
+    if failures := [f"{type(error).__name__}: {error}" for run in runs if (error := run.exception())]:
+        pytest.fail("\n\n".join([
+            *failures, f"repeat: RUKUN_TEST_WORKLOADS={seed} RUKUN_TEST_DRIVERS={sdk.driver.name} "
+            "python3 -m pytest tests/conformance/test_workloads.py"]), pytrace=False)
