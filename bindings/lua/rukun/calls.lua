@@ -63,7 +63,10 @@ end
 local function end_of_wait(name, _, _, request)
     local job = calls.timed_job
     if not job or job.is_settled then return nil end
-    local is_wait = waits[name] or name == "call" and tostring(request):find('"wait_ms"', 1, true)
+    local fields = name == "call" and tostring(request) or ""
+    -- A wait for the handler's own delivery is meant to see its expiry.
+    local is_wait = waits[name] or
+        fields:find('"wait_ms"', 1, true) and not fields:find(job.id, 1, true)
     return is_wait and job.times_out_at or nil
 end
 

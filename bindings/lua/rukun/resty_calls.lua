@@ -244,7 +244,7 @@ for operation in ([[
     audit.list cache.find cache.get cache.history cache.list cache.stats cache.top cluster.info
     lock.check lock.graph lock.info lock.list lock.top queue.consumers queue.find queue.history
     queue.info queue.job queue.list queue.outbox queue.peek queue.stats queue.subscriptions
-    queue.table queue.tenants queue.top quota.list role.list schedule.list session.list
+    queue.table queue.tenants queue.top queue.watch quota.list role.list schedule.list session.list
     token.access_key token.list
 ]]):gmatch("%S+") do reads[operation] = true end
 
