@@ -23,7 +23,6 @@ rk_library(rk_state
         queues/flow.c queues/flow_read.c queues/flow_tenants.c
         queues/queues_ready.c queues/queues_redrive.c queues/queues_routes.c
         queues/jobs.c queues/jobs_read.c queues/jobs_topics.c queues/letters.c
-        queues/lifecycle/ending.c queues/lifecycle/unreceived.c
         queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
         queues/queues_publish.c queues/queues_read.c queues/queues_search.c

@@ -4,7 +4,7 @@
 #include "state/kernel/meter.h"
 #include "state/queues/flow.h"
 #include "state/queues/outbox_queue.h"
-#include "state/queues/lifecycle/ending.h"
+#include "state/queues/jobs.h"
 
 /* NULL if the topic has no flow. The tenant of a purged run may be gone. */
 static struct rk_tenant *tenant_of(const struct rk_machine *machine,

@@ -1,6 +1,7 @@
 #include "state/queues/jobs.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/blob.h"
 #include "api/delivery_id.h"
 #include "state/kernel/shared_values.h"
@@ -279,8 +280,9 @@ static uint64_t retention_ms(const struct rk_machine *machine, const struct rk_j
     return job->keep_ms > least_ms ? job->keep_ms : least_ms;
 }
 
-enum rk_status rk_job_close(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_job *job, enum rk_job_state state)
+/* It may free the job. */
+static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_job *job, enum rk_job_state state)
 {
     struct rk_queues *queues = machine->queues;
     /* In <topic>/dead, the message has the state, and the record lasts as long as it does.
@@ -306,6 +308,27 @@ enum rk_status rk_job_close(struct rk_machine *machine, struct rk_apply *apply,
     }
     uint32_t steps = UINT32_MAX;
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
+}
+
+enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
+                          struct rk_job_ref job, enum rk_job_state state)
+{
+    RK_ASSERT(state != RK_JOB_LIVE);
+    if (job.topic->outbox != NULL) return RK_OK; /* its entries are not jobs */
+    struct rk_job *record = rk_job_find(machine, job.number);
+    enum rk_status status = RK_OK;
+    if (record != NULL && (record->state == RK_JOB_LIVE || !rk_ref_exists(job.message)))
+        status = record_close(machine, apply, record, state);
+    if (status == RK_OK && job.message.hot != NULL)
+        status = rk_dedup_release(machine, job.message.hot);
+    if (status == RK_OK && job.message.run != NULL)
+        status = rk_slot_release_unique(machine, job.message);
+
+    const struct rk_machine_output *output = apply->output;
+    const struct rk_delivery_id id = {job.topic->slot, machine->history, job.number, 0};
+    if (status == RK_OK && output != NULL && output->job_ended != NULL)
+        output->job_ended(output->context, &id);
+    return status;
 }
 
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,

@@ -8,7 +8,7 @@
 #define RK_STATE_JOBS_H
 
 #include "api/delivery_id.h"
-#include "state/queues/queues.h"
+#include "state/queues/cold.h"
 #include "state/resources.h"
 
 enum {
@@ -81,10 +81,30 @@ RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
 /* The last timeout of the message no longer counts. */
 RK_MUST_CHECK enum rk_status rk_job_refunded(struct rk_machine *machine,
                                              const struct rk_message *message);
-/* The record's part of rk_job_end. It may free the job. */
-RK_MUST_CHECK enum rk_status rk_job_close(struct rk_machine *machine,
-                                          struct rk_apply *apply, struct rk_job *job,
-                                          enum rk_job_state state);
+
+struct rk_job_ref {
+    const struct rk_topic *topic;
+    uint64_t number;
+    struct rk_ref message; /* none: it has gone to a dead_topic */
+};
+
+static inline struct rk_job_ref rk_job_at(struct rk_ref message)
+{
+    return (struct rk_job_ref){rk_ref_topic(message), rk_ref_number(message), message};
+}
+
+static inline struct rk_job_ref rk_job_of(struct rk_message *message)
+{
+    return (struct rk_job_ref){message->topic, message->object.id, {.hot = message}};
+}
+
+/* Every job ends here. It updates the job's record, frees its unique key and reports the
+ * event. The caller then discards or moves the message. RK_JOB_DONE takes the request's
+ * value as the result. A job that ended as RK_JOB_DEAD can be redriven, and can end again.
+ * RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
+                                        struct rk_job_ref job, enum rk_job_state state);
+
 /* The message is about to end and move to the dead_topic `to`. *has_job: a record keeps
  * track of it. */
 RK_MUST_CHECK enum rk_status rk_job_buried(struct rk_machine *machine,

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
-#include "state/queues/lifecycle/ending.h"
+#include "state/queues/jobs.h"
 
 #include <inttypes.h>
 #include <stdio.h>

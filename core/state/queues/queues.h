@@ -538,9 +538,6 @@ RK_MUST_CHECK enum rk_status rk_message_retire(struct rk_machine *machine,
                                                struct rk_message *message);
 enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_object *object);
-
-/* --- lifecycle/unreceived.c */
-
 /* The hook `collect` of messages. */
 enum rk_status rk_message_collect(struct rk_machine *machine, struct rk_apply *apply,
                                   struct rk_slice delivery);

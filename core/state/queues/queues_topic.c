@@ -4,7 +4,7 @@
 #include "state/kernel/meter.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
-#include "state/queues/lifecycle/ending.h"
+#include "state/queues/jobs.h"
 #include "state/queues/outbox_queue.h"
 
 struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice name)
