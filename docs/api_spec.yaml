@@ -3308,10 +3308,12 @@ paths:
                     id: 0
                     leader: "n1"
                     term: 1
+                    machine_version: 16
                   -
                     id: 1
                     leader: "n1"
                     term: 1
+                    machine_version: 16
                 slots:
                   -
                     - 0

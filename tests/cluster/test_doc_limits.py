@@ -20,6 +20,7 @@ def source(path):
 
 def evaluate(path, expression):
     """The value of a C expression whose names are constants of the same file."""
+    expression = expression.replace("UINT64_C", "")
     expression = re.sub(r"\b[A-Z][A-Z_]+\b", lambda name: str(constant(path, name[0])), expression)
     return eval(expression.replace("/", "//"), {"__builtins__": {}})
 

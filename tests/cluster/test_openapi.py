@@ -222,7 +222,7 @@ def test_the_limits_of_waits_and_call_headers(api):
         if "wait_ms" in schema["properties"]:
             for value, is_in in limits(schema["properties"]["wait_ms"], None):
                 request = Sample(api, operation).request(forms(schema)[0]) | {"wait_ms": value}
-                if operation == "queue.job":
+                if operation in ("queue.job", "queue.watch"):
                     api.do("queue.ack", id=request["id"])
                 assert api.call(operation, request).status == (200 if is_in else 422), request
     for parameter in api.routes["raw.put"][2]["parameters"]:

@@ -31,7 +31,7 @@ def test_the_nodes_keep_the_other_waiters_waiting(cluster):
 
 def test_one_request_takes_over_an_old_token(cluster):
     def get(node, **fields):
-        return node.post("/cache/get", {"key": "slow", "fill_ms": 600_000, **fields}).data
+        return node.post("/cache/get", {"key": "slow", "fill_ms": 60_000, **fields}).data
 
     assert "fill_token" in get(cluster["n1"])
     assert "fill_token" not in get(cluster["n2"], takeover_ms=600_000)

@@ -43,9 +43,14 @@ local function delivery_show(topic, m)
     if not has_times and not is_alone and m.failures == 0 then
         return {m.id, m.attempt, m.priority, m.group, body, m.tenant}
     end
-    return {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
+    local line = {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
         has_times and published_before(topic, m) or 0, 0, has_times and m.first_at or 0,
-        has_times and m.deliveries or 0, is_alone and 1 or 0, is_last and 1 or 0, m.failures}
+        has_times and m.deliveries or 0}
+    if is_alone or m.failures ~= 0 then
+        line[RK_LINE_ALONE], line[RK_LINE_LAST_ATTEMPT] = is_alone and 1 or 0, is_last and 1 or 0
+        line[RK_LINE_FAILURES] = m.failures
+    end
+    return line
 end
 
 local function hand_out(topic, m, visibility_ms)
