@@ -66,9 +66,8 @@ struct rk_call {
      */
     uint64_t min_index;
     uint64_t want_index; /* reads: of the caller's position; 0: none */
-    uint64_t
-        log_index;  /* writes: what was in the log when it was to be refused; 0: not yet */
-    uint64_t fence; /* that a write to a topic or cache shows; 0: none */
+    uint64_t log_index; /* writes: the end of the log at a rejection or probe; 0: not yet */
+    uint64_t fence;     /* that a write to a topic or cache shows; 0: none */
     uint64_t lock_round; /* of group 0 that it needs, see holders.c; 0: none */
     uint64_t
         memory_ms; /* boot time until which it waits for evictions; 0: it never waited */
@@ -93,7 +92,7 @@ struct rk_call {
     bool is_dropped;  /* the client went away; the outcome still has to be undone */
     bool is_pending;  /* the state machine said that it waits */
     bool may_repeat;  /* of a forwarded one: it may have been in the log before */
-    bool was_asked;   /* a consume that has been in the log from here */
+    bool was_asked;   /* a consume that the log or a read has checked for a retry */
     bool in_log;      /* a consume counted in topic->in_log */
     bool has_node_id; /* client and seq are those of a lane, here or at its origin */
     bool is_probe;    /* a consume being confirmed to find nothing */

@@ -86,6 +86,28 @@ static void reserve(struct rk_group *group, struct rk_topic *topic)
     rk_list_push_back(&group->reserving, &topic->reserving);
 }
 
+static bool has_reached_log(struct rk_group *group, struct rk_slice client, uint64_t seq)
+{
+    if (client.size == 0) return false;
+    for (const struct rk_call *call = rk_group_call_find(group, client, seq); call != NULL;
+         call = call->next_same)
+        if (call->state == RK_CALL_PROPOSED) return true;
+    return rk_machine_remembers(group->machine, client, seq);
+}
+
+/* An earlier attempt may have taken messages, which this one must then return. */
+static bool may_have_response(const struct rk_call *call)
+{
+    return !call->was_asked && rk_call_may_repeat(call);
+}
+
+static bool needs_log(const struct rk_call *call, struct rk_slice topic)
+{
+    return rk_machine_ready_count(call->group->machine, topic) > 0 ||
+           has_reached_log(call->group, rk_slice_of(call->key, call->client_size),
+                           call->seq);
+}
+
 void rk_call_consume(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
@@ -97,19 +119,18 @@ void rk_call_consume(struct rk_call *call, const struct rk_request *request)
     }
     if (!call->has_wait && topic->reserved > 0 && --topic->reserved == 0)
         rk_list_remove(&topic->reserving);
-    /* A repeat may have an answer already: only the log knows. */
-    if (!call->was_asked && rk_call_may_repeat(call)) {
+    if (rk_list_is_empty(&topic->parked) && ready_for(group, topic) > 0) {
         into_log(call, topic);
-    } else if (rk_list_is_empty(&topic->parked) && ready_for(group, topic) > 0) {
-        into_log(call, topic);
-    } else if (waits) {
+    } else if (waits && !may_have_response(call)) {
         park(call, topic);
-    } else if (call->is_probe ||
-               rk_machine_ready_count(group->machine, topic->node.key) > 0) {
+    } else if (call->is_probe || needs_log(call, request->topic)) {
         into_log(call, topic);
     } else {
-        /* Probably nothing there: that is a read. */
+        /* A read confirms that there is no message. It also covers an earlier attempt that
+         * is still in the log although its call has ended. */
+        topic_release(group, topic);
         call->is_probe = true;
+        call->log_index = may_have_response(call) ? rk_raft_last_index(group->raft) : 0;
         rk_call_read(call);
     }
 }
@@ -123,22 +144,19 @@ void rk_call_consume_probed(struct rk_call *call)
         rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena);
     if (status != RK_OK) {
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
-    } else if (rk_machine_ready_count(group->machine, request.topic) > 0) {
+    } else if (needs_log(call, request.topic)) {
         rk_call_route(call); /* is_probe stays: next time it goes into the log */
+    } else if (rk_machine_index(group->machine) < call->log_index) {
+        call->min_index = call->log_index;
+        rk_call_read_resume(call);
+    } else if (call->wait_ms > rk_loop_now(group->loop)) {
+        call->was_asked = true;
+        rk_call_route(call);
     } else {
         rk_host_reply_init(&reply, RK_OP_QUEUE_CONSUME);
         reply.is_bulk = call->is_bulk;
         rk_call_answer(call, &reply);
     }
-}
-
-static bool has_reached_log(struct rk_group *group, struct rk_slice client, uint64_t seq)
-{
-    if (client.size == 0) return false;
-    for (const struct rk_call *call = rk_group_call_find(group, client, seq); call != NULL;
-         call = call->next_same)
-        if (call->state == RK_CALL_PROPOSED) return true;
-    return rk_machine_remembers(group->machine, client, seq);
 }
 
 void rk_call_watch(struct rk_call *call, const struct rk_request *request)

@@ -153,6 +153,45 @@ static void test_leader_requeues_nothing_for_a_lost_origin(void **state)
     assert_false(is_requeued());
 }
 
+static void test_empty_consume_writes_nothing(void **state)
+{
+    (void)state;
+    const struct rk_host_metrics *metrics = rk_host_metrics(cluster->nodes[leader].host);
+    cluster_run(cluster, 5000);
+    uint64_t proposals = metrics->proposals;
+    for (uint32_t i = 0; i < 2 * NODES; i++) {
+        struct rk_request *request =
+            cluster_request(cluster, RK_OP_QUEUE_CONSUME,
+                            i < NODES ? TOPIC : "{\"topic\":\"t\",\"wait_ms\":50}");
+        request->client = RK_SLICE_LITERAL("consumer");
+        request->seq = ++seq;
+        request->forward = true;
+        const struct rk_reply *reply =
+            cluster_answer(cluster, cluster_send(cluster, i % NODES, request), 1000);
+        assert_int_equal(reply->status, RK_OK);
+    }
+    assert_int_equal(metrics->proposals, proposals);
+}
+
+/* The first attempt ends at its deadline, while its entry waits for the disks. */
+static void test_retry_waits_for_an_uncommitted_attempt(void **state)
+{
+    (void)state;
+    prepare();
+    cluster->disk_ms = 200;
+    cluster_call(cluster, leader, RK_OP_QUEUE_PURGE, TOPIC);
+    cluster_run(cluster, 100);
+    cluster_call(cluster, leader, RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t\",\"data\":2}");
+    struct rk_request *request = cluster_request(cluster, RK_OP_QUEUE_CONSUME, CONSUME);
+    request->client = RK_SLICE_LITERAL("consumer");
+    request->seq = seq;
+    request->deadline_ms = 150;
+    assert_int_equal(
+        cluster_answer(cluster, cluster_send(cluster, leader, request), 1000)->status,
+        RK_EUNKNOWN);
+    receive(attempt(leader));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -161,6 +200,8 @@ int main(void)
         TEST(test_abandoned_replay_requeues_nothing),
         TEST(test_retry_holds_what_the_abandoned_attempt_took),
         TEST(test_consume_that_cannot_be_retried_is_requeued),
+        TEST(test_empty_consume_writes_nothing),
+        TEST(test_retry_waits_for_an_uncommitted_attempt),
         TEST(test_relay_follows_the_same_rules),
         TEST(test_leader_requeues_nothing_for_a_lost_origin),
     };
