@@ -77,6 +77,17 @@ def license_notices(build: Path) -> dict[str, Path]:
     return notices
 
 
+def service_files(build: Path) -> dict[str, Path]:
+    """The Debian package's unit and configuration, for binaries in /usr/local/bin."""
+    unit, config = build / "rukund.service", build / "rukund.conf"
+    text = (SOURCE / "debian/rukun-server.rukund.service").read_text()
+    text = re.sub(r"(?m)^Documentation=.*\n", "", text)
+    unit.write_text(text.replace("/usr/bin/", "/usr/local/bin/"))
+    text = output(build / BINARIES["rukund"], "--print-config")
+    config.write_text(re.sub(r"(?m)^;data = .*", "data = /var/lib/rukun", text))
+    return {unit.name: unit, config.name: config}
+
+
 def tarball() -> None:
     build, name = SOURCE / "build/tarball", f"rukun-{VERSION}-linux-{platform.machine()}"
     run("cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DCMAKE_C_COMPILER=gcc",
@@ -84,7 +95,7 @@ def tarball() -> None:
         f"-DCMAKE_PROJECT_INCLUDE={SOURCE}/release/static.cmake",
         *shlex.split(os.environ.get("CMAKE_ARGS", "")))
     run("cmake", "--build", build, "--target", *BINARIES)
-    members = {"LICENSE": SOURCE / "LICENSE"}
+    members = {"LICENSE": SOURCE / "LICENSE", **service_files(build)}
     for binary, path in BINARIES.items():
         needed = re.findall(r"\(NEEDED\).*\[(.*)\]", output("readelf", "--dynamic", build / path))
         if others := [library for library in needed if not GLIBC.fullmatch(library)]:

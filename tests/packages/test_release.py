@@ -88,6 +88,15 @@ def test_the_binaries_need_only_glibc(unpacked, binary):
     needed = set(re.findall(r"\(NEEDED\).*\[(?!ld-linux)(.*)\]", dynamic))
     assert needed - {"libm.so.6"} == {"libc.so.6"}
     assert "RPATH" not in dynamic and "RUNPATH" not in dynamic
+    versions = re.findall(r"GLIBC_2\.(\d+)", run("readelf", "--version-info", unpacked / binary))
+    assert max(map(int, versions)) <= 34
+
+
+def test_the_wheels_need_no_newer_glibc():
+    names = [path.name for path in (ROOT / "dist").glob("*.whl")]
+    assert len(names) >= 2
+    for name in names:
+        assert int(re.search(r"manylinux_2_(\d+)", name)[1]) <= 34, name
 
 
 def test_the_tarball_has_the_notices_of_its_libraries(unpacked):
@@ -114,7 +123,10 @@ def test_the_tarball_is_enough_in_a_bare_root(bare):
         shutil.copy(path, root.path / "root")
     said = root.run(f"""cd /root; ip link set lo up
         {INSTALL}
-        rukund --data data >log 2>&1 &
+        ({documented("docs/operations/install.md", "useradd")})
+        install -d -o rukun /var/lib/rukun
+        runuser -u rukun -- $(sed -n 's/^ExecStart=//p' /etc/systemd/system/rukund.service) \\
+            >log 2>&1 &
         ./job.sh""")
     assert said.endswith("tool done\n")
 
