@@ -154,10 +154,11 @@ static bool open_authority(struct certs_pair *out, const char *folder)
         return false;
     }
     if (!make_authority(out, folder, false)) return false;
+    fprintf(rk_stderr(), "rukun: created a new CA in %s/ca.pem\n", folder);
     fprintf(rk_stderr(),
-            "rukun: created a new CA in %s/ca.pem\nrukun: keep %s/ca.key off the nodes: it "
-            "can issue node and client certificates\n",
-            folder, folder);
+            "rukun: keep %s/ca.key off the nodes: it can issue node and client "
+            "certificates\n",
+            folder);
     if (add_empty_list(folder, out)) return true;
     certs_pair_fini(out);
     return false;
@@ -191,11 +192,11 @@ static int certs_rotate(struct cli *cli)
     if (!is_good || !make_authority(&issuer, folder, true)) return EXIT_ERROR;
     is_good = add_empty_list(folder, &issuer);
     certs_pair_fini(&issuer);
-    fprintf(rk_stderr(),
-            "rukun: %s/ca.pem now contains the new and the previous CA\nrukun: copy it to "
-            "all nodes and clients, and revoked.pem to the nodes that use "
-            "--tls-crl\nrukun: then run \"rukun certs renew\"\n",
+    fprintf(rk_stderr(), "rukun: %s/ca.pem now contains the new and the previous CA\n",
             folder);
+    fprintf(rk_stderr(), "rukun: copy it to all nodes and clients, and revoked.pem to the "
+                         "nodes that use --tls-crl\n");
+    fprintf(rk_stderr(), "rukun: then run \"rukun certs renew\"\n");
     return report_files(cli, is_good, path_of(cli, "ca", "pem"),
                         path_of(cli, "revoked", "pem"));
 }

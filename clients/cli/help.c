@@ -28,11 +28,43 @@ static void print_options(FILE *out, const struct cli_command *command,
     }
 }
 
+static const char examples[] =
+    "examples:\n"
+    "  rukun queue publish mail '{\"to\":\"ada@example.org\"}'\n"
+    "  rukun queue consume mail\n"
+    "  rukun lock run report -- echo 'only one process at a time'\n"
+    "  rukun cache put greeting hello\n"
+    "  rukun doctor\n";
+
+/* The title of the group that starts with this area, or NULL. */
+static const char *group_title(const char *area)
+{
+    static const char *const titles[][2] = {
+        {"lock", "locks"},
+        {"queue", "queues and jobs"},
+        {"schedule", "schedules"},
+        {"limit", "rate limits and quotas"},
+        {"cache", "caches"},
+        {"cluster", "cluster membership"},
+        {"snapshot", "backups"},
+        {"certs", "TLS and access control"},
+        {"call", "diagnosis and tools"},
+    };
+    for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)
+        if (strcmp(titles[i][0], area) == 0) return titles[i][1];
+    return NULL;
+}
+
 static void print_overview(FILE *out, const char *area)
 {
     char synopsis[MANUAL_NAME_SIZE], text[MANUAL_TEXT_SIZE];
+    const char *previous = NULL;
+    if (area == NULL) fputs(examples, out);
     for (const struct cli_command *at = NULL; (at = cli_command_next(at)) != NULL;) {
         if (area != NULL && strcmp(area, at->area) != 0) continue;
+        const char *title = area == NULL ? group_title(at->area) : NULL;
+        if (title != NULL && title != previous) fprintf(out, "\n%s:\n", title);
+        previous = title;
         manual_synopsis(synopsis, at);
         (void)snprintf(text, sizeof(text), "%s", at->summary);
         print_entry(out, synopsis, COMMAND_WIDTH, text);

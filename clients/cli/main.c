@@ -141,6 +141,10 @@ static int refuse_unknown(const char *area, const char *verb)
     const char *here = verb_here(verb), *blank = verb[0] != '\0' ? " " : "";
     if (here != NULL && cli_command_find(area, here) != NULL)
         near = cli_command_find(area, here);
+    if (strcmp(area, "backup") == 0 || strcmp(area, "restore") == 0) {
+        near = cli_command_find("snapshot", area[0] == 'r' ? area : verb);
+        if (near == NULL) near = cli_command_find("snapshot", "save");
+    }
     fprintf(rk_stderr(), "rukun: unknown command \"%s%s%s\"; ", area, blank, verb);
     if (near != NULL)
         fprintf(rk_stderr(), "did you mean %s%s%s?\n", near->area,

@@ -59,13 +59,34 @@ static size_t write_escaped(const char *text, size_t size)
     return is_written ? size : 0;
 }
 
+/* A message is one line, so a line break before its end comes from a quoted name. */
+static bool write_text(const char *text, size_t size)
+{
+    static const char prefix[] = "rukun: ";
+    bool is_message = size > strlen(prefix) && memcmp(text, prefix, strlen(prefix)) == 0;
+    struct rk_buf line;
+    rk_buf_init(&line);
+    for (size_t i = 0; i < size; i++) {
+        if (is_message && i + 1 < size && (text[i] == '\n' || text[i] == '\r'))
+            rk_buf_append_string(&line, text[i] == '\n' ? "\\u000a" : "\\u000d");
+        else
+            rk_buf_u8(&line, (uint8_t)text[i]);
+    }
+    size_t written = isatty(STDERR_FILENO)
+                         ? write_escaped((const char *)line.data, line.size)
+                         : write_all(line.data, line.size);
+    bool is_written = written == line.size;
+    rk_buf_fini(&line);
+    return is_written;
+}
+
 static ssize_t write_masked(void *cookie, const char *data, size_t size)
 {
     char *text = rk_memdup(data, size);
     (void)cookie;
     if (text == NULL) return 0;
     cli_mask(text, size);
-    size_t at = isatty(STDERR_FILENO) ? write_escaped(text, size) : write_all(text, size);
+    size_t at = write_text(text, size) ? size : 0;
     rk_free(text);
     return (ssize_t)at;
 }

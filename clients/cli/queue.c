@@ -153,7 +153,7 @@ static int queue_consume(struct cli *cli)
         } else {
             printf("%s\t", rukun_delivery_id(deliveries, i));
             if (topic != NULL) {
-                screen_write(topic, strlen(topic));
+                screen_write_name(topic);
                 printf("\t");
             }
             screen_write(data, size);
@@ -285,9 +285,22 @@ static int queue_list(struct cli *cli)
                      (struct cli_field){"prefix", cli->prefix, 0, false});
 }
 
+/* A topic can be paused before its first publish, so a misspelled name is no error. */
 static int queue_pause(struct cli *cli)
 {
-    return call_topic(cli, "queue.pause", (struct cli_field){NULL, NULL, 0, false});
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    json_decref(cli_ask_topic(cli, "queue.info", cli->arguments[0], &err));
+    if (err.code == RUKUN_ECONNECT || err.code == RUKUN_EUNAVAILABLE) return cli_fail(&err);
+    code = call_topic(cli, "queue.pause", (struct cli_field){NULL, NULL, 0, false});
+    if (code == EXIT_DONE && err.code == RUKUN_ENOENT)
+        fprintf(rk_stderr(),
+                "rukun: warning: topic %s did not exist; check its name with "
+                "rukun queue list\n",
+                cli->arguments[0]);
+    return code;
 }
 
 static int queue_resume(struct cli *cli)

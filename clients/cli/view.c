@@ -283,8 +283,7 @@ static void print_sentence(const struct view *view, char *const *arguments,
     const char *sentence = is_missing ? view->otherwise : view->sentence;
     for (const char *at = sentence; at != NULL && *at != '\0'; at++) {
         if (*at == '$' || *at == '@') {
-            const char *name = arguments[*at == '@'];
-            screen_write(name, strlen(name));
+            screen_write_name(arguments[*at == '@']);
         } else if (*at == '#') {
             printf("%.0f", count);
         } else if (*at == '(') {
@@ -301,12 +300,21 @@ static void print_sentence(const struct view *view, char *const *arguments,
 /* On standard error, so that a pipeline does not take it for a row. */
 static void print_next_page(const char *after)
 {
+    /* Shells read escapes within $'...'. */
+    bool has_break = strpbrk(after, "\r\n") != NULL;
     (void)fflush(stdout);
-    fprintf(rk_stderr(), "rukun: there may be more results; continue with --after '");
+    fprintf(rk_stderr(), "rukun: there may be more results; continue with --after %s'",
+            has_break ? "$" : "");
     while (*after != '\0') {
-        int size = (int)strcspn(after, "'");
-        fprintf(rk_stderr(), "%.*s%s", size, after, after[size] != '\0' ? "'\\''" : "");
-        after += size + (after[size] != '\0');
+        int size = (int)strcspn(after, has_break ? "'\\\r\n" : "'");
+        fprintf(rk_stderr(), "%.*s", size, after);
+        after += size;
+        if (*after == '\0') break;
+        if (has_break)
+            fprintf(rk_stderr(), "\\%03o", (unsigned)*after);
+        else
+            fprintf(rk_stderr(), "'\\''");
+        after++;
     }
     fprintf(rk_stderr(), "'\n");
 }

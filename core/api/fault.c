@@ -74,6 +74,9 @@ enum rk_status rk_fault_unknown(const struct rk_place *place, struct rk_slice na
 {
     char plain[41];
     plain_name(plain, name);
+    /* Other products call a topic a queue. */
+    if (strcmp(plain, "queue") == 0) name = RK_SLICE_LITERAL("topic");
+    if (strcmp(plain, "queues") == 0) name = RK_SLICE_LITERAL("topics");
     const char *near = nearest(name, lists, list_count);
     if (near == NULL) return rk_fault(place, RK_EINVAL, plain, "unknown field");
     return rk_fault(place, RK_EINVAL, plain, "unknown field; did you mean %s?", near);

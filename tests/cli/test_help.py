@@ -28,7 +28,8 @@ SINGLE = ("call", "migrate", "completion", "man", "top", "doctor", "bench", "aud
 
 def commands():
     """Area, verb and the rest of each line of the overview, but for commands of one word."""
-    lines = run("rukun", "--help").split("\n\n")[1].split("\n")
+    groups = run("rukun", "--help").split("\n\nglobal options:")[0].split("\n\n")[2:]
+    lines = [line for group in groups for line in group.split("\n")[1:]]
     found = [line.split() for line in lines if not line.startswith(" " * 9)]
     return [words for words in found if words[0] not in SINGLE]
 
@@ -86,7 +87,8 @@ def test_slips_are_named():
 
 
 def test_words_of_other_tools_are_known():
-    for typed, meant in {"queue push": "queue publish", "cache set": "cache put",
+    for typed, meant in {"backup": "snapshot save", "backup verify": "snapshot verify",
+                         "queue push": "queue publish", "cache set": "cache put",
                          "cache del": "cache delete", "lock ls": "lock list"}.items():
         assert f"did you mean {meant}?" in run("rukun", *typed.split(), "x", code=64)
     assert run("rukun", "version") == run("rukun", "-V") == run("rukun", "--version")

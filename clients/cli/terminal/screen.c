@@ -166,6 +166,16 @@ void screen_write(const void *data, size_t size)
     rk_buf_fini(&shown);
 }
 
+void screen_write_name(const char *name)
+{
+    while (*name != '\0') {
+        size_t size = strcspn(name, "\r\n");
+        screen_write(name, size);
+        name += size;
+        if (*name != '\0') printf("\\u%04x", (unsigned)*name++);
+    }
+}
+
 static void blanks(struct screen *screen, int count)
 {
     for (; count > 0 && screen->column < screen->width; count--, screen->column++)
