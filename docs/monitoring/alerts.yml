@@ -134,9 +134,10 @@ groups:
           summary: "Rukun has recorded no backup"
           description: >-
             Schedule rukun snapshot save, or remove this rule if the data needs no backup.
+      # The backlog alerts skip the topics in which the Celery transport keeps its records.
       - alert: RukunBacklogOld
         expr: >-
-          max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
+          max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds{topic!~".*kombu[.](bindings[.].*|expiry|parts)"}) > 300
           unless on (job, namespace, service, topic) rukun_topic_paused == 1
         for: 1m
         labels: {severity: page}
@@ -146,7 +147,7 @@ groups:
             Consumers are missing or too slow. Start or add consumers.
       - alert: RukunBacklogGrows
         expr: >-
-          sum by (job, namespace, service, topic) (rukun_topic_ready_messages) > 1000
+          sum by (job, namespace, service, topic) (rukun_topic_ready_messages{topic!~".*kombu[.](bindings[.].*|expiry|parts)"}) > 1000
           and sum by (job, namespace, service, topic) (deriv(rukun_topic_ready_messages[5m])) > 0
         for: 2m
         labels: {severity: ticket}

@@ -3,6 +3,9 @@
 const STUCK_MS = 60000, STUCK_SHOWN = 10; /* of each kind */
 const IDLE_TOPICS_MAX = 30, SCHEDULE_PAGES_MAX = 10;
 
+/* The Celery transport keeps records in these topics, which have no consumers. */
+const BOOKKEEPING = /kombu\.(bindings\.|expiry$|parts$)/;
+
 const longestFirst = (items, key) => items.sort((a, b) => b[key] - a[key]);
 
 async function unconsumedBacklog({ topic, ready, oldest_ms }) {
@@ -15,7 +18,8 @@ async function unconsumedBacklog({ topic, ready, oldest_ms }) {
 
 /* A consumer that is busy for long does not poll, but has a message in flight. */
 async function unconsumedBacklogs(topics) {
-  const idle = topics.filter(one => one.oldest_ms >= STUCK_MS && !one.in_flight && !one.paused);
+  const idle = topics.filter(one => one.oldest_ms >= STUCK_MS && !one.in_flight && !one.paused
+    && !BOOKKEEPING.test(one.topic));
   return (await Promise.all(idle.slice(0, IDLE_TOPICS_MAX).map(unconsumedBacklog))).filter(Boolean);
 }
 

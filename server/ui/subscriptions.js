@@ -56,7 +56,16 @@ async function routesPart(topic, info) {
 
 const subscriptionList = { search: "", stack: [""] };
 
-const largestTopics = async () => (await jobCall("/queue/top", { limit: 1000 }))?.topics ?? [];
+/* queue.top needs permission for all topics. A narrower token lists its own. */
+async function largestTopics() {
+  const PAGES_MAX = 20, topics = [], top = await jobCall("/queue/top", { limit: 1000 });
+  for (let pages = 0, after; !top && (pages === 0 || (after && pages < PAGES_MAX)); pages++) {
+    const found = await jobCall("/queue/table", { limit: 1000, after });
+    topics.push(...found?.topics ?? []);
+    after = found?.after;
+  }
+  return top?.topics ?? topics;
+}
 
 async function relayBacklog(topics) {
   const busy = topics.filter(one => one.outbox > 0).sort((a, b) => b.outbox - a.outbox);

@@ -30,9 +30,10 @@ def test_rules_fire_for_recorded_faults():
     promtool("test", "rules", ROOT / "tests" / "monitoring" / "alerts.test.yml")
 
 
-@pytest.mark.parametrize("paused_in, count", [("staging", 1), ("production", 0)])
-def test_a_paused_topic_silences_only_its_own_cluster(tmp_path, paused_in, count):
-    labels = '{job="rukun",namespace="%s",service="rukun-nodes",topic="mail"}'
+@pytest.mark.parametrize("topic, paused_in, count", [
+    ("mail", "staging", 1), ("mail", "production", 0), ("shop:kombu.bindings.x", "staging", 0)])
+def test_which_old_backlogs_are_alerts(tmp_path, topic, paused_in, count):
+    labels = '{job="rukun",namespace="%s",service="rukun-nodes",topic="' + topic + '"}'
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
         "interval": "1m",
         "input_series": [

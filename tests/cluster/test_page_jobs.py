@@ -239,6 +239,15 @@ def test_a_team_sees_the_age_of_messages_in_the_list_of_topics(node, open_page):
     page.wait("/\\d m?s$/.test(document.querySelector('tbody tr').cells[5]?.textContent)")
 
 
+def test_a_team_sees_its_own_dead_letters_in_the_overview(node, open_page):
+    for topic in "failing/mail", "failing/mail", "failing-too/mail":
+        ok(node, "queue.publish", topic=topic, data=1)
+        ok(node, "queue.nack", id=ok(node, "queue.consume", topic=topic)["id"], dead=True)
+    ok(node, "role.set", name="failing", rules=["queue.* failing/"])
+    page = open_page("", ok(node, "token.create", name="failing", role="failing")["token"])
+    shows(page, ".problems", "2 messages are in dead-letter queues")
+
+
 def test_a_cluster_in_mid_upgrade_gets_no_new_requests(node, open_page):
     ok(node, "queue.publish", topic="old", data=1, delay_ms=600000)
     page = open_page("topics/old", script="""window.paths = []; respond = async (path, send) => {

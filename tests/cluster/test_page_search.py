@@ -201,7 +201,7 @@ def test_subscribing_asks_before_it_cuts_off_consumers(rpc, visit):
 def test_the_overview_and_doctor_list_stuck_work(fresh, browser):  # noqa: F811
     node = fresh(size=1).wait_ready()["n1"]
     with node.connect() as rpc:
-        for topic in "busy", "busy", "paused", MARKUP:
+        for topic in "busy", "busy", "paused", "shop:kombu.bindings.celery", MARKUP:
             rpc.call("queue.publish", topic=topic, data=1)
         rpc.call("queue.consume", topic="busy", visibility_ms=600000)
         rpc.call("queue.pause", topic="paused")
@@ -220,10 +220,10 @@ def test_the_overview_and_doctor_list_stuck_work(fresh, browser):  # noqa: F811
         page.wait("document.querySelector('.stuck').innerText.includes('lock import')", 120)
         shows(page, ".stuck", f"Topic {MARKUP} has 1 ready message and no consumers",
               "Topic billing is not accepting 2 messages from orders", f"holder is {MARKUP}")
-        assert not re.search("busy|paused", page.text()) and page.troubles() == []
+        assert not re.search("busy|paused|kombu", page.text()) and page.troubles() == []
         page.send("Page.close")
         report = subprocess.run([TOOL, "doctor", "--endpoints", node.rpc, "-o", "json"], text=True,
                                 capture_output=True, timeout=60 * SLOW, check=False).stdout
         found = " ".join(finding["what"] for finding in json.loads(report)["findings"])
         assert f"topic {MARKUP} has a backlog of 1" in found and "lock import" in found
-        assert not re.search("topic (busy|paused)", found)
+        assert not re.search("topic (busy|paused|shop)", found)

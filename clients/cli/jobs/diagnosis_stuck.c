@@ -4,6 +4,8 @@
  * A request that fails adds no finding, as in diagnosis_jobs.c. */
 #include "cli/diagnosis.h"
 
+#include <fnmatch.h>
+
 enum { STUCK_MS = 60000, FINDINGS_MAX = 10 /* of each kind */, TOPICS_MAX = 100 };
 
 static bool lacks_consumers(const struct cli *cli, const char *topic)
@@ -16,20 +18,31 @@ static bool lacks_consumers(const struct cli *cli, const char *topic)
     return lacks;
 }
 
-static void check_backlogs(struct diagnosis *diagnosis, const struct cli *cli)
+/* The Celery transport keeps records in these topics, which have no consumers. */
+static bool is_bookkeeping(const char *topic)
 {
-    json_t *page = diagnosis_next_page(cli, "queue.top", NULL);
-    const json_t *topics = json_object_get(page, "topics");
-    size_t asked = 0, added = 0;
+    return fnmatch("*kombu.bindings.*", topic, 0) == 0 ||
+           fnmatch("*kombu.expiry", topic, 0) == 0 ||
+           fnmatch("*kombu.parts", topic, 0) == 0;
+}
+
+struct budget {
+    size_t asked, added;
+};
+
+static void check_topics(struct diagnosis *diagnosis, const struct cli *cli,
+                         const json_t *topics, struct budget *budget)
+{
     for (size_t i = 0; i < json_array_size(topics); i++) {
         const json_t *topic = json_array_get(topics, i);
         /* A consumer that is busy for long does not poll, but has a message in flight. */
         if (document_number(topic, "oldest_ms") < STUCK_MS ||
-            document_number(topic, "in_flight") > 0 || document_is_true(topic, "paused"))
+            document_number(topic, "in_flight") > 0 || document_is_true(topic, "paused") ||
+            is_bookkeeping(document_text(topic, "topic")))
             continue;
-        if (asked++ == TOPICS_MAX || added == FINDINGS_MAX) break;
+        if (budget->asked++ >= TOPICS_MAX || budget->added == FINDINGS_MAX) break;
         if (!lacks_consumers(cli, document_text(topic, "topic"))) continue;
-        added++;
+        budget->added++;
         diagnosis_add(diagnosis, FINDING_NOTE, NULL,
                       "Start a consumer. If these are dead letters of other topics, run "
                       "rukun queue failures.",
@@ -38,7 +51,20 @@ static void check_backlogs(struct diagnosis *diagnosis, const struct cli *cli)
                       document_text(topic, "topic"), document_number(topic, "ready"),
                       document_number(topic, "oldest_ms") / 1000);
     }
-    json_decref(page);
+}
+
+/* queue.top needs permission for all topics. A narrower token lists its own. */
+static void check_backlogs(struct diagnosis *diagnosis, const struct cli *cli)
+{
+    struct budget budget = {0};
+    json_t *page = diagnosis_next_page(cli, "queue.top", NULL);
+    if (page == NULL) page = diagnosis_next_page(cli, "queue.table", NULL);
+    while (page != NULL) {
+        check_topics(diagnosis, cli, json_object_get(page, "topics"), &budget);
+        json_t *next = diagnosis_next_page(cli, "queue.table", page);
+        json_decref(page);
+        page = next;
+    }
 }
 
 static void check_schedules(struct diagnosis *diagnosis, const struct cli *cli)
