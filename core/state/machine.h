@@ -190,6 +190,9 @@ RK_MUST_CHECK enum rk_status rk_machine_message_topic(const struct rk_machine *m
                                                       struct rk_slice *topic);
 /* How many messages of topic could be handed out now. */
 uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slice topic);
+/* The size of the topic's next message, or the average if that is more. The topic must have
+ * a ready message. */
+uint64_t rk_machine_next_size(const struct rk_machine *machine, struct rk_slice topic);
 /* About how many bytes of messages the entry would hand out if it were applied now. */
 uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
                                   struct rk_arena *arena);

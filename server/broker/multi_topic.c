@@ -1,8 +1,8 @@
 /* queue.consume with `topics`, built from requests for single topics.
  *
- * The module first asks every topic what it has (internal.topic_watch), and then consumes
- * from one topic after another, each at most once. If all are empty, it watches them until
- * one has a message. A watch takes nothing, so no more messages are taken than asked for.
+ * The module first asks what the topics have (internal.topic_watch), and then consumes from
+ * each at most once. If all are empty, it watches them until one has a message. A watch
+ * takes nothing, so no more messages are taken than asked for.
  *
  * The consume of each topic has a request ID that is derived from the client's. A retry on
  * any node learns in the first step which topics have a response for that ID, and repeats
@@ -12,12 +12,15 @@
 #include "api/kept.h"
 #include "api/table.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
 
 enum {
     BATCH_BYTES = 1 << 20, /* no further topic is added to a response of this size */
+    TAKES_MAX = 8,         /* in parallel; limits the batch if expected sizes are too low */
+    GROUP_PROBE_VERSION = 16,
     CURSORS = 4096,
     DEADLINE_MARGIN_MS = 10000, /* after wait_ms, as in the engines */
 };
@@ -38,10 +41,13 @@ struct topics {
 struct source {
     struct consume *consume;
     struct rk_slice topic;
-    uint64_t request_id; /* of the watch or consume in flight, or 0 */
-    uint64_t ready;      /* messages that it is believed to have */
-    bool is_replay;      /* it has the response to an earlier attempt */
-    bool is_blocked;     /* by a lost message */
+    uint64_t request_id;        /* of the watch or consume in flight, or 0 */
+    uint64_t ready;             /* messages that it is believed to have */
+    uint64_t size;              /* that a message is expected to have; 0: unknown */
+    uint64_t asked;             /* of the consume in flight */
+    struct source *next_probed; /* by the same request */
+    bool is_replay;             /* it has the response to an earlier attempt */
+    bool is_blocked;            /* by a lost message */
     uint32_t taken;
     struct rk_kept_reply reply;
     struct rk_position_item position;
@@ -58,7 +64,9 @@ struct consume {
     uint64_t list_hash, history;
     uint32_t first; /* the source at which the order starts */
     uint32_t probes_open;
-    bool is_taking;
+    uint32_t takes_open;
+    uint64_t asked, asked_bytes; /* by those */
+    struct rk_reply error;       /* the first one, which waits for them */
     uint32_t taken;
     uint64_t taken_bytes;
     uint32_t source_count;
@@ -227,23 +235,46 @@ static bool has_other_unblocked(const struct source *source)
     return false;
 }
 
+static uint64_t expected_bytes(const struct source *source)
+{
+    return source->size == 0 || source->is_replay ? BATCH_BYTES
+                                                  : source->asked * source->size;
+}
+
+/* Starts no more requests, and fails once the open consumes have responded. */
+static void fail_later(struct consume *consume, const struct rk_reply *error)
+{
+    if (consume->takes_open == 0 && consume->error.status == RK_OK) {
+        fail(consume, error);
+        return;
+    }
+    if (consume->error.status == RK_OK || error->outcome == RK_OUTCOME_UNKNOWN) {
+        rk_broker_error(&consume->error, error->op, error->status, NULL, "%s", error->text);
+        consume->error.outcome = error->outcome;
+        consume->error.retry_after_ms = error->retry_after_ms;
+    }
+    advance(consume);
+}
+
 static void on_taken(void *context, const struct rk_reply *reply)
 {
     struct source *source = context;
     struct consume *consume = source->consume;
     struct rk_reply error;
     source->request_id = 0;
-    consume->is_taking = false;
+    consume->takes_open--;
+    consume->asked -= source->asked;
+    consume->asked_bytes -= expected_bytes(source);
+    source->size = 0;
     /* A lost message blocks only its own topic. */
     if (reply->status == RK_ECORRUPT && has_other_unblocked(source)) {
         source->is_blocked = true;
-        source->ready = 0;
         source->is_replay = false;
         advance(consume);
         return;
     }
     if (reply->status != RK_OK) {
-        fail(consume, reply);
+        fail_later(consume, reply);
         return;
     }
     if (reply->message_count > 0 && rk_reply_keep(&source->reply, reply) != RK_OK) {
@@ -251,7 +282,7 @@ static void on_taken(void *context, const struct rk_reply *reply)
             rk_broker_return(consume->topics->broker, reply->messages,
                              reply->message_count);
         rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
-        fail(consume, &error);
+        fail_later(consume, &error);
         return;
     }
     source->taken = reply->message_count;
@@ -264,12 +295,11 @@ static void on_taken(void *context, const struct rk_reply *reply)
     for (uint32_t i = 0;
          source->is_replay && source->taken > 0 && i < consume->source_count; i++)
         consume->sources[i].ready = 0;
-    source->ready = 0;
     source->is_replay = false;
     advance(consume);
 }
 
-static void take(struct source *source, uint64_t max)
+static bool take(struct source *source, uint64_t max)
 {
     struct consume *consume = source->consume;
     const struct rk_request *original = &consume->request;
@@ -293,8 +323,12 @@ static void take(struct source *source, uint64_t max)
         request.is_kept = original->is_kept;
         request.caller = original->caller;
     }
-    consume->is_taking = true;
-    (void)send_for(source, &request, on_taken);
+    source->ready = 0;
+    source->asked = max;
+    consume->takes_open++;
+    consume->asked += max;
+    consume->asked_bytes += expected_bytes(source);
+    return send_for(source, &request, on_taken);
 }
 
 static void on_watched(void *context, const struct rk_reply *reply)
@@ -304,12 +338,19 @@ static void on_watched(void *context, const struct rk_reply *reply)
     bool is_probe = consume->probes_open > 0;
     source->request_id = 0;
     if (is_probe) consume->probes_open--;
-    if (reply->status != RK_OK && !consume->is_taking) {
+    if (reply->status != RK_OK && consume->takes_open == 0) {
         fail(consume, reply);
         return;
     }
     source->ready = reply->count;
     source->is_replay = reply->found;
+    struct rk_reader in;
+    rk_reader_init(&in, reply->value.bytes);
+    for (; source != NULL && rk_reader_left(&in) > 0; source = source->next_probed) {
+        source->ready = rk_read_varint(&in);
+        source->is_replay = rk_read_varint(&in) != 0;
+        source->size = rk_read_varint(&in);
+    }
     if (!is_probe && reply->status == RK_OK && reply->count == 0) consume->wait_end_ms = 0;
     advance(consume);
 }
@@ -329,6 +370,55 @@ static bool watch(struct source *source, uint64_t wait_ms)
         RK_SET(&request, TARGET_SEQ);
     }
     return send_for(source, &request, on_watched);
+}
+
+static bool probe_group(struct source *first)
+{
+    struct consume *consume = first->consume;
+    struct rk_request request;
+    struct rk_reply error;
+    struct rk_buf list;
+    char client[RK_BROKER_CLIENT_SIZE];
+    rk_buf_init(&list);
+    for (const struct source *source = first; source != NULL;
+         source = source->next_probed) {
+        rk_buf_blob(&list, source->topic);
+        rk_buf_blob(&list,
+                    has_request_id(consume) ? client_for(source, client) : RK_SLICE_EMPTY);
+    }
+    bool is_sent = false;
+    if (rk_buf_check(&list) == RK_OK) {
+        rk_request_init(&request, RK_OP_TOPIC_WATCH);
+        request.value = (struct rk_value){rk_buf_slice(&list), RK_ENCODING_RAW};
+        RK_SET(&request, VALUE);
+        request.target_seq = consume->request.seq;
+        if (has_request_id(consume)) RK_SET(&request, TARGET_SEQ);
+        is_sent = send_for(first, &request, on_watched);
+    } else {
+        rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
+        fail(consume, &error);
+    }
+    rk_buf_fini(&list);
+    return is_sent;
+}
+
+/* One request covers all topics of a Raft group. */
+static void probe(struct consume *consume)
+{
+    struct rk_broker *broker = consume->topics->broker;
+    struct source *lists[RK_CONSUME_TOPICS_MAX + RK_HOST_GROUPS_MAX] = {NULL};
+    bool is_by_group =
+        !rk_broker_has_store(broker) && rk_broker_version(broker) >= GROUP_PROBE_VERSION;
+    for (uint32_t i = 0; i < consume->source_count; i++) {
+        struct source *source = &consume->sources[i];
+        uint32_t at = is_by_group ? rk_broker_group_of_topic(broker, source->topic) : i;
+        consume->probes_open += lists[at] == NULL;
+        source->next_probed = lists[at];
+        lists[at] = source;
+    }
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        if (lists[i] != NULL && !(is_by_group ? probe_group(lists[i]) : watch(lists[i], 0)))
+            return;
 }
 
 /* How many messages the other topics would give in a number of turns. */
@@ -356,34 +446,54 @@ static uint64_t share_of(const struct source *source, uint64_t wanted)
     return low;
 }
 
-/* False: no topic is to be consumed from now. */
-static bool take_next(struct consume *consume)
+/* A topic of known size is asked for no more than it has, so that the next one need not
+ * wait for the response. With group_batch, it has more than it reports. */
+static uint64_t turns_of(struct source *source, uint64_t wanted)
 {
-    uint64_t max = consume->request.max;
-    for (uint32_t i = 0; i < consume->source_count; i++) {
+    uint64_t share = share_of(source, wanted);
+    if (source->consume->request.group_batch) source->size = 0;
+    return source->size != 0 && share > source->ready && others_give(source, 1) > 0
+               ? source->ready
+               : share;
+}
+
+/* The topic to consume from now, and how many messages. NULL: there is none. */
+static struct source *choose(struct consume *consume, uint64_t *out_count)
+{
+    uint64_t max = consume->request.max, used = consume->taken + consume->asked;
+    if (consume->error.status != RK_OK || consume->takes_open == TAKES_MAX) return NULL;
+    for (uint32_t i = 0; consume->takes_open == 0 && i < consume->source_count; i++) {
         if (!consume->sources[i].is_replay) continue;
-        take(&consume->sources[i], max > consume->taken ? max - consume->taken : 1);
-        return true;
+        *out_count = max > used ? max - used : 1;
+        return &consume->sources[i];
     }
-    if (consume->taken >= max || consume->taken_bytes >= BATCH_BYTES) return false;
-    uint64_t wanted = max - consume->taken;
-    bool starts_round = is_round_robin(consume) && consume->taken == 0;
+    if (used >= max || consume->taken_bytes + consume->asked_bytes >= BATCH_BYTES)
+        return NULL;
+    bool starts_round = is_round_robin(consume) && used == 0;
     if (starts_round) consume->first = cursor_of(consume)->next % consume->source_count;
     for (uint32_t turn = 0; turn < consume->source_count; turn++) {
         struct source *source = source_at(consume, turn);
         if (source->ready == 0) continue;
         /* Moving the cursor now spreads concurrent requests over the topics. */
         if (starts_round) cursor_pass(consume, source);
-        take(source, is_round_robin(consume) ? share_of(source, wanted) : wanted);
-        return true;
+        *out_count = is_round_robin(consume) ? turns_of(source, max - used) : max - used;
+        return source;
     }
-    return false;
+    return NULL;
 }
 
 static void advance(struct consume *consume)
 {
-    uint64_t now = rk_broker_now(consume->topics->broker);
-    if (consume->probes_open > 0 || consume->is_taking || take_next(consume)) return;
+    uint64_t now = rk_broker_now(consume->topics->broker), count;
+    if (consume->probes_open > 0) return;
+    for (struct source *source; (source = choose(consume, &count)) != NULL;)
+        if (!take(source, count)) return;
+    if (consume->takes_open > 0) return;
+    RK_ASSERT(consume->asked == 0 && consume->asked_bytes == 0);
+    if (consume->error.status != RK_OK) {
+        fail(consume, &consume->error);
+        return;
+    }
     if (consume->taken > 0 || now >= consume->wait_end_ms) {
         finish(consume);
         return;
@@ -451,9 +561,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
         return true;
     }
     topics->started++;
-    consume->probes_open = consume->source_count;
-    for (uint32_t i = 0; i < consume->source_count; i++)
-        if (!watch(&consume->sources[i], 0)) break;
+    probe(consume);
     return true;
 }
 

@@ -34,7 +34,9 @@ struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
     else
         size = (size_t)snprintf(out, RK_CLIENT_NAME_MAX, "%016" PRIx64 "%016" PRIx64,
                                 rk_hash_seeded(client, 1), rk_hash_seeded(client, 2));
-    (void)snprintf(out + size, SUFFIX_SIZE + 1, "~%016" PRIx64, part);
+    out[size] = '~';
+    for (size_t i = SUFFIX_SIZE - 1; i > 0; i--, part >>= 4)
+        out[size + i] = "0123456789abcdef"[part & 15];
     return rk_slice_of(out, size + SUFFIX_SIZE);
 }
 

@@ -79,7 +79,25 @@ def test_an_idle_poll_does_no_work(cluster, rpc):
     topics = new_topics(10)
     before = cluster["n1"].metric(work)
     assert consume(rpc, topics, max=1, wait_ms=500) == []
-    assert 20 <= cluster["n1"].metric(work) - before < 100
+    assert 10 < cluster["n1"].metric(work) - before < 100
+
+
+@pytest.mark.embedded("Redis is asked about each topic")
+def test_a_consume_asks_each_group_once(cluster, rpc):
+    topics = new_topics(64)
+    for topic in topics[:2]:
+        publish(rpc, topic, 10)
+    before = cluster["n1"].metric("rukun_calls_total")
+    for _ in range(10):
+        assert consume(rpc, topics, max=2, order="round_robin") == [0, 1]
+    assert cluster["n1"].metric("rukun_calls_total") - before < 320
+
+
+def test_large_messages_end_a_round_robin_batch(rpc):
+    topics = new_topics(4)
+    for topic in topics:
+        publish(rpc, topic, 1, "x" * 600000)
+    assert len(consume(rpc, topics, max=4, order="round_robin")) == 2
 
 
 def test_a_retry_on_any_node_gets_the_same_messages(cluster, rpc):

@@ -285,6 +285,21 @@ uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slic
     return found != NULL ? rk_topic_deliverable(found, machine->time_ms) : 0;
 }
 
+static uint64_t first_ready_size(struct rk_topic *topic)
+{
+    const struct rk_ref first = rk_message_first_ready(topic);
+    return first.hot != NULL ? first.hot->data_size
+                             : rk_run_cost(first.run, first.slot) - RK_MESSAGE_BYTES;
+}
+
+uint64_t rk_machine_next_size(const struct rk_machine *machine, struct rk_slice topic)
+{
+    struct rk_topic *found = rk_topic_find(machine, topic);
+    RK_ASSERT(found != NULL && found->message_count > 0);
+    uint64_t first = first_ready_size(found), average = found->bytes / found->message_count;
+    return first > average ? first : average;
+}
+
 uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
                                   struct rk_arena *arena)
 {
@@ -297,10 +312,7 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
     struct rk_topic *topic = rk_topic_find(machine, request.topic);
     uint64_t ready = topic != NULL ? rk_topic_deliverable(topic, command.stamp_ms) : 0;
     if (ready == 0) return 0;
-    const struct rk_ref first = rk_message_first_ready(topic);
-    uint64_t first_size = first.hot != NULL
-                              ? first.hot->data_size
-                              : rk_run_cost(first.run, first.slot) - RK_MESSAGE_BYTES;
+    uint64_t first_size = first_ready_size(topic);
     uint64_t count = RK_HAS(&request, MAX) ? request.max : 1;
     uint64_t each = topic->bytes / topic->message_count;
     if (count > ready) count = ready;

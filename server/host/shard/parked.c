@@ -159,18 +159,56 @@ void rk_call_consume_probed(struct rk_call *call)
     }
 }
 
+/* The messages that no earlier consume is waiting for. */
+static uint64_t unclaimed_count(const struct rk_group *group, struct rk_slice name)
+{
+    const struct rk_topic *topic = topic_find(group, name);
+    if (topic == NULL) return rk_machine_ready_count(group->machine, name);
+    return rk_excess(ready_for(group, topic), topic->parked_count);
+}
+
+static void report_topics(struct rk_call *call, const struct rk_request *request)
+{
+    struct rk_group *group = call->group;
+    struct rk_reply reply;
+    struct rk_reader in;
+    struct rk_buf out;
+    rk_buf_init(&out);
+    rk_reader_init(&in, request->value.bytes);
+    while (rk_reader_left(&in) > 0) {
+        struct rk_slice name = rk_read_blob(&in);
+        struct rk_slice client = rk_read_blob(&in);
+        if (in.is_failed || client.size > RK_CLIENT_NAME_MAX) break;
+        uint64_t count = unclaimed_count(group, name);
+        rk_buf_varint(&out, count);
+        rk_buf_varint(&out, has_reached_log(group, client, request->target_seq));
+        rk_buf_varint(&out, count > 0 ? rk_machine_next_size(group->machine, name) : 0);
+    }
+    if (rk_buf_check(&out) == RK_OK) {
+        rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
+        reply.value = (struct rk_value){rk_buf_slice(&out), RK_ENCODING_RAW};
+        rk_call_answer(call, &reply);
+    } else {
+        rk_call_fail(call, RK_ENOMEM, "out of memory");
+    }
+    rk_buf_fini(&out);
+}
+
 void rk_call_watch(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
+    if (RK_HAS(request, VALUE)) {
+        report_topics(call, request);
+        return;
+    }
     struct rk_topic *topic = topic_make(group, request->topic);
     struct rk_reply reply;
     if (topic == NULL) {
         rk_call_fail(call, RK_ENOMEM, "out of memory");
         return;
     }
-    uint64_t ready = ready_for(group, topic);
     rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
-    reply.count = ready > topic->parked_count ? ready - topic->parked_count : 0;
+    reply.count = unclaimed_count(group, request->topic);
     reply.found = has_reached_log(group, request->target_client, request->target_seq);
     if (reply.count == 0 && !reply.found && call->wait_ms > rk_loop_now(group->loop)) {
         park(call, topic);
