@@ -7,20 +7,17 @@
  * The consume of each topic has a request ID that is derived from the client's. A retry on
  * any node learns in the first step which topics have a response for that ID, and repeats
  * only those. */
-#include "broker/module.h"
+#include "broker/multi_topic.h"
 
-#include "api/kept.h"
 #include "api/table.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/list.h"
-#include "base/map.h"
 
 enum {
     BATCH_BYTES = 1 << 20, /* no further topic is added to a response of this size */
     TAKES_MAX = 8,         /* in parallel; limits the batch if expected sizes are too low */
-    GROUP_PROBE_VERSION = 16,
     CURSORS = 4096,
     DEADLINE_MARGIN_MS = 10000, /* after wait_ms, as in the engines */
 };
@@ -36,41 +33,6 @@ struct topics {
     struct rk_map consumes; /* by the number of the client's request */
     uint64_t started;
     struct cursor cursors[CURSORS];
-};
-
-struct source {
-    struct consume *consume;
-    struct rk_slice topic;
-    uint64_t request_id;        /* of the watch or consume in flight, or 0 */
-    uint64_t ready;             /* messages that it is believed to have */
-    uint64_t size;              /* that a message is expected to have; 0: unknown */
-    uint64_t asked;             /* of the consume in flight */
-    struct source *next_probed; /* by the same request */
-    bool is_replay;             /* it has the response to an earlier attempt */
-    bool is_blocked;            /* by a lost message */
-    uint32_t taken;
-    struct rk_kept_reply reply;
-    struct rk_position_item position;
-};
-
-struct consume {
-    struct rk_map_node node;
-    struct topics *topics;
-    uint64_t number;
-    struct rk_buf bytes;
-    struct rk_arena arena;
-    struct rk_request request;
-    uint64_t wait_end_ms, deadline_ms;
-    uint64_t list_hash, history;
-    uint32_t first; /* the source at which the order starts */
-    uint32_t probes_open;
-    uint32_t takes_open;
-    uint64_t asked, asked_bytes; /* by those */
-    struct rk_reply error;       /* the first one, which waits for them */
-    uint32_t taken;
-    uint64_t taken_bytes;
-    uint32_t source_count;
-    struct source sources[];
 };
 
 static void advance(struct consume *consume);
@@ -91,11 +53,6 @@ static void consume_free(struct consume *consume)
 static bool has_request_id(const struct consume *consume)
 {
     return consume->request.client.size != 0;
-}
-
-static bool is_round_robin(const struct consume *consume)
-{
-    return consume->request.order == RK_ORDER_ROUND_ROBIN;
 }
 
 /* A list that displaces another starts anywhere, so that collisions favor no topic. */
@@ -128,62 +85,19 @@ static void cursor_pass_batch(struct consume *consume)
     cursor_pass(consume, last);
 }
 
-/* Merges the deliveries in the order of `topics`: one topic after another, or in turns. */
-static enum rk_status merge(struct rk_reply *out, struct consume *consume)
-{
-    struct rk_arena *arena = &consume->arena;
-    const struct rk_delivery_out *lists[RK_CONSUME_TOPICS_MAX] = {NULL};
-    out->messages = rk_arena_calloc(arena, consume->taken + 1, sizeof(*out->messages));
-    out->positions = rk_arena_calloc(arena, consume->source_count, sizeof(*out->positions));
-    if (out->messages == NULL || out->positions == NULL) return RK_ENOMEM;
-    for (uint32_t i = 0; i < consume->source_count; i++) {
-        struct rk_reply part;
-        if (consume->sources[i].taken == 0) continue;
-        enum rk_status status = rk_kept_show(&part, &consume->sources[i].reply, arena);
-        if (status != RK_OK) return status;
-        lists[i] = part.messages;
-    }
-    uint32_t step = is_round_robin(consume) ? 1 : RK_BATCH_MAX;
-    for (uint32_t from = 0; out->message_count < consume->taken; from += step) {
-        for (uint32_t i = 0; i < consume->source_count; i++) {
-            const struct source *source = &consume->sources[i];
-            for (uint32_t k = from;
-                 lists[i] != NULL && k < source->taken && k < from + step; k++) {
-                out->messages[out->message_count] = lists[i][k];
-                out->messages[out->message_count++].topic = source->topic;
-            }
-        }
-    }
-    return RK_OK;
-}
-
-static void add_position(struct rk_reply *out, struct rk_position_item item)
-{
-    uint32_t at = 0;
-    while (at < out->position_count && out->positions[at].group != item.group)
-        at++;
-    if (at == out->position_count) out->position_count++;
-    if (item.index >= out->positions[at].index) out->positions[at] = item;
-}
-
 static void finish(struct consume *consume)
 {
     struct rk_broker *broker = consume->topics->broker;
     uint32_t max = (uint32_t)consume->request.max;
     struct rk_reply reply = {.op = RK_OP_QUEUE_CONSUME,
-                             .is_bulk = RK_HAS(&consume->request, MAX),
-                             .position_history = consume->history};
-    if (merge(&reply, consume) != RK_OK) {
+                             .is_bulk = RK_HAS(&consume->request, MAX)};
+    if (rk_multi_topic_merge(&reply, consume) != RK_OK) {
         rk_broker_error(&reply, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
         reply.outcome = RK_OUTCOME_UNKNOWN;
     }
     /* Two attempts that ran at the same time can have taken more between them. The surplus
      * stays in flight, because the other attempt may have delivered it. */
     if (reply.message_count > max) reply.message_count = max;
-    for (uint32_t i = 0; reply.status == RK_OK && i < consume->source_count; i++)
-        if (consume->sources[i].position.index != 0)
-            add_position(&reply, consume->sources[i].position);
-    if (reply.position_count == 0) reply.position_history = 0;
     if (is_round_robin(consume) && consume->taken > 1) cursor_pass_batch(consume);
     rk_broker_respond(broker, consume->number, &reply);
     consume_free(consume);
@@ -408,7 +322,7 @@ static void probe(struct consume *consume)
     struct rk_broker *broker = consume->topics->broker;
     struct source *lists[RK_CONSUME_TOPICS_MAX + RK_HOST_GROUPS_MAX] = {NULL};
     bool is_by_group =
-        !rk_broker_has_store(broker) && rk_broker_version(broker) >= GROUP_PROBE_VERSION;
+        !rk_broker_has_store(broker) && rk_broker_version(broker) >= RK_LIFECYCLE_VERSION;
     for (uint32_t i = 0; i < consume->source_count; i++) {
         struct source *source = &consume->sources[i];
         uint32_t at = is_by_group ? rk_broker_group_of_topic(broker, source->topic) : i;
@@ -577,7 +491,7 @@ static void dropped(void *state, uint64_t number, bool is_cancelled)
         /* A retry receives the same messages, or has received them already. */
         for (uint32_t i = 0; i < consume->source_count; i++)
             rk_broker_abandon(topics->broker, consume->sources[i].request_id);
-    } else if (merge(&taken, consume) == RK_OK) {
+    } else if (rk_multi_topic_merge(&taken, consume) == RK_OK) {
         /* Without memory, the messages return when their visibility timeout expires. */
         rk_broker_return(topics->broker, taken.messages, taken.message_count);
     }
