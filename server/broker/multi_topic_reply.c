@@ -1,6 +1,8 @@
 /* Builds one response from those of the single topics. */
 #include "broker/multi_topic.h"
 
+#include "api/table.h"
+
 static void add_position(struct rk_reply *out, struct rk_position_item item)
 {
     uint32_t at = 0;

@@ -166,14 +166,17 @@ void screen_write(const void *data, size_t size)
     rk_buf_fini(&shown);
 }
 
+char *screen_one_line(const char *text)
+{
+    bool is_escaped = isatty(STDOUT_FILENO) || strpbrk(text, "\r\n") != NULL;
+    return is_escaped ? screen_visible(text) : strdup(text);
+}
+
 void screen_write_name(const char *name)
 {
-    while (*name != '\0') {
-        size_t size = strcspn(name, "\r\n");
-        screen_write(name, size);
-        name += size;
-        if (*name != '\0') printf("\\u%04x", (unsigned)*name++);
-    }
+    char *shown = screen_one_line(name);
+    fputs(shown != NULL ? shown : "?", stdout);
+    free(shown);
 }
 
 static void blanks(struct screen *screen, int count)

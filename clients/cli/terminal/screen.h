@@ -14,7 +14,9 @@ char *screen_visible(const char *text);
 /* Writes user data to standard output. For a terminal, control characters other than tabs
  * and line ends are escaped, as are invalid bytes. */
 void screen_write(const void *data, size_t size);
-/* Like screen_write, but a line break is always escaped. */
+/* Like screen_visible, but a pipe gets text without line breaks unchanged. */
+char *screen_one_line(const char *text);
+/* Writes that to standard output. */
 void screen_write_name(const char *name);
 /* Appends the data as screen_write shows it on a terminal. */
 void screen_escape(struct rk_buf *out, struct rk_slice data);

@@ -22,7 +22,7 @@ int table_width(void)
 
 void table_add(json_t *row, const char *text)
 {
-    char *shown = isatty(STDOUT_FILENO) ? screen_visible(text) : strdup(text);
+    char *shown = screen_one_line(text);
     (void)json_array_append_new(row, json_string_nocheck(shown != NULL ? shown : "?"));
     free(shown);
 }

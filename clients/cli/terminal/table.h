@@ -21,7 +21,7 @@ struct table_column {
 
 /* The terminal's width, or TABLE_WIDTH if standard output is not a terminal. */
 int table_width(void);
-/* Appends a cell to a row, which is a JSON array. Escapes it for a terminal. */
+/* Appends a cell to a row, which is a JSON array. See screen_one_line. */
 void table_add(json_t *row, const char *text);
 /* rows: an array of rows. A row that is too long continues on the next line of a terminal.
  * In a pipe it stays on one line, except for a TABLE_LIST column. */

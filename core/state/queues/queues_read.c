@@ -1,4 +1,5 @@
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "api/delivery_id.h"
 #include "state/figures.h"
 #include "state/outbox/outboxes.h"
