@@ -97,13 +97,16 @@ def test_redrive_takes_ids(real: rukun.Client, queue: rukun.Queue) -> None:
             queue.redrive(**wrong)
 
 
-def test_a_worker_drains_a_full_cluster_and_configures_later(node: FakeNode,
-                                                             client: rukun.Client) -> None:
+@pytest.mark.parametrize("problem", [
+    Problem("full", 507),
+    pytest.param(Problem("unknown_outcome", 504, outcome="unknown"), marks=pytest.mark.full)])
+def test_a_worker_drains_a_full_cluster_and_configures_later(node: FakeNode, client: rukun.Client,
+                                                             problem: Problem) -> None:
     backlog, configured = [delivery(1) | {"topic": "old"}], []
 
     def configure(fields: dict[str, Any]) -> dict[str, Any]:
         if fields["topic"] == "new" and not node.asked("queue.ack"):
-            raise Problem("full", 507)
+            raise problem
         configured.append(fields["topic"])
         return {"ok": True}
 

@@ -56,14 +56,12 @@ class Runner:
 
     limits: of each topic's handler.
     grace: the seconds for which running handlers can continue after a stop.
-    fatal: errors that end the run if no poll has succeeded yet. Others are retried.
-    on_tick: called several times per second, in the thread of `run`."""
+    fatal: errors that end the run if no poll has succeeded yet. Others are retried."""
 
     def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
                  visibility: float | None, stop: threading.Event | None,
                  limits: Mapping[str, Limits], *, grace: float = math.inf,
-                 fatal: tuple[type[errors.Error], ...] = (),
-                 on_tick: Callable[[], None] = lambda: None):
+                 fatal: tuple[type[errors.Error], ...] = ()):
         check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("handle: an async function requires a rukun.aio queue")
@@ -73,7 +71,6 @@ class Runner:
         self._stop = stop or threading.Event()
         self._grace = grace
         self._fatal = fatal
-        self._on_tick = on_tick
         self._settler = settler_of(source)
         self._failure: Exception | None = None
         self._is_terminated = False
@@ -95,7 +92,6 @@ class Runner:
                 while poller.is_alive() and not self._is_terminated and \
                         not self._stop.wait(self._scheduler.tick_seconds):
                     self._tick()
-                    self._on_tick()
             finally:
                 self._finish(poller)
         if self._failure is not None:

@@ -22,7 +22,6 @@ import os
 import socket
 import sys
 import threading
-import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
@@ -32,8 +31,8 @@ from ..handling.limits import Limits
 from ..limiter import Limiter
 from ..queue import Job
 from ..queues import Order
-from ..retries import call_with_fallback
 from ..values import Duration
+from .declarations import FATAL, Declaration, Declarations
 from .loop import Loop
 
 __all__ = ["Worker"]
@@ -42,9 +41,6 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 log = logging.getLogger("rukun")
 
-#: At startup, these mean that the worker is misconfigured. It retries all other errors.
-_FATAL = (errors.Invalid, errors.OutOfBounds, errors.TooLarge, errors.Unauthorized,
-          errors.Forbidden, errors.NotFound, errors.Unsupported, errors.LimitReached, errors.Closed)
 _BACKOFF_MAX_MS = 300_000
 _REQUEUE_SECONDS = 2.0
 
@@ -84,10 +80,6 @@ class Worker:
         self.shutdown_timeout = shutdown_timeout
         self._handlers: dict[str, _Handler] = {}
         self._has_unfinished_jobs = False
-        self._declared_switches = 0
-        self._declare_after = 0.0
-        #: The topics whose declaration a full cluster has rejected, with their default settings.
-        self._undeclared: dict[str, dict[str, Any]] = {}
 
     def handler(self, topic: str, *, retries: int | None = None, backoff: Duration | None = None,
                 backoff_max: Duration | None = None, dead_topic: str | None = None,
@@ -161,17 +153,19 @@ class Worker:
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
                                 values.seconds(self.visibility, "visibility"), event,
                                 {name: self._handlers[name].limits for name in names}, grace=grace,
-                                fatal=_FATAL,
-                                on_tick=functools.partial(self._declare_again, names, defaults))
+                                fatal=FATAL)
+        declarations = Declarations(self.client, {
+            name: Declaration(defaults | self._handlers[name].settings,
+                              self._handlers[name].schedule) for name in names})
         terminated: list[bool] = []
         self._loop, self._has_unfinished_jobs = Loop(), False
-        self._undeclared.clear()
         try:
             with termination.on_sigterm(functools.partial(terminated.append, True)):
-                if self._prepare(names, defaults, lambda pause: event.wait(pause) or terminated):
+                if declarations.prepare(lambda pause: event.wait(pause) or terminated):
                     log.info("rukun: worker %s serves %s with concurrency %d", consumer,
                              ", ".join(names), self.concurrency)
-                    threads.run()
+                    with declarations.maintained():
+                        threads.run()
         finally:
             unfinished = [job for job in threads.unfinished() if not job.is_settled]
             self._has_unfinished_jobs = bool(unfinished)
@@ -179,62 +173,7 @@ class Worker:
             self._loop.close()
         return not unfinished
 
-    def _prepare(self, topics: list[str], defaults: dict[str, Any],
-                 is_stopped_after: Callable[[float], object]) -> bool:
-        """Applies the settings and schedules. Returns False if the worker was stopped first."""
-        pause = 0.0
-        while not is_stopped_after(pause):
-            try:
-                self._declare_all(topics, defaults)
-                return True
-            except _FATAL:
-                raise
-            except errors.Error as error:
-                log.warning("rukun: the worker cannot start yet: %s", error)
-                pause = 1.0
-        return False
-
-    def _declare_all(self, topics: list[str], defaults: dict[str, Any]) -> None:
-        switches = self.client.connection.switches
-        for topic in topics:
-            self._declare(topic, defaults)
-        self._declared_switches = switches
-
-    def _declare_again(self, topics: list[str], defaults: dict[str, Any]) -> None:
-        """A restored cluster lacks the settings and schedules that are newer than its backup."""
-        if self.client.connection.switches == self._declared_switches:
-            topics = list(self._undeclared)
-        if not topics or time.monotonic() < self._declare_after:
-            return
-        try:
-            call_with_fallback(True, lambda: self._declare_all(topics, defaults))
-        except errors.Error as error:
-            log.warning("rukun: the worker cannot declare its settings yet: %s", error)
-        self._declare_after = time.monotonic() + 1
-
-    def _declare(self, topic: str, defaults: dict[str, Any]) -> None:
-        handler = self._handlers[topic]
-        settings = defaults | handler.settings
-        try:
-            if settings:
-                self.client.queue(topic).configure(**settings)
-            if handler.schedule is not None:
-                self.client.call("schedule.set", name=topic, **handler.schedule)
-        except _FATAL as error:
-            error.args = (f"cannot set up the handler of {topic!r}: {error}",)
-            raise
-        except errors.Full as error:  # only running workers can free the space
-            if topic not in self._undeclared:
-                log.warning("rukun: %s: cannot apply the handler's settings until the cluster has "
-                            "space: %s", topic, error)
-            self._undeclared[topic] = defaults
-        else:
-            self._undeclared.pop(topic, None)
-
     def _handle(self, stop: threading.Event, job: Job) -> Any:
-        if (defaults := self._undeclared.get(job.topic)) is not None:
-            with contextlib.suppress(errors.Error):  # the settings decide about this job's retries
-                call_with_fallback(True, functools.partial(self._declare, job.topic, defaults))
         try:
             result = self._call(self._handlers[job.topic], job)
         except KeyboardInterrupt:
