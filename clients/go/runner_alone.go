@@ -3,6 +3,7 @@ package rukun
 import (
 	"context"
 	"log"
+	"math"
 	"sync"
 	"time"
 )
@@ -52,7 +53,7 @@ func (r *runner) isolate(ctx, detached context.Context, suspect *Job, batch []*J
 	mayHold := !suspect.lastAttempt || hasDrained || r.slotsInUse() == 0
 	if mayHold {
 		log.Printf("rukun: %s: job %s may have crashed earlier workers; pausing other work for up "+
-			"to %.0f s to run it alone", suspect.Topic, suspect.MessageID, budget.Seconds())
+			"to %.0f s to run it alone", suspect.Topic, suspect.MessageID, math.Ceil(budget.Seconds()))
 	}
 	var returning sync.WaitGroup
 	for _, job := range batch {

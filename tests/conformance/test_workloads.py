@@ -23,7 +23,8 @@ def test_a_workload(sdk: Sdk, seed: int) -> None:
         workloads.append(Workload(sdk, "stalling", Plan.stalling(seed)))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         runs = [pool.submit(workload.run) for workload in workloads]
-    if failures := [f"{type(error).__name__}: {error}" for run in runs if (error := run.exception())]:
+    failures = [f"{type(error).__name__}: {error}" for run in runs if (error := run.exception())]
+    if failures:
         pytest.fail("\n\n".join([
             *failures, f"repeat: RUKUN_TEST_WORKLOADS={seed} RUKUN_TEST_DRIVERS={sdk.driver.name} "
             "python3 -m pytest tests/conformance/test_workloads.py"]), pytrace=False)

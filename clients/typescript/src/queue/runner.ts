@@ -273,7 +273,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     const mayHold = !suspect.isLastAttempt || hasDrained || this.slotsInUse === 0;
     if (mayHold) {
       console.warn(`rukun: ${suspect.topic}: job ${suspect.messageId} may have crashed earlier ` +
-        `workers; pausing other work for up to ${Math.round(budgetMs / 1000)} s to run it alone`);
+        `workers; pausing other work for up to ${Math.ceil(budgetMs / 1000)} s to run it alone`);
     }
     await Promise.all(batch.filter((job) => job !== suspect || !mayHold)
       .map((job) => job.giveBack(this.stopping.signal)));

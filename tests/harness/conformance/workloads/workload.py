@@ -107,7 +107,7 @@ class Workload:
         while (event := self._worker.poll_event(0.05)) is not None:
             if "waited" in event:
                 assert event["state"] == "done", f"a wait for a healthy job ended with {event}"
-                self._live.pop(event["waited"]).task.successes += 1
+                del self._live[event["waited"]]
             else:
                 self._begin_handler(event)
         for id in list(self._live):
@@ -139,6 +139,7 @@ class Workload:
             handler.companion = self._publish("quick")
         elif task.kind == "waiting":
             handler.ends_at = math.inf
+            task.successes += 1  # A kill can come between its ack and the reading of its event.
             self._worker.control("resume", job=job["id"], wait_for={
                 "topic": self._topic, "message_id": self._publish("quick").id})
         elif task.kind == "cancelled":
@@ -173,7 +174,8 @@ class Workload:
         latest = {line["message_id"]: line["id"] for it in self._proxy.exchanges("queue.consume")
                   for line in (it.response or {}).get("messages", ())}
         if latest:
-            self._sdk.admin("queue.extend", ids=list(latest.values()), visibility_ms=100)
+            self._sdk.admin("queue.extend", ids=list(latest.values()), visibility_ms=100,
+                            if_in_flight=True)
 
     def _kill(self) -> None:
         self._note("the worker is killed")
@@ -216,4 +218,5 @@ class Workload:
             assert task.successes > 0, mismatch
             assert task.runs - task.snoozes - 1 <= status["failures"] <= task.excuses, mismatch
         elif status["state"] == "dead":
-            assert status["failures"] == self._plan.deliveries_max, mismatch
+            # After a late extension, one delivery can time out twice.
+            assert status["failures"] >= self._plan.deliveries_max, mismatch
