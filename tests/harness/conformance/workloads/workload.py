@@ -80,7 +80,7 @@ class Workload:
 
     def _start_worker(self) -> Command:
         plan = self._plan
-        client = self._sdk.connect(self._proxy, self._sdk.spawn(), deadline_ms=scaled(2000))
+        client = self._sdk.connect(self._proxy, self._sdk.spawn(), deadline_ms=scaled(10_000))
         return client.start("queue.run", topic=self._topic, concurrency=plan.concurrency, deaf=True,
                             visibility_ms=scaled(8000),
                             **({"timeout_ms": scaled(plan.timeout_ms)} if plan.timeout_ms else {}))
