@@ -43,8 +43,8 @@ function letters()
         return has_lifecycle and DEAD_JOB_MS or is_late and LATE_ACK_MS or 0
     end
 
-    -- Returns the record with what a late ack, a delete or a return needs, or false. The table `home`
-    -- leads a returning dead letter to the record, if another topic keeps that.
+    -- Returns the record with what a late ack, a delete or a return needs, or false. The table
+    -- `home` leads a returning dead letter to the record, if another topic keeps that.
     local function job_buried(topic, m, body)
         local home, is_late = job_home(topic, m), m.settled ~= 's'
         local job = job_of(topic, m) or
@@ -78,7 +78,8 @@ function letters()
         copy.is_dead = true
         local job = note and job_buried(topic, m, body)
         if job then copy.scope, copy.unique = ACKED, '\0' .. m.id end
-        job_end(topic, m, note and 'dead' or 'removed', at, job, job and retention_ms(not job.nacked))
+        job_end(topic, m, note and 'dead' or 'removed', at, job,
+            job and retention_ms(not job.nacked))
         outboxes().append(topic, copy, {topic.dead_topic}, at)
         outboxes().flush(topic)
         discard(topic, m)
@@ -153,7 +154,8 @@ function letters()
     local function retract(late, how)
         send_after(late, {})
         job_forget(late.home, late.job.line)
-        job_end(late.topic, message_absent(late.home, late.id), how, now, late.job, retention_ms(true))
+        job_end(late.topic, message_absent(late.home, late.id), how, now, late.job,
+            retention_ms(true))
     end
 
     -- Has the dead letter redriven.

@@ -25,7 +25,8 @@ end
 -- For a delivery whose message is gone, because its timeout may have sent it to a dead_topic.
 local function recall(topic, home, id, attempt)
     local late = (topic.watched or 0) ~= 0 and letters().find_late(home, id)
-    if late and late.topic == topic and late.is_dead and late.is_open and late.attempt == attempt then
+    if late and late.topic == topic and late.is_dead and late.is_open and
+        late.attempt == attempt then
         begin()
         letters().recall(late)
     end
