@@ -13,10 +13,10 @@
 enum {
     RETRY_MS = 100, /* after a failed read */
     JOB_POLL_MS = 1000,
-    WATCH_POLL_MS =
-        10000,            /* a worker also learns of the end when it extends the delivery */
-    POLL_MS_PER_WAIT = 2, /* limits the polls of all waits on a node */
-    POLL_MAX_MS = 60000,  /* Redis reports endings for longer than this after a read */
+    WATCH_POLL_MS = 10000, /* a worker also learns of the end from an extension */
+    POLL_MS_PER_WAIT = 2,  /* limits the polls of all waits on a node */
+    POLL_MAX_MS = 60000,   /* Redis reports endings for longer than this after a read */
+    POLLS_MAX = 16,        /* in flight, so that they do not pile up in a slow engine */
     READS_PER_TICK = 256,
     DEADLINE_DIVISOR = 8, /* this part of the deadline is left for the last read */
 };
@@ -25,6 +25,7 @@ struct waits {
     struct rk_held_set set; /* first */
     struct rk_map jobs;     /* struct job */
     struct rk_heap due;     /* struct wait, unless its read is in flight */
+    size_t polls;           /* in flight */
 };
 
 /* Exists while it has waits. */
@@ -43,6 +44,7 @@ struct wait {
     uint64_t end_ms;
     uint64_t due_ms; /* of the next read; 0: the job has ended since the last one began */
     bool is_watch;
+    bool is_polling;
 };
 
 static struct waits *waits_of(const struct wait *wait)
@@ -86,9 +88,16 @@ static bool join(struct wait *wait, const struct rk_delivery_id *id)
     return true;
 }
 
+static void end_poll(struct wait *wait)
+{
+    if (wait->is_polling) waits_of(wait)->polls--;
+    wait->is_polling = false;
+}
+
 static void leave(struct wait *wait)
 {
     struct waits *waits = waits_of(wait);
+    end_poll(wait);
     rk_heap_remove(&waits->due, &wait->timer);
     rk_list_remove(&wait->link);
     if (!rk_list_is_empty(&wait->job->waits)) return;
@@ -145,6 +154,7 @@ static void on_read(void *context, const struct rk_reply *reply)
     struct wait *wait = context;
     struct waits *waits = waits_of(wait);
     uint64_t now = rk_broker_now(waits->set.broker);
+    end_poll(wait);
     if (is_final(wait, reply) || now >= wait->end_ms) {
         respond(wait, reply);
         return;
@@ -218,15 +228,30 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     return true;
 }
 
+static void serve_due(struct waits *waits, struct wait *wait, uint64_t now)
+{
+    bool is_poll = wait->due_ms != 0 && now < wait->end_ms;
+    if (is_poll && waits->polls == POLLS_MAX) {
+        uint64_t later_ms =
+            now + RETRY_MS + waits->due.count * POLL_MS_PER_WAIT / POLLS_MAX;
+        wait->due_ms = later_ms < wait->end_ms ? later_ms : wait->end_ms;
+        rk_heap_update(&waits->due, &wait->timer);
+        return;
+    }
+    wait->is_polling = is_poll;
+    if (is_poll) waits->polls++;
+    rk_heap_remove(&waits->due, &wait->timer);
+    read_job(wait);
+}
+
 static uint64_t tick(void *state)
 {
     struct waits *waits = state;
     for (int i = 0; waits->due.count != 0; i++) {
         struct wait *wait = RK_CONTAINER(rk_heap_top(&waits->due), struct wait, timer);
-        if (i == READS_PER_TICK || wait->due_ms > rk_broker_now(waits->set.broker))
-            return wait->due_ms;
-        rk_heap_remove(&waits->due, &wait->timer);
-        read_job(wait);
+        uint64_t now = rk_broker_now(waits->set.broker);
+        if (i == READS_PER_TICK || wait->due_ms > now) return wait->due_ms;
+        serve_due(waits, wait, now);
     }
     return UINT64_MAX;
 }

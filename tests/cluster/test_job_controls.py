@@ -8,6 +8,7 @@ import msgpack
 import pytest
 
 from harness.rukun_cluster import RpcError, wait_until
+from harness.stores import ENGINE
 from test_api_calls import unique
 
 HOUR_MS = 3_600_000
@@ -137,20 +138,26 @@ def test_a_watch_outlasts_a_dead_letter_that_can_be_acked(rpc):
 
 def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
     """The delay is counted in writes. With this many waiters, each polls every 20 seconds."""
-    _, ids = new_topic(rpc, *range(10_000))
-    topic, [message] = new_topic(rpc, "job", keep_ms=HOUR_MS)
+    busy, ids = new_topic(rpc, *range(10_000))
+    topic = unique("results")
+    rpc.call("queue.configure", topic=topic, keep_ms=HOUR_MS)
+    # On Redis Cluster, the event may have to pass through a shard that the writes do not use.
+    writes_max = 3000 if ENGINE == "redis-cluster" else 30
     with contextlib.ExitStack() as stack:
         for at in range(0, len(ids), 500):
             other = stack.enter_context(cluster["n1"].connect())
             for waited in ids[at:at + 500]:
                 other.send("queue.job", id=waited, wait_ms=600_000)
-            other.call("queue.job", id=message)
-        waiting = rpc.send("queue.job", id=message, wait_ms=600_000)
-        rpc.call("queue.ack", id=take(rpc, topic)["id"], value=42)
-        for _ in range(1000):  # on Redis Cluster, the event may come through another shard
-            if waiting not in rpc.replies:
-                rpc.call("queue.publish", topic=topic, data="later")
-        assert waiting in rpc.replies and rpc.wait(waiting)["result"] == 42
+            other.call("queue.job", id=ids[0])
+        for result in range(10):  # one result could coincide with a poll
+            message = rpc.call("queue.publish", topic=topic, data="job")["id"]
+            waiting = rpc.send("queue.job", id=message, wait_ms=600_000)
+            rpc.call("queue.job", id=message, wait_ms=200)
+            rpc.call("queue.ack", id=take(rpc, topic)["id"], value=result)
+            for _ in range(writes_max):
+                if waiting not in rpc.replies:
+                    rpc.call("queue.publish", topic=busy, data="later")
+            assert waiting in rpc.replies and rpc.wait(waiting)["result"] == result
 
 
 def test_a_publish_reports_duplicates_on_request(cluster, rpc):
