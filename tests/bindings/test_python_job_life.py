@@ -1,6 +1,7 @@
 """The parts of the worker contract, and the options, that only Python has."""
 
 import asyncio
+import contextlib
 import threading
 import uuid
 from collections.abc import Callable, Iterator
@@ -11,6 +12,7 @@ import rukun
 import rukun.aio
 from fake_node import SILENCE, FakeNode, Problem, delivery
 from harness.rukun_cluster import Cluster, wait_until
+from rukun.handling import waits
 from rukun.worker import Worker
 from test_python_worker import running
 
@@ -74,6 +76,39 @@ def test_a_timeout_ends_waits_but_no_other_calls(
     queue.publish(1)
     with real.lock(name), running(app):
         wait_until(lambda: real.cache().get(name))
+
+
+@pytest.mark.parametrize("is_free", [True, False])
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+def test_the_cleanup_after_a_timeout_can_take_only_a_free_lock(
+        real: rukun.Client, queue: rukun.Queue, monkeypatch: pytest.MonkeyPatch, kind: str,
+        is_free: bool) -> None:
+    monkeypatch.setattr("rukun.handling.waits.CLEANUP_SECONDS", 60 if is_free else 0.05)
+    stop: Any = threading.Event() if kind == "threads" else asyncio.Event()
+    twin, taken = rukun.aio.Client(real), []
+
+    def handle(job: rukun.Job) -> None:
+        wait_until(waits.timeout_reason)
+        with contextlib.suppress(rukun.JobTimeout), real.lock(job.topic):
+            taken.append(job)
+        stop.set()
+
+    async def handle_async(job: rukun.aio.Job) -> None:
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        with contextlib.suppress(rukun.JobTimeout):
+            async with twin.lock(job.topic):
+                taken.append(job)
+        stop.set()
+
+    queue.configure(deliveries_max=1)
+    queue.publish(1)
+    with contextlib.nullcontext() if is_free else real.lock(queue.topic, owner="other"):
+        if kind == "threads":
+            queue.run(handle, timeout=0.05, stop=stop)
+        else:
+            asyncio.run(twin.queue(queue.topic).run(handle_async, timeout=0.05, stop=stop))
+    assert bool(taken) == is_free
 
 
 def test_keep_ms_and_jitter_become_topic_settings(real: rukun.Client, queue: rukun.Queue) -> None:

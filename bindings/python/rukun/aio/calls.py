@@ -209,14 +209,21 @@ class Calls:
                    undo: Callable[[Any], Any] | None = None,
                    observe: Callable[[Any], None] | None = None) -> Any:
         """The same for a call that may wait long, of which the client may have a limit."""
-        handler_waits.check()
         own = self._local.get()
         if self._waits_max is not None and own.waits >= self._waits_max:
             raise errors.make(_rukun.EBUSY, f"{own.waits} calls are already waiting; raise "
                                             "the client's waits option or retry later")
         own.waits += 1
         try:
-            return await self.run(start, *arguments, undo=undo, observe=observe)
+            call = self.run(start, *arguments, undo=undo, observe=observe)
+            if (reason := handler_waits.timeout_reason()) is None:
+                return await call
+            try:
+                return await asyncio.wait_for(call, handler_waits.CLEANUP_SECONDS)
+            except asyncio.TimeoutError:
+                error = errors.JobTimeout(reason)
+                error.outcome = "unknown"
+                raise error from None
         finally:
             own.waits -= 1
 

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from .. import _rukun, errors
+
+#: The limit of a wait that begins after the timeout. The handler's cleanup can take a free lock.
+CLEANUP_SECONDS = 2.0
 
 _current: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("rukun.waits", default=None)
 #: The ID that each `Queue.wait` of this process waits for.
@@ -36,10 +40,16 @@ class Scope:
             cancel()
 
 
+def timeout_reason() -> str | None:
+    """None, except in an abandoned handler."""
+    scope = _current.get()
+    return scope.reason if scope is not None and scope.is_open else None
+
+
 def check(outcome: str = "not_done") -> None:
     """Raises JobTimeout in an abandoned handler."""
-    if (scope := _current.get()) is not None and scope.is_open and scope.reason is not None:
-        error = errors.JobTimeout(scope.reason)
+    if (reason := timeout_reason()) is not None:
+        error = errors.JobTimeout(reason)
         error.outcome = outcome
         raise error
 
@@ -50,9 +60,11 @@ def call(wait_ms: int | None, function: Callable[..., Any], *arguments: Any) -> 
         return function(*arguments)
     cancel = _rukun.cancel()
     scope.cancels.add(interrupt := cancel.set)
+    timer = None if scope.reason is None else threading.Timer(CLEANUP_SECONDS, interrupt)
     _rukun.cancel_use(cancel)
     try:
-        check()
+        if timer is not None:
+            timer.start()
         return function(*arguments)
     except errors.Cancelled as error:
         check(error.outcome)
@@ -60,6 +72,8 @@ def call(wait_ms: int | None, function: Callable[..., Any], *arguments: Any) -> 
     finally:
         _rukun.cancel_use(None)
         scope.cancels.discard(interrupt)
+        if timer is not None:
+            timer.cancel()
 
 
 @contextlib.contextmanager
