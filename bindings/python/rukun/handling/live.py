@@ -18,7 +18,8 @@ class Handler:
     job: BaseJob
     started_at: float
     abandoned_at: float = math.inf
-    has_postponed_a_job: bool = False
+    #: When the worker last warned that this handler postpones a job.
+    warned_at: float = -math.inf
 
     @property
     def is_abandoned(self) -> bool:

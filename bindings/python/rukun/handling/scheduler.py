@@ -27,6 +27,7 @@ _HOLD_BACK_SECONDS = 1.0
 _GATE_SECONDS = 2.0
 #: A handler that outlives its timeout by this much uses up the attempts of its job.
 _HUNG_SECONDS = 60.0
+_WARNING_SECONDS = 60.0
 _TICK_SECONDS, _SHORT_TICK_SECONDS = 0.2, 0.05
 _HUNG = "the handler of an earlier attempt exceeded its timeout and is still running"
 
@@ -247,8 +248,8 @@ class Scheduler:
                 return False
             if can_postpone and (handler.is_abandoned or reason == crashes.BESIDE_SUSPECT
                                  or now >= patient_until):
-                if not handler.has_postponed_a_job:
-                    handler.has_postponed_a_job = True
+                if now - handler.warned_at >= _WARNING_SECONDS:
+                    handler.warned_at = now
                     crashes.log_postponement(job, reason)
                 delay = crashes.postponement(now - handler.started_at)
                 if (yield from _postpone(job, delay, "another handler")):
