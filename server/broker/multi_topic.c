@@ -85,6 +85,57 @@ static void cursor_pass_batch(struct consume *consume)
     cursor_pass(consume, last);
 }
 
+static struct rk_slice client_for(const struct source *source,
+                                  char out[static RK_BROKER_CLIENT_SIZE])
+{
+    return rk_broker_derive_client(out, source->consume->request.client,
+                                   rk_hash(source->topic));
+}
+
+static void take_init(struct rk_request *out, char client[static RK_BROKER_CLIENT_SIZE],
+                      const struct source *source)
+{
+    const struct rk_request *original = &source->consume->request;
+    rk_request_init(out, RK_OP_QUEUE_CONSUME);
+    out->is_bulk = true;
+    out->max = source->asked;
+    RK_SET(out, MAX);
+    out->visibility_ms = original->visibility_ms;
+    if (RK_HAS(original, VISIBILITY_MS)) RK_SET(out, VISIBILITY_MS);
+    out->group_batch = original->group_batch;
+    out->details = original->details;
+    out->report_failures = original->report_failures;
+    out->consumer = original->consumer.size != 0 ? original->consumer : original->client;
+    if (out->consumer.size != 0) RK_SET(out, CONSUMER);
+    if (has_request_id(source->consume)) {
+        out->client = client_for(source, client);
+        out->seq = original->seq;
+        out->first_unanswered = original->first_unanswered;
+        out->is_kept = original->is_kept;
+        out->caller = original->caller;
+    }
+}
+
+static void on_collected(void *broker, const struct rk_reply *reply)
+{
+    if (reply->status == RK_OK)
+        rk_broker_return(broker, reply->messages, reply->message_count);
+}
+
+/* The client gets a success and will not retry, so the node repeats this topic's consume
+ * and requeues what it took. Without memory, the visibility timeout does that. */
+static void collect(const struct source *source)
+{
+    struct rk_broker *broker = source->consume->topics->broker;
+    struct rk_request request;
+    char client[RK_BROKER_CLIENT_SIZE];
+    take_init(&request, client, source);
+    request.topic = source->topic;
+    RK_SET(&request, TOPIC);
+    request.deadline_ms = RK_DEADLINE_MAX_MS;
+    (void)!rk_broker_send(broker, &request, on_collected, broker);
+}
+
 static void finish(struct consume *consume)
 {
     struct rk_broker *broker = consume->topics->broker;
@@ -98,6 +149,8 @@ static void finish(struct consume *consume)
     /* Two attempts that ran at the same time can have taken more between them. The surplus
      * stays in flight, because the other attempt may have delivered it. */
     if (reply.message_count > max) reply.message_count = max;
+    for (uint32_t i = 0; reply.status == RK_OK && i < consume->source_count; i++)
+        if (consume->sources[i].is_unknown) collect(&consume->sources[i]);
     if (is_round_robin(consume) && consume->taken > 1) cursor_pass_batch(consume);
     rk_broker_respond(broker, consume->number, &reply);
     consume_free(consume);
@@ -114,13 +167,6 @@ static void fail(struct consume *consume, const struct rk_reply *error)
     reply.op = RK_OP_QUEUE_CONSUME;
     rk_broker_respond(consume->topics->broker, consume->number, &reply);
     consume_free(consume);
-}
-
-static struct rk_slice client_for(const struct source *source,
-                                  char out[static RK_BROKER_CLIENT_SIZE])
-{
-    return rk_broker_derive_client(out, source->consume->request.client,
-                                   rk_hash(source->topic));
 }
 
 /* False: the consume has failed and is freed. */
@@ -188,6 +234,10 @@ static void on_taken(void *context, const struct rk_reply *reply)
         return;
     }
     if (reply->status != RK_OK) {
+        source->is_unknown =
+            reply->outcome == RK_OUTCOME_UNKNOWN && has_request_id(consume);
+        /* An incomplete replay fails as a whole, so that the client repeats it. */
+        if (source->is_unknown && source->is_replay) consume->taken = 0;
         fail_later(consume, reply);
         return;
     }
@@ -216,29 +266,11 @@ static void on_taken(void *context, const struct rk_reply *reply)
 static bool take(struct source *source, uint64_t max)
 {
     struct consume *consume = source->consume;
-    const struct rk_request *original = &consume->request;
     struct rk_request request;
     char client[RK_BROKER_CLIENT_SIZE];
-    rk_request_init(&request, RK_OP_QUEUE_CONSUME);
-    request.is_bulk = true;
-    request.max = max;
-    RK_SET(&request, MAX);
-    request.visibility_ms = original->visibility_ms;
-    if (RK_HAS(original, VISIBILITY_MS)) RK_SET(&request, VISIBILITY_MS);
-    request.group_batch = original->group_batch;
-    request.details = original->details;
-    request.report_failures = original->report_failures;
-    request.consumer = original->consumer.size != 0 ? original->consumer : original->client;
-    if (request.consumer.size != 0) RK_SET(&request, CONSUMER);
-    if (has_request_id(consume)) {
-        request.client = client_for(source, client);
-        request.seq = original->seq;
-        request.first_unanswered = original->first_unanswered;
-        request.is_kept = original->is_kept;
-        request.caller = original->caller;
-    }
     source->ready = 0;
     source->asked = max;
+    take_init(&request, client, source);
     consume->takes_open++;
     consume->asked += max;
     consume->asked_bytes += expected_bytes(source);

@@ -15,6 +15,7 @@ struct source {
     uint64_t asked;             /* of the consume in flight */
     struct source *next_probed; /* by the same request */
     bool is_replay;             /* it has the response to an earlier attempt */
+    bool is_unknown;            /* the outcome of its consume */
     bool is_blocked;            /* by a lost message */
     uint32_t taken;
     struct rk_kept_reply reply;

@@ -66,8 +66,9 @@ struct rk_call {
      */
     uint64_t min_index;
     uint64_t want_index; /* reads: of the caller's position; 0: none */
-    uint64_t log_index; /* writes: the end of the log at a rejection or probe; 0: not yet */
-    uint64_t fence;     /* that a write to a topic or cache shows; 0: none */
+    uint64_t
+        log_index;  /* writes: the end of the log when it was to be rejected; 0: not yet */
+    uint64_t fence; /* that a write to a topic or cache shows; 0: none */
     uint64_t lock_round; /* of group 0 that it needs, see holders.c; 0: none */
     uint64_t
         memory_ms; /* boot time until which it waits for evictions; 0: it never waited */

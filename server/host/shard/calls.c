@@ -150,6 +150,7 @@ void rk_group_on_reply(void *context, struct rk_slice client, uint64_t seq,
             }
         } else if (!leaves_id_free(call, reply)) {
             struct rk_reply copy = *reply;
+            if (call->in_log) rk_call_consumed(call); /* its entry is no orphan */
             rk_call_answer(call, &copy);
         }
         call = next;

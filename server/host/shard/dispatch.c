@@ -183,7 +183,6 @@ static void send_back(struct rk_call *call)
     rk_call_consumed(call);
     rk_call_unpark(call);
     call->is_probe = false;
-    call->log_index = 0;
     if (call->origin == NULL) {
         rk_call_route(call);
         return;

@@ -126,11 +126,9 @@ void rk_call_consume(struct rk_call *call, const struct rk_request *request)
     } else if (call->is_probe || needs_log(call, request->topic)) {
         into_log(call, topic);
     } else {
-        /* A read confirms that there is no message. It also covers an earlier attempt that
-         * is still in the log although its call has ended. */
+        /* A read confirms that there is no message and no earlier attempt. */
         topic_release(group, topic);
         call->is_probe = true;
-        call->log_index = may_have_response(call) ? rk_raft_last_index(group->raft) : 0;
         rk_call_read(call);
     }
 }
@@ -146,9 +144,6 @@ void rk_call_consume_probed(struct rk_call *call)
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
     } else if (needs_log(call, request.topic)) {
         rk_call_route(call); /* is_probe stays: next time it goes into the log */
-    } else if (rk_machine_index(group->machine) < call->log_index) {
-        call->min_index = call->log_index;
-        rk_call_read_resume(call);
     } else if (call->wait_ms > rk_loop_now(group->loop)) {
         call->was_asked = true;
         rk_call_route(call);

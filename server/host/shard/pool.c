@@ -267,6 +267,9 @@ static void map_leave(struct rk_call *call)
 void rk_call_free(struct rk_call *call)
 {
     struct rk_shard *shard = call->group->shard;
+    if (call->in_log)
+        call->group->orphan_index =
+            rk_raft_last_index(call->group->raft) + call->group->batch_calls;
     rk_call_consumed(call);
     rk_call_unpark(call);
     rk_crowd_leave(call);

@@ -185,6 +185,18 @@ void rk_group_reads_retry(struct rk_group *group)
     rk_list_splice_back(group->reads_ready.next, &group->reads_paged);
 }
 
+/* A retry finds an earlier attempt by its call or by its idempotency record. An entry whose
+ * call has ended has neither until it is applied. */
+static bool awaits_orphans(struct rk_call *call)
+{
+    const struct rk_group *group = call->group;
+    uint64_t index = rk_smaller(group->orphan_index, rk_raft_last_index(group->raft));
+    if (index <= rk_machine_index(group->machine) || index <= call->min_index) return false;
+    call->min_index = index;
+    rk_call_read_resume(call);
+    return true;
+}
+
 static void finish(struct rk_call *call)
 {
     struct rk_group *group = call->group;
@@ -198,9 +210,10 @@ static void finish(struct rk_call *call)
         rk_call_keepalive(call);
         return;
     }
+    bool is_probe = call->is_probe || call->op == RK_OP_TOPIC_WATCH;
+    if (is_probe && awaits_orphans(call)) return;
     /* Message counts may show half of a suspended entry. */
-    if ((call->is_probe || call->op == RK_OP_TOPIC_WATCH) &&
-        rk_machine_suspended(group->machine) != 0) {
+    if (is_probe && rk_machine_suspended(group->machine) != 0) {
         await_page(call);
         return;
     }

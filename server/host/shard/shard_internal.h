@@ -146,6 +146,7 @@ struct rk_group {
     uint64_t collecting;   /* raft's number of the last append in the batch being filled */
     uint64_t writing;      /* likewise of the batch at the disk */
     uint64_t term, leader; /* as of the last ready */
+    uint64_t orphan_index; /* up to here, the log may have a consume whose call has ended */
     uint64_t change_index; /* of the last membership command proposed in this term */
     bool is_serving;       /* leads, and its no-op is applied */
     bool is_lone;          /* led until the majority was gone */
