@@ -17,6 +17,8 @@ const (
 	postponeMin, postponeMax = time.Second, 10 * time.Second
 	// hungAfter is the time after its timeout from which a handler fails the retries of its job.
 	hungAfter = time.Minute
+	// logInterval is the time between two warnings about one blocking handler.
+	logInterval = time.Minute
 )
 
 // The reasons why a job cannot start beside a live handler.
@@ -33,7 +35,7 @@ type liveHandler struct {
 	job         *Job
 	startedAt   time.Time
 	abandonedAt time.Time // Zero until its timeout.
-	logOnce     sync.Once
+	loggedAt    time.Time
 }
 
 type nameInTopic struct{ topic, name string }
@@ -162,7 +164,9 @@ func (r *runner) enter(ctx, detached context.Context, job *Job) bool {
 		r.settle(detached, job, errHung)
 		return false
 	}
-	b.by.logOnce.Do(func() { log.Printf("rukun: %s: postponing job %s: %s", job.Topic, job.MessageID, b.why) })
+	if r.isWarningDue(b.by) {
+		log.Printf("rukun: %s: postponing job %s: %s", job.Topic, job.MessageID, b.why)
+	}
 	delay := minDuration(time.Since(b.by.startedAt)/4, postponeMax)
 	if delay < postponeMin {
 		delay = postponeMin
@@ -179,6 +183,16 @@ func (r *runner) enter(ctx, detached context.Context, job *Job) bool {
 	}
 	r.requeue(detached, []*Job{job})
 	return false
+}
+
+func (r *runner) isWarningDue(h *liveHandler) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(h.loggedAt) < logInterval {
+		return false
+	}
+	h.loggedAt = time.Now()
+	return true
 }
 
 // leave records that the job's handler has returned, or will not start.

@@ -141,6 +141,7 @@ def test_a_job_does_not_run_beside_itself(sdk: Sdk, can_return: bool) -> None:
     worker = run(sdk, topic, proxy, concurrency=2, timeout_ms=100)
     first = started(worker)
     sdk.wait(lambda: proxy.exchanges("queue.return"), "the retry is postponed")
+    wait_for_log(sdk, f"postponing job {first.message_id}: its previous handler")
     assert worker.poll_event(QUIET_SECONDS) is None
     finish(worker, first)
     second = started(worker)

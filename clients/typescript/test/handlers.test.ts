@@ -112,7 +112,7 @@ describe("handlers", () => {
     assert.deepEqual(errors.map(({ code }) => code), ["gone"]);
   });
 
-  it("ends the waits of a handler at its timeout, but not those that outlive it", async () => {
+  it("ends the waits of a handler at its timeout, but lets it clean up", async () => {
     const [{ client }, idle, returned] = [fixture, fixture.queue(), gate()];
     const limiter = client.limiter(idle.topic, { rate: 1, perMs: 600_000 });
     await limiter.take();
@@ -123,7 +123,8 @@ describe("handlers", () => {
         later = returned.opened.then(() => idle.take({ waitMs: 1 }));
         const waits = [limiter.acquire(), idle.take({ waitMs: Infinity }), idle.consume().next(),
           client.lock(idle.topic, { holder: {} })];
-        codes = await Promise.all(waits.map((wait) => wait.catch(({ code }) => code)));
+        const ends = await Promise.all(waits.map((wait) => wait.catch(({ code }) => code)));
+        codes = await client.withLock(`${idle.topic}/cleanup`, () => ends);
       }, { timeoutMs: 50 });
       await until(() => codes.length > 0);
     });

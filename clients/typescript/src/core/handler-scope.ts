@@ -2,6 +2,10 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions } from "./core";
+import { setTimeout } from "./timers";
+
+/** The limit of a wait that starts after the timeout, as in the cleanup of a handler. */
+const LATE_WAIT_MS = 2000;
 
 const scopes = new AsyncLocalStorage<{ signal: AbortSignal | undefined } | undefined>();
 
@@ -22,5 +26,9 @@ export function outsideHandlerScope(work: () => void): void {
 /** Makes the timeout of the calling handler the default signal of a wait. */
 export function withHandlerSignal<O extends CallOptions>(options: O): O {
   const signal = scopes.getStore()?.signal;
-  return signal && options.signal === undefined ? { ...options, signal } : options;
+  if (!signal || options.signal !== undefined) return options;
+  if (!signal.aborted) return { ...options, signal };
+  const late = new AbortController();
+  setTimeout(() => late.abort(signal.reason), LATE_WAIT_MS).unref();
+  return { ...options, signal: late.signal };
 }

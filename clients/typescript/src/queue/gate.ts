@@ -13,6 +13,8 @@ const POSTPONE_MIN_MS = 1000;
 const POSTPONE_MAX_MS = 10_000;
 /** The time after its timeout from which a handler fails the retries of its job. */
 const HUNG_AFTER_MS = 60_000;
+/** The time between two warnings about one blocking handler. */
+const LOG_INTERVAL_MS = 60_000;
 
 const SAME_JOB = "its previous handler is still running";
 const SAME_GROUP = "a handler of its ordering group is still running";
@@ -25,7 +27,7 @@ interface LiveHandler<T> {
   readonly startedAt: number;
   /** Infinity until its timeout. */
   abandonedAt: number;
-  isLogged: boolean;
+  loggedAt: number;
 }
 
 interface Blockage<T> {
@@ -61,7 +63,7 @@ export class Gate<T> {
   /** Registers the job's handler unless it is blocked. The caller then has to call `leave`. */
   tryEnter(job: Job<T>): boolean {
     if (this.blockage(job)) return false;
-    const handler = { job, startedAt: now(), abandonedAt: Infinity, isLogged: false };
+    const handler = { job, startedAt: now(), abandonedAt: Infinity, loggedAt: -Infinity };
     this.byMessage.set(keyOf(job, job.messageId), handler);
     if (job.group) this.byGroup.set(keyOf(job, job.group), handler);
     if (job.mustRunAlone) this.suspects.add(handler);
@@ -86,8 +88,10 @@ export class Gate<T> {
       await report(new Error(HUNG));
       return false;
     }
-    if (!by.isLogged) console.warn(`rukun: ${job.topic}: postponing job ${job.messageId}: ${why}`);
-    by.isLogged = true;
+    if (now() - by.loggedAt >= LOG_INTERVAL_MS) {
+      by.loggedAt = now();
+      console.warn(`rukun: ${job.topic}: postponing job ${job.messageId}: ${why}`);
+    }
     const delayMs = Math.max(Math.round((now() - by.startedAt) / 4), POSTPONE_MIN_MS);
     const error = await job.giveBack(this.stopping, Math.min(delayMs, POSTPONE_MAX_MS));
     if (this.isOver(job)) return false;
