@@ -156,6 +156,16 @@ def test_an_unreceived_delivery_leaves_no_dead_letter(queues, has_topics):
     queues.lines(queues.dead, 0)
 
 
+def test_the_first_dead_letter_of_a_new_dead_topic_is_recalled(rpc):  # noqa: F811
+    for _ in range(10):  # the letter and its recall should share a relay batch
+        topic, [message] = new_topic(rpc, 1, deliveries_max=1, dead_topic=unique("absent"))
+        request = {"topic": topic, "visibility_ms": 100, "client": unique("lost"), "seq": 1}
+        rpc.call("queue.consume", **request, max=1)
+        time.sleep(0.101)
+        if not rpc.call("queue.consume", **request, max=1)["messages"]:
+            assert take(rpc, topic)["message_id"] == message
+
+
 def test_a_redriven_firing_blocks_its_schedule(queues):
     name = unique("overlap")
     queues.rpc.call("schedule.set", name=name, topic=queues.topic, every_ms=HOUR_MS, overlap="skip")

@@ -96,6 +96,8 @@ def parts_of(name, parts=PARTS):
         parts = ("queue_id_format.lua", *parts)
     if name in ("queue_publish.lua", "queue_deliver.lua"):
         parts = (*parts, "queue_fanout.lua", "queue_unique.lua", "queue_enter.lua")
+    if name == "queue_consume.lua":
+        parts = (*parts, "queue_unique.lua", "queue_unreceived.lua")
     if name == "queue_redrive.lua":
         parts = (*parts, "queue_unique.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):

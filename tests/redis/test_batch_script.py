@@ -66,6 +66,14 @@ class Tabled(Batched):
     prefix = "0tpw"
 
 
+class GeneralLifecycle(Topics):
+    prefix = "0jtpw"
+
+
+class Lifecycle(Batched):
+    prefix = "0jtpw"
+
+
 class Upgrading(Batched):
     """Nodes that have noticed the new format take turns with nodes that have not."""
     count = 0
@@ -218,7 +226,8 @@ def test_the_fast_paths_agree_with_the_general_scripts(redis, seconds):
     for seed in itertools.count(first):
         if seed >= first + len(OPTIONS) and time.monotonic() > end:
             break
-        for general, *kinds in (General, Unpacked, Packed, Upgrading), (GeneralTabled, Tabled):
+        for general, *kinds in ((General, Unpacked, Packed, Upgrading), (GeneralTabled, Tabled),
+                                (GeneralLifecycle, Lifecycle)):
             expected = trace(general, redis, seed)
             for kind in kinds:
                 for i, step in enumerate(trace(kind, redis, seed)):

@@ -98,15 +98,25 @@ local function deliver(topic, inputs, allowed)
     return answer_of(count, unpack(duplicates))
 end
 
+-- A recall uses the outbox, which the relay must watch first. An absent topic cannot be watched,
+-- so its batch ends before a recall that could find a message.
+local function prepare_recalls(topic, inputs)
+    for i, input in ipairs(inputs) do
+        if input.is_marked and letters().is_recall(input) then
+            if not topic.is_absent then return outboxes().unwatched(topic) end
+            for last = #inputs, math.max(i, 2), -1 do inputs[last] = nil end
+            return nil
+        end
+    end
+end
+
 local function main()
     local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     local answer = not_ready(topic)
     if answer then return answer end
     local inputs = inputs_read(topic)
-    for _, input in ipairs(inputs) do
-        answer = input.is_marked and letters().is_recall(input) and outboxes().unwatched(topic)
-        if answer then return answer end
-    end
+    answer = prepare_recalls(topic, inputs)
+    if answer then return answer end
     local allowed = tonumber(ARGV[RK_ENTER_OBJECTS_MAX]) or #inputs
     local fitting = is_full and allowed_when_full(topic, inputs) or #inputs
     -- A full Redis rejects the batch, unless expired messages or duplicates lead it.
