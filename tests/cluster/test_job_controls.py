@@ -136,6 +136,16 @@ def test_a_watch_outlasts_a_dead_letter_that_can_be_acked(rpc):
     assert not rpc.call("queue.watch", id=job["id"], wait_ms=20)["gone"]
 
 
+def test_watches_leave_room_for_the_ack(fresh):
+    with fresh(size=1, flags=["--max-in-flight", "4"]).wait_ready()["n1"].connect() as worker:
+        job = take(worker, new_topic(worker, "job")[0])["id"]
+        watches = [worker.send("queue.watch", id=job, wait_ms=600_000) for _ in range(8)]
+        worker.call("queue.ack", id=job)
+        assert worker.wait(watches[1])["gone"]
+        with pytest.raises(RpcError, match="max-in-flight"):
+            worker.wait(watches[2])
+
+
 def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
     """The delay is counted in writes. With this many waiters, each polls every 20 seconds."""
     busy, ids = new_topic(rpc, *range(10_000))

@@ -113,6 +113,15 @@ static enum wait_right wait_right_of(const struct rpc_connection *connection)
                : WAIT_DENIED;
 }
 
+/* A watch ends with the worker's ack, which a paused connection would never read. */
+static bool is_excess_watch(const struct rpc_connection *connection,
+                            const struct rk_request *request)
+{
+    return request->op == RK_OP_QUEUE_WATCH && request->wait_ms > 0 &&
+           connection->in_flight - connection->base.busy_count >=
+               connection->rpc->services->config->max_in_flight / 2;
+}
+
 static const char no_memory_to_wait[] = "this node lacks the memory (--memory-bytes) for "
                                         "another waiting request; retry later, or without "
                                         "wait_ms";
@@ -237,6 +246,11 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
         rk_rpc_refuse(connection, message, asked->info->op, asked->status,
                       asked->error.field[0] != '\0' ? asked->error.field : NULL, "%s",
                       asked->error.text);
+        return;
+    }
+    if (is_excess_watch(connection, request)) {
+        rk_rpc_refuse(connection, message, request->op, RK_ELIMIT, NULL,
+                      "waiting requests use half of --max-in-flight; retry later");
         return;
     }
     enum wait_right right = request->wait_ms > 0 ? wait_right_of(connection) : WAIT_ALLOWED;
