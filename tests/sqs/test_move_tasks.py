@@ -179,3 +179,15 @@ def test_another_node_continues_the_task_of_a_dead_node(fresh):
         assert sorted(int(item["Body"]) for item in moved) == list(range(600))
         left = native(cluster["n2"], "info", topic=dead.name)
         assert left["ready"] == left["in_flight"] == 0
+
+
+def test_an_older_handle_works_after_a_native_redrive(cluster, sqs, name):
+    dead = DeadLetters(sqs, name)
+    dead.fail(dead.source, "job")
+    native(cluster["n1"], "configure", topic=name, deliveries_max=10)
+    native(cluster["n1"], "redrive", topic=dead.name)
+    receive = functools.partial(sqs.ReceiveMessage, QueueUrl=dead.source, WaitTimeSeconds=20)
+    handle = receive(VisibilityTimeout=0)["Messages"][0]["ReceiptHandle"]
+    assert receive(VisibilityTimeout=600)["Messages"]
+    sqs.ChangeMessageVisibility(QueueUrl=dead.source, ReceiptHandle=handle, VisibilityTimeout=0)
+    assert receive()["Messages"]

@@ -124,7 +124,7 @@ static void delete_found(struct rk_sqs_exchange *exchange, struct target *target
     rk_sqs_call_internal(exchange, &request, on_settled);
 }
 
-static void on_peeked(struct rk_sqs_exchange *exchange, const struct rk_reply *reply)
+static void on_job(struct rk_sqs_exchange *exchange, const struct rk_reply *reply)
 {
     struct settle *settle = exchange->state;
     uint32_t index = find(settle, STAGE_STALE);
@@ -132,16 +132,13 @@ static void on_peeked(struct rk_sqs_exchange *exchange, const struct rk_reply *r
     struct rk_delivery_id id;
     if (reply->status != RK_OK && reply->status != RK_ENOENT) {
         rk_sqs_fail_reply(exchange, reply);
-    } else if (reply->status == RK_ENOENT || reply->message_count == 0 ||
-               reply->messages[0].attempt == 0 ||
+    } else if (reply->status == RK_ENOENT ||
                rk_delivery_id_parse(&id, target->id) != RK_OK) {
         take_status(exchange, index, RK_EGONE);
         advance(exchange);
-    } else if (settle->is_delete) {
-        delete_found(exchange, target);
     } else {
         char latest[RK_DELIVERY_ID_SIZE];
-        id.attempt = reply->messages[0].attempt;
+        id.attempt = (uint32_t)reply->job->attempts;
         target->id = rk_arena_copy(&exchange->arena,
                                    rk_slice_of(latest, rk_delivery_id_print(latest, &id)));
         target->stage = STAGE_PENDING;
@@ -149,6 +146,27 @@ static void on_peeked(struct rk_sqs_exchange *exchange, const struct rk_reply *r
             advance(exchange);
         else
             rk_sqs_respond(exchange, NULL);
+    }
+}
+
+static void on_peeked(struct rk_sqs_exchange *exchange, const struct rk_reply *reply)
+{
+    struct settle *settle = exchange->state;
+    uint32_t index = find(settle, STAGE_STALE);
+    if (reply->status != RK_OK && reply->status != RK_ENOENT) {
+        rk_sqs_fail_reply(exchange, reply);
+    } else if (reply->status == RK_ENOENT || reply->message_count == 0 ||
+               reply->messages[0].attempt == 0) {
+        take_status(exchange, index, RK_EGONE);
+        advance(exchange);
+    } else if (settle->is_delete) {
+        delete_found(exchange, &settle->targets[index]);
+    } else {
+        /* Unlike the peek, a delivery ID also counts the attempts before a redrive. */
+        struct rk_request request;
+        rk_request_init(&request, RK_OP_QUEUE_JOB);
+        request.id = settle->targets[index].id;
+        rk_sqs_call_internal(exchange, &request, on_job);
     }
 }
 
