@@ -280,6 +280,24 @@ static uint64_t retention_ms(const struct rk_machine *machine, const struct rk_j
     return job->keep_ms > least_ms ? job->keep_ms : least_ms;
 }
 
+/* The records of dead letters outlive their keep_ms, but not at the expense of a smaller
+ * topic. */
+static enum rk_status evict_overstayed(struct rk_machine *machine, uint64_t now,
+                                       const struct rk_job *newest)
+{
+    struct rk_queues *queues = machine->queues;
+    enum rk_status status = RK_OK;
+    while (status == RK_OK && queues->ended_bytes > RK_JOBS_ENDED) {
+        struct rk_job *oldest = RK_CONTAINER(queues->ended_jobs.next, struct rk_job, ended);
+        if (oldest->ended_ms + oldest->keep_ms > now ||
+            rk_job_topic_bytes(machine, rk_job_text(oldest, RK_JOB_TOPIC)) <=
+                rk_job_topic_bytes(machine, rk_job_text(newest, RK_JOB_TOPIC)))
+            break;
+        status = rk_job_remove(machine, oldest);
+    }
+    return status;
+}
+
 /* It may free the job. */
 static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *apply,
                                    struct rk_job *job, enum rk_job_state state)
@@ -298,6 +316,9 @@ static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *
     rk_list_remove(&job->ended);
     ended_insert(queues, job);
     rk_timer_start_at(machine, &job->object, apply->now + retention_ms(machine, job));
+    if (machine->version >= RK_LIFECYCLE_VERSION)
+        status = evict_overstayed(machine, apply->now, job);
+    if (status != RK_OK) return status;
 
     /* A topic with many jobs displaces its own, and not those of other topics. */
     struct rk_slice topic = rk_job_text(job, RK_JOB_TOPIC);

@@ -199,6 +199,34 @@ static void test_a_dead_letter_keeps_its_origin_until_a_redrive(void **state)
     relay(bench, "v", "u", "");
 }
 
+static void test_dead_jobs_do_not_displace_the_results_of_other_topics(void **state)
+{
+    static const uint8_t large[2 << 20];
+    struct bench *bench = *state;
+    if (bench_twin() != NULL) return; /* Redis has a limit for each topic */
+    struct rk_request more = {
+        .value = {rk_slice_of(large, sizeof(large)), RK_ENCODING_RAW}};
+    RK_SET(&more, VALUE);
+    set_dead_topic(bench, "t", "u");
+    (void)q_json(bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'t','keep_ms':1}");
+    (void)q_json(bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'v','keep_ms':60000}");
+    for (int i = 0; i < 32; i++) {
+        q_put(bench, "0");
+        q_take(bench, "t", "0", ids[0]);
+        assert_int_equal(q_by_id(bench, RK_OP_QUEUE_PROGRESS, ids[0], more)->status, RK_OK);
+        (void)q_json(bench, RK_OP_QUEUE_NACK, "{'id':'%s','dead':true}", ids[0]);
+    }
+    bench_pass(bench, 50);
+    for (int i = 0; i < 10; i++) {
+        (void)q_publish(bench, "v", "0", (struct rk_message_in){0});
+        q_take(bench, "v", "0", ids[i]);
+        assert_int_equal(q_by_id(bench, RK_OP_QUEUE_ACK, ids[i], more)->status, RK_OK);
+    }
+    struct rk_request first = {.op = RK_OP_QUEUE_JOB, .id = text_slice(ids[0])};
+    RK_SET(&first, ID);
+    assert_int_equal(bench_query(bench, &first)->status, RK_OK);
+}
+
 static void test_a_large_header_reaches_the_dead_topic(void **state)
 {
     static char value[1400000]; /* 1 MiB in base64 */
@@ -249,6 +277,7 @@ int main(void)
         NEWEST_TEST(test_details_are_reported_only_on_request),
         NEWEST_TEST(test_if_in_flight_rejects_an_expired_delivery),
         NEWEST_TEST(test_a_dead_letter_keeps_its_origin_until_a_redrive),
+        NEWEST_TEST(test_dead_jobs_do_not_displace_the_results_of_other_topics),
         NEWEST_TEST(test_a_large_header_reaches_the_dead_topic),
         cmocka_unit_test(test_only_adapters_get_the_wide_limits),
     };
