@@ -158,7 +158,8 @@ def test_a_leader_whose_disk_stays_full_falls_behind_alone():
             for _ in range(500):
                 check_accepts_writes(rpc)
                 time.sleep(0.01)
-        assert "replicating again" not in leader.log_text()
+        assert "replicating again" not in leader.log_text(), "".join(
+            node.log_text() for node in cluster)
         cluster.disk(leader).make_space()
         cluster.wait_ready(timeout=60)
         assert leader.post("/cache/get", {"key": "k"})["value"] == 1
