@@ -21,8 +21,10 @@ rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)
 target_link_libraries(backlog_twins PRIVATE rk_flags rk_memory_store)
 add_test(NAME backlog_twins COMMAND backlog_twins --seeds 1-60)
+# A retried consume refunds a message that has moved to disk.
+add_test(NAME backlog_twins_refund COMMAND backlog_twins --seeds 1090)
 rk_long_seeds(backlog_twins_long backlog_twins 1001 20)
-set_tests_properties(backlog_twins PROPERTIES LABELS generative TIMEOUT 900)
+set_tests_properties(backlog_twins backlog_twins_refund PROPERTIES LABELS generative TIMEOUT 900)
 
 if(RK_MUTANTS)
     foreach(program generative backlog_twins)

@@ -29,18 +29,19 @@ static uint64_t need_of(const struct rk_apply *apply)
     return (deadline > apply->now ? deadline : apply->now) + RK_RETRY_MARGIN_MS;
 }
 
-/* Completes the stored response to a retry. A request under a key may also be repeated
- * after its response has arrived, so it changes nothing. */
-static enum rk_status replay(struct rk_machine *machine, struct rk_apply *apply)
+/* A request under a key may also be repeated after its response has arrived, so it changes
+ * nothing. */
+enum rk_status rk_dedup_replay(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_reply *reply = apply->reply;
     bool collects = machine->version >= RK_LIFECYCLE_VERSION &&
                     apply->request->op == RK_OP_QUEUE_CONSUME && !apply->command->is_kept;
-    enum rk_status status = RK_OK;
-    for (uint32_t i = 0; collects && status == RK_OK && i < reply->message_count; i++)
-        status = machine->classes[RK_OBJECT_MESSAGE]->collect(machine, apply,
-                                                              reply->messages[i].id);
-    return status == RK_OK ? rk_response_refill(machine, reply, apply->arena) : status;
+    for (; collects && apply->progress.at < reply->message_count; apply->progress.at++) {
+        enum rk_status status = machine->classes[RK_OBJECT_MESSAGE]->collect(
+            machine, apply, reply->messages[apply->progress.at].id);
+        if (status != RK_OK) return status;
+    }
+    return rk_response_refill(machine, reply, apply->arena);
 }
 
 static enum rk_status answer_again(struct rk_machine *machine, struct rk_apply *apply,
@@ -55,7 +56,7 @@ static enum rk_status answer_again(struct rk_machine *machine, struct rk_apply *
             if (status != RK_OK) return status;
         }
         enum rk_status status = rk_answer_show(apply->reply, answer, apply->arena);
-        return status == RK_OK ? replay(machine, apply) : status;
+        return status == RK_OK ? rk_dedup_replay(machine, apply) : status;
     }
     apply->is_pending = true;
     const struct rk_object_class *class = machine->classes[answer->wait->kind];
@@ -125,7 +126,7 @@ static enum rk_status compact_again(struct rk_machine *machine, struct rk_apply 
                               : rk_archived_use(machine, compact->archived, need_of(apply));
     if (status == RK_OK)
         status = rk_reply_decode(apply->reply, compact->response, apply->arena);
-    return status == RK_OK ? replay(machine, apply) : status;
+    return status == RK_OK ? rk_dedup_replay(machine, apply) : status;
 }
 
 bool rk_machine_remembers(const struct rk_machine *machine, struct rk_slice client,

@@ -76,6 +76,10 @@ extern const struct rk_object_class rk_dedup_classes[], rk_pack_classes[];
 /* Whether the response goes into an archive, provided that its client has no record. */
 bool rk_command_is_archived(const struct rk_machine *machine,
                             const struct rk_command *command);
+/* Completes the stored response to a retry. Call it again to resume after rk_dedup_begin
+ * has returned RK_PAGE_MISSING. */
+RK_MUST_CHECK enum rk_status rk_dedup_replay(struct rk_machine *machine,
+                                             struct rk_apply *apply);
 /* Before the handler. *is_done: the entry was answered, re-attached or refused and there
  * is nothing to execute; else *client takes the answer, or is NULL if an archive will.
  * apply->reply may be filled. */

@@ -105,6 +105,7 @@ struct entry {
     struct rk_request request;
     struct rk_reply reply;
     struct rk_client *client; /* see rk_dedup_begin */
+    bool is_replay;           /* it was suspended in rk_dedup_replay */
     uint64_t bytes_max;       /* with checks_growth: of the machine afterwards */
 };
 
@@ -238,10 +239,13 @@ static enum rk_status carry_out(struct rk_machine *machine, struct entry *entry)
     struct rk_apply *apply = &entry->apply;
     const struct rk_command *command = &entry->command;
     enum rk_status status;
+    if (apply->is_resumed && entry->is_replay) return rk_dedup_replay(machine, apply);
+    entry->is_replay = false;
     if (command->client.size != 0 && !apply->is_resumed) {
         if (command->seq == 0) return rk_refuse(apply->reply, RK_ERROR(BAD_SEQ));
         bool is_done = false;
         status = rk_dedup_begin(machine, apply, &entry->client, &is_done);
+        entry->is_replay = status == RK_PAGE_MISSING;
         if (status != RK_OK || is_done) return status;
         /* The broker's internal operations can be repeated. */
         const struct rk_op_info *info = rk_op_info(entry->request.op);

@@ -545,14 +545,14 @@ enum rk_status rk_message_collect(struct rk_machine *machine, struct rk_apply *a
 
     const struct rk_ref ref = rk_message_find(machine, &id);
     if (!rk_ref_exists(ref)) return rk_letter_recall(machine, apply, home, &id);
-    /* A retry cannot wait for a page, so a message that has moved to disk stays as it is.
-     */
-    struct rk_message *message = ref.hot;
-    if (message == NULL || rk_message_is_purged(message) || message->is_settled ||
-        message->attempt != id.attempt ||
-        (message->topic != home && message->topic != rk_topic_dead(machine, home)))
+    const struct rk_topic *topic = rk_ref_topic(ref);
+    if (rk_ref_is_purged(ref) || (topic != home && topic != rk_topic_dead(machine, home)))
         return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &message->object);
+    struct rk_message *message;
+    enum rk_status status = rk_ref_thaw(&message, machine, apply, ref);
+    if (status != RK_OK) return status == RK_PAGE_LOST ? RK_OK : status;
+    if (message->is_settled || message->attempt != id.attempt) return RK_OK;
+    status = rk_object_touch(machine, &message->object);
     if (status != RK_OK) return status;
     if (message->state != RK_MESSAGE_IN_FLIGHT)
         return refund(machine, apply, message, home);
