@@ -195,6 +195,15 @@ bool rk_node_can_stop(const struct rk_node *node, const struct rk_member *member
         return false;
     }
     for (uint32_t id = 0; id <= node->loop->group_count; id++) {
+        /* A new node has no configuration, or an old one, until it finds itself in it. */
+        const struct rk_raft_conf_state *conf = rk_group_conf(node->groups[id].of);
+        if (!node->is_caught_up && member != node->self &&
+            !rk_conf_has_voter(conf, node->self->number) &&
+            !rk_members_have(&conf->learners, node->self->number)) {
+            (void)snprintf(why, RK_HOST_WHY_SIZE,
+                           "node %s is still joining; ask another node", node->loop->name);
+            return false;
+        }
         const struct rk_majority check = {
             .group = &node->groups[id],
             .table = &table,

@@ -320,6 +320,30 @@ static void test_a_repair_during_an_election(void **state)
     load_close(&load);
 }
 
+static void test_a_joining_node_allows_no_unsafe_stop(void **state)
+{
+    (void)state;
+    struct load load;
+    char why[RK_HOST_PROBLEM_SIZE];
+    begin(&load, 1); /* the joiner starts from this configuration */
+    expect(&load, RK_OP_CLUSTER_ADD, "n2", NULL);
+    cluster_grow(load.cluster);
+    load_run(&load, 1000);
+    expect(&load, RK_OP_CLUSTER_PROMOTE, "n2", NULL);
+    load_wait_members(&load, 0, 2);
+    expect(&load, RK_OP_CLUSTER_ADD, "n3", NULL);
+    uint32_t joiner = cluster_grow(load.cluster);
+    for (int i = 0; i < 3000; i++) {
+        cluster_step(load.cluster);
+        struct rk_host_status status = cluster_status(load.cluster, joiner);
+        for (uint32_t k = 0; k < status.node_count; k++)
+            if (strcmp(status.nodes[k].name, "n3") != 0)
+                assert_false(rk_host_can_stop(load.cluster->nodes[joiner].host, k, why));
+    }
+    expect_stops(&load, joiner, "nny");
+    load_close(&load);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +355,7 @@ int main(void)
         cmocka_unit_test(test_a_replaced_leader_approves_nothing),
         cmocka_unit_test(test_a_leaving_voter_is_not_added_again),
         cmocka_unit_test(test_a_lost_node_is_replaced_beside_a_corrupt_one),
+        cmocka_unit_test(test_a_joining_node_allows_no_unsafe_stop),
         cmocka_unit_test(test_a_repair_during_an_election),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
