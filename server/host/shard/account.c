@@ -53,6 +53,8 @@ void rk_shard_survey(struct rk_shard *shard)
     account->record_share =
         rk_record_share(account->outlook.limit_bytes, account->quotas.limited_count,
                         account->quotas.bytes_max);
+    uint64_t lent = rk_smaller(account->lent_bytes, account->record_bytes);
+    account->lent_bytes = lent + rk_excess(account->record_share.bytes, lent);
 }
 
 struct rk_reservation rk_group_reserved(const struct rk_group *group)

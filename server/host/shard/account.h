@@ -30,6 +30,7 @@ struct rk_shard_account {
     bool can_evict;        /* evicting from caches would make a difference */
     uint64_t record_bytes; /* job records are not included */
     struct rk_record_share record_share;
+    uint64_t lent_bytes; /* the share, or what records still hold of a larger one before */
     uint64_t jobs_floor; /* the job records that an owner keeps in the current eviction */
     uint64_t quotas_revision;
     struct rk_quota_totals quotas;

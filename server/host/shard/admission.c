@@ -241,6 +241,8 @@ static void check_owned(struct review *review, struct rk_claim claim, enum rk_ho
         held = rk_holdings_sum(&all, RK_HOLDS_FIRST_RECORD, RK_HOLDS_KEYED_RESPONSES) -
                all.bytes[RK_HOLDS_JOBS];
     if (held < little) claim.standing = RK_HOLDS_LITTLE;
+    if (held < little && claim.resource == RK_RESOURCE_RECORDS)
+        claim.limit = review->account->lent_bytes;
     if (held >= little || kind != RK_HOLDS_JOBS) check(review, &claim);
     if (review->verdict == RK_REJECT)
         rk_explain_records(review->why, review->account, review->request.op, kind, owner);
