@@ -95,7 +95,7 @@ static inline struct rk_job_ref rk_job_at(struct rk_ref message)
 
 static inline struct rk_job_ref rk_job_of(struct rk_message *message)
 {
-    return (struct rk_job_ref){message->topic, message->object.id, {.hot = message}};
+    return (struct rk_job_ref){message->topic, message->object.id, {message, NULL, 0}};
 }
 
 /* Every job ends here. It updates the job's record, frees its unique key and reports the
