@@ -904,6 +904,7 @@ paths:
                 "$ref": "#/components/schemas/queue.watch.reply"
               example:
                 gone: true
+                state: "done"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.watch.reply"
@@ -4214,6 +4215,356 @@ paths:
                 "$ref": "#/components/schemas/cache.find.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /jobset/open:
+    post:
+      operationId: "jobset.open"
+      summary: "Create a job set"
+      description: "Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the permission `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.\n\nPermission: `jobset.open`. Built-in roles: `admin`, `app`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.open"
+            example:
+              topic: "parts"
+              name: "import-42"
+              on_complete:
+                topic: "summaries"
+                data: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.open"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.open.reply"
+              example:
+                topic: "parts"
+                name: "import-42"
+                state: "open"
+                total: 0
+                pending: 0
+                done: 0
+                dead: 0
+                removed: 0
+                added: 0
+                checksum: 0
+                incarnation: 1798744596000012
+                created_at: 1798744596000
+                expires_at: 1799349396000
+                created: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.open.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /jobset/seal:
+    post:
+      operationId: "jobset.seal"
+      summary: "Finish adding jobs to a set"
+      description: "Seals a set, so that it completes when no job is pending. Afterwards only the follow-ups of its members can join. Sealing it again has no effect. The request fails with `gone` if the set was cancelled or has expired.\n\nPermission: `jobset.seal`. Built-in roles: `admin`, `app`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.seal"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.seal"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.seal.reply"
+              example:
+                topic: "parts"
+                name: "import-42"
+                state: "running"
+                total: 2
+                pending: 1
+                done: 1
+                dead: 0
+                removed: 0
+                added: 0
+                checksum: 0
+                incarnation: 1798744596000012
+                created_at: 1798744596000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.seal.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /jobset/cancel:
+    post:
+      operationId: "jobset.cancel"
+      summary: "Cancel a job set"
+      description: "Ends a set without publishing a next step, and removes its pending jobs, including those in flight. In a large set, the removal continues after the response. A complete set changes only if it has dead jobs, whose redrive then no longer leads to `on_success`.\n\nPermission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.cancel"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.cancel"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.cancel.reply"
+              example:
+                topic: "parts"
+                name: "import-42"
+                state: "cancelled"
+                total: 2
+                pending: 0
+                done: 1
+                dead: 0
+                removed: 1
+                added: 0
+                checksum: 0
+                incarnation: 1798744596000012
+                created_at: 1798744596000
+                expires_at: 1799349396000
+                ended_at: 1798744596000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.cancel.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /jobset/info:
+    post:
+      operationId: "jobset.info"
+      summary: "Show the progress of a job set"
+      description: "Returns the state and the counts of a set, or fails with `not_found`.\n\nPermission: `jobset.info`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.info"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.info"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.info.reply"
+              example:
+                topic: "parts"
+                name: "import-42"
+                state: "running"
+                total: 2
+                pending: 1
+                done: 1
+                dead: 0
+                removed: 0
+                added: 0
+                checksum: 0
+                incarnation: 1798744596000012
+                created_at: 1798744596000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.info.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /jobset/results:
+    post:
+      operationId: "jobset.results"
+      summary: "List the results of a job set"
+      description: "Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1 MiB, and can be short or empty although it has `after`.\n\nPermission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.results"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.results"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.results.reply"
+              example:
+                results:
+                  -
+                    id: "mag7rrqpt4kjmdof34ahahox4oi"
+                    index: -1
+                    state: "done"
+                    result: 50
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.results.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /jobset/list:
+    post:
+      operationId: "jobset.list"
+      summary: "List job sets"
+      description: "Lists job sets in order of topic and name.\n\nPermission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.list"
+            example:
+              prefix: "parts"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.list"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.list.reply"
+              example:
+                jobsets:
+                  -
+                    topic: "parts"
+                    name: "import-42"
+                    state: "running"
+                    total: 2
+                    pending: 1
+                    done: 1
+                    dead: 0
+                    removed: 0
+                    added: 0
+                    checksum: 0
+                    incarnation: 1798744596000012
+                    created_at: 1798744596000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.list.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
     post:
       operationId: "raw.publish"
@@ -6985,6 +7336,9 @@ components:
         gone:
           type: "boolean"
           description: "True if the message no longer exists. False if the time is up."
+        state:
+          type: "string"
+          description: "With `gone`: `done` after an ack, and otherwise `removed`. Absent if that is unknown, as for a job without a record that ended before the request."
       required:
         - "gone"
     queue.publish:
@@ -7191,6 +7545,29 @@ components:
           type: "boolean"
           description: "Add `duplicate` or `results` to the response."
           default: false
+        jobset:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of an open job set of the topic. The messages join it, except for duplicates."
+        jobset_offset:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 10000000
+          description: "Position of the first message in the creator's list of jobs. It must equal the set's `added`, or the request fails with `version_mismatch`."
+        jobset_checksum:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0."
+        jobset_incarnation:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Fail with `not_found` unless the set has this `incarnation`."
         client:
           type: "string"
           minLength: 1
@@ -7433,6 +7810,9 @@ components:
           type: "integer"
           format: "int64"
           description: "With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0."
+        jobset:
+          type: "string"
+          description: "Name of the job set that the message was added to, if any."
         messages:
           type: "array"
           items:
@@ -7494,6 +7874,9 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0."
+              jobset:
+                type: "string"
+                description: "Name of the job set that the message was added to, if any."
             required:
               - "id"
               - "message_id"
@@ -7562,6 +7945,11 @@ components:
               data_json:
                 type: "string"
                 description: "JSON text in place of `data`. msgpack only."
+              jobset:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Job set that the follow-up joins. `topic` must be that of the acked message. After the seal, the acked message must be a member. If the set was cancelled or has expired, the follow-up is dropped."
               publish_id:
                 type: "string"
                 minLength: 1
@@ -8068,6 +8456,9 @@ components:
               alone:
                 type: "boolean"
                 description: "With `report_failures`: true if the message is suspected of killing its workers. Otherwise absent."
+              jobset:
+                type: "string"
+                description: "Name of the job set that the message was added to, if any."
             required:
               - "message_id"
               - "state"
@@ -8520,6 +8911,14 @@ components:
           type: "integer"
           format: "int64"
           description: "Total number of messages that matched no subscription. Absent if 0."
+        jobsets_open:
+          type: "integer"
+          format: "int64"
+          description: "Number of job sets that are not sealed yet. Absent if 0."
+        jobsets_running:
+          type: "integer"
+          format: "int64"
+          description: "Number of sealed job sets with pending jobs. Absent if 0."
         durability:
           type: "string"
           description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."
@@ -12927,6 +13326,953 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
+    jobset.open:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        on_complete:
+          type: "object"
+          properties:
+            topic:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Destination of the next step."
+            data:
+              description: "Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+            data_base64:
+              type: "string"
+              contentEncoding: "base64"
+              description: "Raw bytes in place of `data`. JSON only."
+            data_json:
+              type: "string"
+              description: "JSON text in place of `data`. msgpack only."
+            publish_id:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+            unique:
+              type: "object"
+              properties:
+                key:
+                  type: "string"
+                  minLength: 1
+                  maxLength: 512
+                  description: "Uniqueness key within the topic."
+                scope:
+                  type: "string"
+                  enum:
+                    - "queued"
+                    - "acked"
+                    - "window"
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  default: "queued"
+              additionalProperties: false
+              required:
+                - "key"
+              description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
+            delay_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 2592000000
+              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+            deliver_at:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9007199254740991
+              description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
+            priority:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9
+              description: "Messages with a higher priority are delivered first. Default: 0."
+            group:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Ordering group. Its messages are delivered in order, one at a time."
+            ttl_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 31536000000
+              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+            headers:
+              type: "object"
+              maxProperties: 57
+              propertyNames:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+              additionalProperties:
+                type: "string"
+                minLength: 0
+                maxLength: 4096
+              description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+            tenant:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          additionalProperties: false
+          required:
+            - "topic"
+          allOf:
+            -
+              oneOf:
+                -
+                  required:
+                    - "data"
+                -
+                  required:
+                    - "data_base64"
+                -
+                  required:
+                    - "data_json"
+          description: "Message to publish once, when the set is sealed and no job is pending. It takes the message options of `queue.publish`, with up to 57 headers."
+        on_success:
+          type: "object"
+          properties:
+            topic:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Destination of the next step."
+            data:
+              description: "Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+            data_base64:
+              type: "string"
+              contentEncoding: "base64"
+              description: "Raw bytes in place of `data`. JSON only."
+            data_json:
+              type: "string"
+              description: "JSON text in place of `data`. msgpack only."
+            publish_id:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+            unique:
+              type: "object"
+              properties:
+                key:
+                  type: "string"
+                  minLength: 1
+                  maxLength: 512
+                  description: "Uniqueness key within the topic."
+                scope:
+                  type: "string"
+                  enum:
+                    - "queued"
+                    - "acked"
+                    - "window"
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  default: "queued"
+              additionalProperties: false
+              required:
+                - "key"
+              description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
+            delay_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 2592000000
+              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+            deliver_at:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9007199254740991
+              description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
+            priority:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9
+              description: "Messages with a higher priority are delivered first. Default: 0."
+            group:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Ordering group. Its messages are delivered in order, one at a time."
+            ttl_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 31536000000
+              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+            headers:
+              type: "object"
+              maxProperties: 57
+              propertyNames:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+              additionalProperties:
+                type: "string"
+                minLength: 0
+                maxLength: 4096
+              description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+            tenant:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          additionalProperties: false
+          required:
+            - "topic"
+          allOf:
+            -
+              oneOf:
+                -
+                  required:
+                    - "data"
+                -
+                  required:
+                    - "data_base64"
+                -
+                  required:
+                    - "data_json"
+          description: "Message to publish once, when the set is sealed and every job is done, even after a redrive. It has the same fields as `on_complete`."
+        ttl_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 100
+          maximum: 31536000000
+          description: "An open set expires this many milliseconds after its last addition. Its pending jobs are then removed."
+          default: 604800000
+        keep_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 100
+          maximum: 31536000000
+          description: "Milliseconds to keep the set and its results after it has ended."
+          default: 604800000
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.open.reply:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          description: "Topic of the set."
+        name:
+          type: "string"
+          description: "Name of the set."
+        state:
+          type: "string"
+          description: "`open`, `running`, `complete`, `cancelled` or `expired`."
+        total:
+          type: "integer"
+          format: "int64"
+          description: "Number of jobs: `pending` + `done` + `dead` + `removed`."
+        pending:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that are waiting, delayed or in flight."
+        done:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were acknowledged."
+        dead:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that became dead letters and were not redriven."
+        removed:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were cancelled or purged, or that expired."
+        added:
+          type: "integer"
+          format: "int64"
+          description: "Messages published with `jobset_offset`, including duplicates."
+        checksum:
+          type: "integer"
+          format: "int64"
+          description: "The latest `jobset_checksum`."
+        incarnation:
+          type: "integer"
+          format: "int64"
+          description: "Differs between sets that have had the same name."
+        created_at:
+          type: "integer"
+          format: "int64"
+          description: "Creation time in Unix milliseconds."
+        ended_at:
+          type: "integer"
+          format: "int64"
+          description: "When the set ended, in Unix milliseconds. Absent until then."
+        expires_at:
+          type: "integer"
+          format: "int64"
+          description: "When an open set expires, or an ended set is deleted."
+        created:
+          type: "boolean"
+          description: "False if the set already existed."
+      required:
+        - "topic"
+        - "name"
+        - "state"
+        - "total"
+        - "pending"
+        - "done"
+        - "dead"
+        - "removed"
+        - "added"
+        - "checksum"
+        - "incarnation"
+        - "created_at"
+        - "created"
+    jobset.seal:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        added:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 10000000
+          description: "Fail with `version_mismatch` unless the set's `added` has this value."
+        incarnation:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Fail with `not_found` unless the set has this `incarnation`."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.seal.reply:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          description: "Topic of the set."
+        name:
+          type: "string"
+          description: "Name of the set."
+        state:
+          type: "string"
+          description: "`open`, `running`, `complete`, `cancelled` or `expired`."
+        total:
+          type: "integer"
+          format: "int64"
+          description: "Number of jobs: `pending` + `done` + `dead` + `removed`."
+        pending:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that are waiting, delayed or in flight."
+        done:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were acknowledged."
+        dead:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that became dead letters and were not redriven."
+        removed:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were cancelled or purged, or that expired."
+        added:
+          type: "integer"
+          format: "int64"
+          description: "Messages published with `jobset_offset`, including duplicates."
+        checksum:
+          type: "integer"
+          format: "int64"
+          description: "The latest `jobset_checksum`."
+        incarnation:
+          type: "integer"
+          format: "int64"
+          description: "Differs between sets that have had the same name."
+        created_at:
+          type: "integer"
+          format: "int64"
+          description: "Creation time in Unix milliseconds."
+        ended_at:
+          type: "integer"
+          format: "int64"
+          description: "When the set ended, in Unix milliseconds. Absent until then."
+        expires_at:
+          type: "integer"
+          format: "int64"
+          description: "When an open set expires, or an ended set is deleted."
+      required:
+        - "topic"
+        - "name"
+        - "state"
+        - "total"
+        - "pending"
+        - "done"
+        - "dead"
+        - "removed"
+        - "added"
+        - "checksum"
+        - "incarnation"
+        - "created_at"
+    jobset.cancel:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.cancel.reply:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          description: "Topic of the set."
+        name:
+          type: "string"
+          description: "Name of the set."
+        state:
+          type: "string"
+          description: "`open`, `running`, `complete`, `cancelled` or `expired`."
+        total:
+          type: "integer"
+          format: "int64"
+          description: "Number of jobs: `pending` + `done` + `dead` + `removed`."
+        pending:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that are waiting, delayed or in flight."
+        done:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were acknowledged."
+        dead:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that became dead letters and were not redriven."
+        removed:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were cancelled or purged, or that expired."
+        added:
+          type: "integer"
+          format: "int64"
+          description: "Messages published with `jobset_offset`, including duplicates."
+        checksum:
+          type: "integer"
+          format: "int64"
+          description: "The latest `jobset_checksum`."
+        incarnation:
+          type: "integer"
+          format: "int64"
+          description: "Differs between sets that have had the same name."
+        created_at:
+          type: "integer"
+          format: "int64"
+          description: "Creation time in Unix milliseconds."
+        ended_at:
+          type: "integer"
+          format: "int64"
+          description: "When the set ended, in Unix milliseconds. Absent until then."
+        expires_at:
+          type: "integer"
+          format: "int64"
+          description: "When an open set expires, or an ended set is deleted."
+      required:
+        - "topic"
+        - "name"
+        - "state"
+        - "total"
+        - "pending"
+        - "done"
+        - "dead"
+        - "removed"
+        - "added"
+        - "checksum"
+        - "incarnation"
+        - "created_at"
+    jobset.info:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        wait_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 60000
+          description: "Milliseconds to wait while the set is `open` or `running`. After that, the response has its current state. Default: 0."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.info.reply:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          description: "Topic of the set."
+        name:
+          type: "string"
+          description: "Name of the set."
+        state:
+          type: "string"
+          description: "`open`, `running`, `complete`, `cancelled` or `expired`."
+        total:
+          type: "integer"
+          format: "int64"
+          description: "Number of jobs: `pending` + `done` + `dead` + `removed`."
+        pending:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that are waiting, delayed or in flight."
+        done:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were acknowledged."
+        dead:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that became dead letters and were not redriven."
+        removed:
+          type: "integer"
+          format: "int64"
+          description: "Jobs that were cancelled or purged, or that expired."
+        added:
+          type: "integer"
+          format: "int64"
+          description: "Messages published with `jobset_offset`, including duplicates."
+        checksum:
+          type: "integer"
+          format: "int64"
+          description: "The latest `jobset_checksum`."
+        incarnation:
+          type: "integer"
+          format: "int64"
+          description: "Differs between sets that have had the same name."
+        created_at:
+          type: "integer"
+          format: "int64"
+          description: "Creation time in Unix milliseconds."
+        ended_at:
+          type: "integer"
+          format: "int64"
+          description: "When the set ended, in Unix milliseconds. Absent until then."
+        expires_at:
+          type: "integer"
+          format: "int64"
+          description: "When an open set expires, or an ended set is deleted."
+      required:
+        - "topic"
+        - "name"
+        - "state"
+        - "total"
+        - "pending"
+        - "done"
+        - "dead"
+        - "removed"
+        - "added"
+        - "checksum"
+        - "incarnation"
+        - "created_at"
+    jobset.results:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        state:
+          type: "string"
+          enum:
+            - "done"
+            - "dead"
+            - "removed"
+          description: "Return only jobs in this state."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of jobs to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cursor: the `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.results.reply:
+      type: "object"
+      properties:
+        results:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              id:
+                type: "string"
+                description: "Message ID. Pass it to `queue.redrive` to retry a dead job."
+              index:
+                type: "integer"
+                format: "int64"
+                description: "Position in the creator's list, or -1 without `jobset_offset`."
+              state:
+                type: "string"
+                description: "`done`, `dead` or `removed`."
+              result:
+                description: "The `value` from `queue.ack`, if any."
+              result_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `result`. JSON only."
+              reason:
+                type: "string"
+                description: "Why the last delivery of a dead job failed, if known."
+            required:
+              - "id"
+              - "index"
+              - "state"
+          description: "The jobs."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "results"
+    jobset.list:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only the sets of this topic."
+        prefix:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only sets whose topic starts with this text. With `topic`, it applies to the name of the set instead."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of sets to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 1025
+          description: "Cursor: the `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+    jobset.list.reply:
+      type: "object"
+      properties:
+        jobsets:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              topic:
+                type: "string"
+                description: "Topic of the set."
+              name:
+                type: "string"
+                description: "Name of the set."
+              state:
+                type: "string"
+                description: "`open`, `running`, `complete`, `cancelled` or `expired`."
+              total:
+                type: "integer"
+                format: "int64"
+                description: "Number of jobs: `pending` + `done` + `dead` + `removed`."
+              pending:
+                type: "integer"
+                format: "int64"
+                description: "Jobs that are waiting, delayed or in flight."
+              done:
+                type: "integer"
+                format: "int64"
+                description: "Jobs that were acknowledged."
+              dead:
+                type: "integer"
+                format: "int64"
+                description: "Jobs that became dead letters and were not redriven."
+              removed:
+                type: "integer"
+                format: "int64"
+                description: "Jobs that were cancelled or purged, or that expired."
+              added:
+                type: "integer"
+                format: "int64"
+                description: "Messages published with `jobset_offset`, including duplicates."
+              checksum:
+                type: "integer"
+                format: "int64"
+                description: "The latest `jobset_checksum`."
+              incarnation:
+                type: "integer"
+                format: "int64"
+                description: "Differs between sets that have had the same name."
+              created_at:
+                type: "integer"
+                format: "int64"
+                description: "Creation time in Unix milliseconds."
+              ended_at:
+                type: "integer"
+                format: "int64"
+                description: "When the set ended, in Unix milliseconds. Absent until then."
+              expires_at:
+                type: "integer"
+                format: "int64"
+                description: "When an open set expires, or an ended set is deleted."
+            required:
+              - "topic"
+              - "name"
+              - "state"
+              - "total"
+              - "pending"
+              - "done"
+              - "dead"
+              - "removed"
+              - "added"
+              - "checksum"
+              - "incarnation"
+              - "created_at"
+          description: "The sets."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "jobsets"
     FoundTopic:
       type: "object"
       properties:

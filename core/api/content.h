@@ -7,6 +7,7 @@
 #define RK_API_CONTENT_H
 
 #include "api/cache_policy.h"
+#include "api/jobset.h"
 #include "api/topic_settings.h"
 #include "base/bytes.h"
 
@@ -18,9 +19,11 @@ enum rk_content_kind {
     RK_CONTENT_CACHE, /* before its entries */
     RK_CONTENT_ENTRY,
     RK_CONTENT_CACHE_FENCE,
-    RK_CONTENT_ROUTES,    /* after the topics, before the outbox entries of its topic */
-    RK_CONTENT_OUTBOX,    /* one entry; those of one outbox come in order */
-    RK_CONTENT_WATERMARK, /* its topic need not exist */
+    RK_CONTENT_ROUTES,     /* after the topics, before the outbox entries of its topic */
+    RK_CONTENT_OUTBOX,     /* one entry; those of one outbox come in order */
+    RK_CONTENT_WATERMARK,  /* its topic need not exist */
+    RK_CONTENT_JOBSET,     /* after its topic */
+    RK_CONTENT_JOBSET_ROW, /* in order, after its set and before the messages */
     RK_CONTENT_KINDS
 };
 
@@ -75,6 +78,26 @@ struct rk_content_watermark {
     uint64_t expires_at;
 };
 
+/* `key` is the name of the set. Its counts follow from its rows. */
+struct rk_content_jobset {
+    uint64_t incarnation, fingerprint;
+    uint64_t added, checksum;
+    uint64_t ttl_ms, keep_ms;
+    uint64_t created_at, ended_at, expires_at;
+    /* In the form of rk_message_encode. Empty: there is none, or it was published. */
+    struct rk_slice steps[RK_JOBSET_STEPS];
+    uint8_t state; /* enum rk_jobset_state */
+};
+
+/* `key` is the name of the set. `value` is the result, or the reason as raw bytes. A
+ * pending row counts as removed until its message arrives, which also gives a row its new
+ * number. */
+struct rk_content_jobset_row {
+    uint64_t number;
+    int32_t index;
+    uint8_t ending; /* enum rk_ending */
+};
+
 struct rk_content_cache {
     uint64_t ttl_ms;
     uint64_t bytes_max; /* of the group that says so; 0: the usual */
@@ -105,6 +128,8 @@ struct rk_content {
         struct rk_content_routes routes;
         struct rk_content_outbox outbox;
         struct rk_content_watermark watermark;
+        struct rk_content_jobset jobset;
+        struct rk_content_jobset_row row;
         struct rk_content_cache cache;
         struct rk_content_entry entry;
         struct rk_content_fence fence;

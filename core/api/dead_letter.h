@@ -10,6 +10,9 @@
  * retraction to the outbox that carried the dead letter. A dead letter that returns gets
  * the job's ID back from the record.
  *
+ * From version 17 on, newer jobs do not displace that record. When the dead letter ends
+ * without returning, its topic sends a notice to the source, which releases the record.
+ *
  * Before machine version 16, the record stays only for keep_ms, or for RK_LATE_ACK_MS after
  * a timeout, and the returning message gets a new ID.
  *
@@ -18,7 +21,7 @@
 #ifndef RK_API_DEAD_LETTER_H
 #define RK_API_DEAD_LETTER_H
 
-#include "api/reply.h"
+#include "api/jobset.h"
 
 enum {
     RK_LATE_ACK_MS = 3600000,
@@ -39,6 +42,12 @@ enum {
 
 /* Precedes RK_HEADER_RETRACT if the dead letter is to be redriven instead of removed. */
 #define RK_HEADER_RECALL RK_SLICE_LITERAL("\0recall")
+
+/* Precedes RK_HEADER_RETRACT, whose key is then a single NUL, in a notice. Its data has a
+ * u64 number for each job whose dead letter has ended in the way that the value names. */
+#define RK_HEADER_NOTICE  RK_SLICE_LITERAL("\0notice")
+#define RK_NOTICE_REMOVED RK_SLICE_LITERAL("removed") /* deleted, purged or expired */
+#define RK_NOTICE_HANDLED RK_SLICE_LITERAL("handled") /* acked, copied or moved on */
 
 /* Of a job that has returned from a dead_topic: its attempts until then, in decimal. Its
  * delivery IDs continue from there, but `attempt` starts again at 1. */
@@ -95,6 +104,11 @@ static inline struct rk_slice rk_headers_last(struct rk_headers headers,
 static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery)
 {
     if (line->headers.count == 0) return;
+    if (rk_slice_is_equal(line->headers.items[0].name, RK_HEADER_JOBSET)) {
+        line->jobset = rk_jobset_tag_parse(line->headers.items[0].value).name;
+        line->headers.items++;
+        line->headers.count--;
+    }
     const struct rk_slice letter = rk_headers_take(&line->headers, RK_HEADER_LETTER);
     const struct rk_slice digits = rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS);
     uint32_t earlier = 0;
@@ -108,6 +122,12 @@ static inline bool rk_is_recall(const struct rk_message_in *message)
 {
     return message->headers.count == 2 &&
            rk_slice_is_equal(message->headers.items[0].name, RK_HEADER_RECALL);
+}
+
+static inline bool rk_is_notice(const struct rk_message_in *message)
+{
+    return message->headers.count == 2 &&
+           rk_slice_is_equal(message->headers.items[0].name, RK_HEADER_NOTICE);
 }
 
 static inline bool rk_is_retraction(const struct rk_message_in *message)

@@ -13,7 +13,8 @@ enum rk_status rk_fault(const struct rk_place *place, enum rk_status status,
     char item[32] = "";
     if (place->list != NULL)
         snprintf(item, sizeof(item), "%s[%u]", place->list, place->index);
-    const char *parts[] = {item, place->sub == NULL ? "" : place->sub, name};
+    const char *parts[] = {place->object == NULL ? item : place->object,
+                           place->sub == NULL ? "" : place->sub, name};
     size_t size = 0;
     error->field[0] = '\0';
     for (size_t i = 0; i < 3; i++) {

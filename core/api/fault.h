@@ -8,8 +8,9 @@
 /* Where a field stands: list and index name the item it is in, if any. */
 struct rk_place {
     struct rk_api_error *error;
-    const char *list; /* "messages", or NULL */
-    const char *sub;  /* "unique", or NULL */
+    const char *list;   /* "messages", or NULL */
+    const char *object; /* "on_complete", or NULL */
+    const char *sub;    /* "unique", or NULL */
     uint32_t index;
     bool has_wide_limits; /* see struct rk_request */
     bool is_read;         /* every field that was given has its bit in `present` */

@@ -59,6 +59,7 @@ enum rk_field_kind {
     RK_KIND_UNIQUE,    /* {key, scope} */
     RK_KIND_DUE,       /* internal */
     RK_KIND_POSITION,  /* text of a position; bounds are bytes */
+    RK_KIND_MESSAGE,   /* a pointer to one message with its topic */
 };
 
 struct rk_field_info {

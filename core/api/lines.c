@@ -55,6 +55,8 @@ void rk_topic_stats_merge(struct rk_topic_stats *sum, const struct rk_topic_stat
     sum->outbox += part->outbox;
     sum->outbox_bytes += part->outbox_bytes;
     sum->unrouted += part->unrouted;
+    sum->jobsets_open += part->jobsets_open;
+    sum->jobsets_running += part->jobsets_running;
 }
 
 void rk_cache_stats_merge(struct rk_cache_stats *sum, const struct rk_cache_stats *part)

@@ -58,6 +58,7 @@ struct rk_delivery_out {
     struct rk_headers headers;
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
     struct rk_slice tenant;
+    struct rk_slice jobset;
     struct rk_slice topic; /* consume with `topics` */
     uint64_t
         published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
@@ -96,6 +97,7 @@ struct rk_topic_stats {
     uint64_t outbox, outbox_bytes; /* messages that wait for the relay */
     uint64_t unrouted;             /* published messages that matched no subscription */
     uint64_t subscriptions, tenants;
+    uint64_t jobsets_open, jobsets_running;
     struct rk_slice dead_topic;
 };
 
@@ -140,6 +142,20 @@ struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
 struct rk_try_out { /* a delivery that failed */
     struct rk_slice consumer, end, reason;
     uint64_t taken_at, ended_at;
+};
+
+struct rk_jobset_line { /* times are ms since 1970 in calendar time; 0: none */
+    struct rk_slice topic, name, state;
+    uint64_t incarnation;
+    uint64_t total, pending, done, dead, removed;
+    uint64_t added, checksum;
+    uint64_t created_at, ended_at, expires_at;
+};
+
+struct rk_member_line { /* a job in jobset.results */
+    struct rk_slice id, state, reason;
+    int32_t index;
+    struct rk_value result;
 };
 
 /* A line of audit.list. */
@@ -234,6 +250,7 @@ struct rk_reply {
     bool deleted;
     bool touched;
     bool cancelled;
+    bool created;
     bool is_bulk;
     bool more; /* redrive: it stopped at the limit on bytes read from disk */
     uint8_t mode;
@@ -280,6 +297,11 @@ struct rk_reply {
     const struct rk_job_out *job;
     struct rk_try_out *tries;
     uint32_t try_count;
+    const struct rk_jobset_line *jobset;
+    struct rk_jobset_line *jobsets;
+    struct rk_member_line *members;
+    uint32_t jobset_count, member_count;
+    struct rk_slice ending; /* of queue.watch; not in the log form: the broker sets it */
     struct rk_subscription_line *subscriptions;
     struct rk_outbox_line *outboxes;
     struct rk_tenant_line *tenants;

@@ -2,7 +2,7 @@
  *
  * u8 version, u8 operation, zigzag status, varint parts, then the parts that are set, in
  * the order of rk_shape_reply_log. A bool has no bytes: that it is there says true. Lines
- * of lists have all their parts.
+ * of lists have all their parts. The last part is another such set with its parts.
  *
  * In version 2, a list states how many parts its lines have, so that lines can grow. It is
  * written only if a line has a value that version 1 lacks. */
@@ -40,12 +40,15 @@ static bool is_surely_unset(const struct rk_part *part, const void *base)
         [RK_PART_VALUE] = offsetof(struct rk_value, encoding),
         [RK_PART_STRINGS] = offsetof(struct rk_strings, count),
     };
+    if (part->kind == RK_PART_FURTHER) return false;
     size_t at = part->kind == RK_PART_LIST ? part->count_offset
                                            : (size_t)part->offset + deciding[part->kind];
     uint64_t word;
     memcpy(&word, (const uint8_t *)base + at / sizeof(word) * sizeof(word), sizeof(word));
     return word == 0;
 }
+
+static uint64_t further_parts(const void *reply);
 
 static inline bool is_set(const struct rk_part *part, const void *base)
 {
@@ -60,9 +63,24 @@ static inline bool is_set(const struct rk_part *part, const void *base)
     case RK_PART_TEXT: return ((const struct rk_slice *)at)->size > 0;
     case RK_PART_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
     case RK_PART_STRINGS: return ((const struct rk_strings *)at)->count > 0;
+    case RK_PART_FURTHER: return further_parts(base) != 0;
     case RK_PART_LIST: return *count_of(part, base) > 0;
     default: RK_ASSERT(part->kind == RK_PART_INLINE); return pointer_of(part, base) != NULL;
     }
+}
+
+static const struct rk_shape *further_shape(void)
+{
+    return rk_shape_reply_log.parts[rk_shape_reply_log.count - 1].shape;
+}
+
+static uint64_t further_parts(const void *reply)
+{
+    const struct rk_shape *shape = further_shape();
+    uint64_t parts = 0;
+    for (uint32_t i = 0; i < shape->count; i++)
+        if (is_set(&shape->parts[i], reply)) parts |= UINT64_C(1) << i;
+    return parts;
 }
 
 static void put_value(struct rk_buf *out, const struct rk_value *value)
@@ -109,6 +127,7 @@ static uint8_t version_needed(const struct rk_reply *reply, uint64_t parts)
 {
     for (; parts != 0; parts &= parts - 1) {
         const struct rk_part *part = &rk_shape_reply_log.parts[__builtin_ctzll(parts)];
+        if (part->kind == RK_PART_FURTHER) return 2;
         if (part->shape != NULL &&
             parts_needed(part, reply) > part->shape->count - part->shape->added_count)
             return 2;
@@ -135,6 +154,12 @@ static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *
     case RK_PART_VALUE: put_value(out, at); return;
     case RK_PART_STRINGS: put_strings(out, at); return;
     case RK_PART_HEADERS: put_headers(out, at); return;
+    case RK_PART_FURTHER:
+        rk_buf_varint(out, further_parts(base));
+        for (uint64_t parts = further_parts(base); parts != 0; parts &= parts - 1)
+            put_part(out, version, &part->shape->parts[__builtin_ctzll(parts)], base,
+                     false);
+        return;
     case RK_PART_STATUS: rk_buf_zigzag(out, *(const enum rk_status *)at); return;
     default: break;
     }
@@ -264,6 +289,13 @@ static void take_part(struct take *take, const struct rk_part *part, void *base,
     case RK_PART_STATUS:
         *(enum rk_status *)at = (enum rk_status)take_int(reader, -1000, 0);
         return;
+    case RK_PART_FURTHER: {
+        uint64_t parts = rk_read_varint(reader);
+        if (parts == 0 || parts >> part->shape->count != 0) reader->is_failed = true;
+        for (; parts != 0 && !reader->is_failed; parts &= parts - 1)
+            take_part(take, &part->shape->parts[__builtin_ctzll(parts)], base, false);
+        return;
+    }
     default: take_lists(take, part, base);
     }
 }
@@ -329,7 +361,7 @@ enum rk_status rk_reply_decode(struct rk_reply *out, struct rk_slice bytes,
     out->op = (enum rk_op)op;
     out->status = (enum rk_status)take_int(&reader, -1000, 0);
     uint64_t parts = rk_read_varint(&reader);
-    if (reader.is_failed || parts >> shape->count != 0) return RK_EPROTO;
+    if (reader.is_failed) return RK_EPROTO;
     struct take take = {.reader = &reader, .arena = arena, .version = version};
     for (; parts != 0 && !reader.is_failed; parts &= parts - 1)
         take_part(&take, &shape->parts[__builtin_ctzll(parts)], out, false);

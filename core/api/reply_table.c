@@ -58,13 +58,14 @@ SHAPE(delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
       DELIVERY(TEXT, tenant, SET), DELIVERY(TEXT, topic, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, first_delivered_at, SET),
       DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
-      DELIVERY(BOOL, last_attempt, SET), DELIVERY(U32, failures, SET));
+      DELIVERY(BOOL, last_attempt, SET), DELIVERY(U32, failures, SET),
+      DELIVERY(TEXT, jobset, SET));
 SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
       DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET),
       DELIVERY(U64, failed_at, SET), DELIVERY(U32, failures, SET),
-      DELIVERY(BOOL, alone, SET));
+      DELIVERY(BOOL, alone, SET), DELIVERY(TEXT, jobset, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -93,6 +94,7 @@ SHAPE(entry, rk_entry_out, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found, ALWAYS),
 #define TOPIC_SET(kind, member) PART_OF(rk_topic_stats, kind, member, #member, SET)
 #define TOPIC_OUTBOX            TOPIC_SET(U64, outbox), TOPIC_SET(U64, outbox_bytes)
 #define TOPIC_ROUTES            TOPIC_SET(U64, subscriptions), TOPIC_SET(U64, tenants)
+#define TOPIC_JOBSETS           TOPIC_SET(U64, jobsets_open), TOPIC_SET(U64, jobsets_running)
 /* A setting that the first release lacks is left out while it is 0. */
 #define SHOWN_SETTING(FIELD, member, unit, initial, range, since, ...)                     \
     {.name = #member,                                                                      \
@@ -104,7 +106,7 @@ SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC(BOOL, paused),
       RK_TOPIC_SETTINGS(SHOWN_SETTING) TOPIC_SET(TEXT, dead_topic), TOPIC_OUTBOX,
       TOPIC_ROUTES);
 SHAPE(topic_counts, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS, TOPIC_OUTBOX,
-      TOPIC_SET(U64, unrouted));
+      TOPIC_SET(U64, unrouted), TOPIC_JOBSETS);
 
 #define RIGHT(kind, member, when) PART_OF(rk_right_out, kind, member, #member, when)
 #define RIGHT_TIMES                                                                        \
@@ -155,6 +157,18 @@ SHAPE(job, rk_job_out, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
 #define TRY(kind, member, when) PART_OF(rk_try_out, kind, member, #member, when)
 SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWAYS),
       TRY(U64, ended_at, ALWAYS), TRY(TEXT, end, ALWAYS), TRY(TEXT, reason, SET));
+
+#define JOBSET(kind, member, when) PART_OF(rk_jobset_line, kind, member, #member, when)
+SHAPE(jobset_line, rk_jobset_line, JOBSET(TEXT, topic, ALWAYS), JOBSET(TEXT, name, ALWAYS),
+      JOBSET(TEXT, state, ALWAYS), JOBSET(U64, total, ALWAYS), JOBSET(U64, pending, ALWAYS),
+      JOBSET(U64, done, ALWAYS), JOBSET(U64, dead, ALWAYS), JOBSET(U64, removed, ALWAYS),
+      JOBSET(U64, added, ALWAYS), JOBSET(U64, checksum, ALWAYS),
+      JOBSET(U64, incarnation, ALWAYS), JOBSET(U64, created_at, ALWAYS),
+      JOBSET(U64, ended_at, SET), JOBSET(U64, expires_at, SET));
+
+#define MEMBER(kind, member, when) PART_OF(rk_member_line, kind, member, #member, when)
+SHAPE(member_line, rk_member_line, MEMBER(TEXT, id, ALWAYS), MEMBER(I32, index, ALWAYS),
+      MEMBER(TEXT, state, ALWAYS), MEMBER(VALUE, result, SET), MEMBER(TEXT, reason, SET));
 
 #define SUBSCRIPTION(kind, member, when)                                                   \
     PART_OF(rk_subscription_line, kind, member, #member, when)
@@ -259,27 +273,27 @@ GROWN_SHAPE(log_listed, rk_listed, 3, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
             LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
-GROWN_SHAPE(log_delivery, rk_delivery_out, 10, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 11, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
             DELIVERY(U64, due_at, SET), DELIVERY(U64, first_delivered_at, SET),
             DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
             DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET),
-            DELIVERY(U32, failures, SET));
+            DELIVERY(U32, failures, SET), DELIVERY(TEXT, jobset, SET));
 SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
       RESULT(U64, version, "version", ALWAYS), RESULT(BOOL, deleted, "deleted", ALWAYS));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 #define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
-GROWN_SHAPE(topic_all, rk_topic_stats, 11, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
+GROWN_SHAPE(topic_all, rk_topic_stats, 13, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
             SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),
             SETTING(retry_max_ms), SETTING(dedup_ms), SETTING(ttl_ms),
             SETTING(messages_max), SETTING(bytes_max), TOPIC_OUTBOX,
             TOPIC_SET(U64, unrouted), TOPIC_ROUTES, SETTING(in_flight_max),
             SETTING(rate_max), SETTING(tenant_in_flight_max), SETTING(tenant_rate_max),
-            TOPIC_SET(TEXT, dead_topic), SETTING(retry_jitter_ms));
+            TOPIC_SET(TEXT, dead_topic), SETTING(retry_jitter_ms), TOPIC_JOBSETS);
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);
@@ -287,6 +301,10 @@ SHAPE(log_note, rk_note_out, NOTE_PARTS);
 #define LOG(kind, member)              RK_SHOW_AS(kind, member, #member, SET)
 #define LOG_LIST(member, count, shape) LIST_OF(LIST, member, count, #member, shape, SET)
 #define LOG_INLINE(member, shape)      LIST_OF(INLINE, member, edge_count, #member, shape, SET)
+/* The list below is full, so new parts go here. */
+SHAPE(log_further, rk_reply, LOG(BOOL, created), LOG_INLINE(jobset, jobset_line),
+      LOG_LIST(jobsets, jobset_count, jobset_line),
+      LOG_LIST(members, member_count, member_line));
 static const struct rk_part reply_log_parts[] = {
     LOG(BOOL, granted),
     LOG(BOOL, ok),
@@ -351,7 +369,8 @@ static const struct rk_part reply_log_parts[] = {
     LOG_LIST(schedules, schedule_count, schedule_line),
     LOG_LIST(quotas, quota_count, log_quota),
     LOG(BOOL, more),
+    {.name = "", .kind = RK_PART_FURTHER, .shape = &shape_log_further},
 };
-_Static_assert(COUNT_OF(reply_log_parts) < 64, "the set of parts is one word");
+_Static_assert(COUNT_OF(reply_log_parts) == 64, "the set of parts is one word");
 const struct rk_shape rk_shape_reply_log = {
     "reply", reply_log_parts, COUNT_OF(reply_log_parts), sizeof(struct rk_reply), 0};

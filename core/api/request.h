@@ -57,6 +57,20 @@ enum rk_state_filter {
     RK_STATE_IN_FLIGHT
 };
 
+/* How a job has ended. The values are stored. */
+enum rk_ending {
+    RK_ENDING_NONE = 0, /* not yet, or unknown */
+    RK_ENDING_DONE,
+    RK_ENDING_DEAD,
+    RK_ENDING_REMOVED,
+    RK_ENDINGS
+};
+
+static inline struct rk_slice rk_ending_text(enum rk_ending ending)
+{
+    return rk_slice_of_string(rk_field_info(RK_FIELD_ENDING)->words[ending]);
+}
+
 enum rk_missed { RK_MISSED_ONCE = 0, RK_MISSED_SKIP, RK_MISSED_ALL };
 enum rk_overlap { RK_OVERLAP_ALLOW = 0, RK_OVERLAP_SKIP };
 
@@ -100,7 +114,8 @@ struct rk_message_in {
     uint64_t ttl_ms;     /* 0: the topic's */
     struct rk_headers headers;
     struct rk_slice tenant;
-    struct rk_slice topic; /* the destination of an item of queue.ack {publish} */
+    struct rk_slice topic;  /* the destination of an item of queue.ack {publish} */
+    struct rk_slice jobset; /* the set that such an item joins */
     struct rk_origin origin;
 };
 
@@ -190,6 +205,7 @@ struct rk_request {
     struct rk_slice dead_topic;
     struct rk_slice cron;
     struct rk_slice timezone;
+    struct rk_slice jobset;
 
     /* Lists. */
     struct rk_strings ids;   /* the single form `id` is decoded into ids too */
@@ -210,6 +226,7 @@ struct rk_request {
 
     struct rk_value value;
     struct rk_value filter;
+    struct rk_message_in *on_complete, *on_success; /* or NULL */
 
     /* Numbers. Other operations also use ttl_ms, visibility_ms and bytes_max. */
     RK_TOPIC_SETTINGS(RK_TOPIC_SETTING_MEMBER)
@@ -241,6 +258,9 @@ struct rk_request {
     uint64_t per_ms;
     uint64_t burst;
     uint64_t cost;
+    uint64_t added;       /* also jobset_offset */
+    uint64_t incarnation; /* also jobset_incarnation */
+    uint64_t checksum;
     int64_t delta;
     int64_t initial;
     int32_t priority;
@@ -251,6 +271,7 @@ struct rk_request {
     uint8_t state;       /* enum rk_state_filter */
     uint8_t missed;      /* enum rk_missed */
     uint8_t overlap;     /* enum rk_overlap */
+    uint8_t ending;      /* enum rk_ending */
     bool if_absent;
     bool reentrant;
     bool dead;

@@ -19,7 +19,13 @@ enum {
     MESSAGE_HEADERS = 128,
 };
 
-enum { MORE_TENANT = 1, MORE_TOPIC = 2, MORE_ORIGIN = 4, MORE_DEAD_LETTER = 8 };
+enum {
+    MORE_TENANT = 1,
+    MORE_TOPIC = 2,
+    MORE_ORIGIN = 4,
+    MORE_DEAD_LETTER = 8,
+    MORE_JOBSET = 16
+};
 enum { VERSION_MORE_PARTS = 3 };
 
 static void put_value(struct rk_buf *out, const struct rk_value *value)
@@ -64,6 +70,7 @@ static uint8_t more_parts_of(const struct rk_message_in *message)
     uint8_t parts = 0;
     if (message->tenant.size > 0) parts |= MORE_TENANT;
     if (message->topic.size > 0) parts |= MORE_TOPIC;
+    if (message->jobset.size > 0) parts |= MORE_JOBSET;
     if (message->origin.source.size > 0)
         parts |= MORE_ORIGIN | (message->origin.is_dead_letter ? MORE_DEAD_LETTER : 0);
     return parts;
@@ -82,6 +89,7 @@ static void put_more_parts(struct rk_buf *out, const struct rk_message_in *messa
     rk_buf_u8(out, parts);
     if ((parts & MORE_TENANT) != 0) rk_buf_blob(out, message->tenant);
     if ((parts & MORE_TOPIC) != 0) rk_buf_blob(out, message->topic);
+    if ((parts & MORE_JOBSET) != 0) rk_buf_blob(out, message->jobset);
     if ((parts & MORE_ORIGIN) == 0) return;
     rk_buf_blob(out, message->origin.source);
     rk_buf_varint(out, message->origin.stream);
@@ -151,6 +159,9 @@ static void put_field(struct rk_buf *out, const struct rk_field_info *info,
     case RK_KIND_U8:
     case RK_KIND_BOOL:
     case RK_KIND_WORD: rk_buf_u8(out, (uint8_t)rk_field_number(info, request)); return;
+    case RK_KIND_MESSAGE:
+        rk_message_encode(out, *(struct rk_message_in *const *)at);
+        return;
     default: put_list(out, info, request);
     }
 }
@@ -274,6 +285,7 @@ static void take_more_parts(struct rk_reader *reader, struct rk_message_in *out)
     uint8_t parts = rk_read_u8(reader);
     if ((parts & MORE_TENANT) != 0) out->tenant = rk_read_blob(reader);
     if ((parts & MORE_TOPIC) != 0) out->topic = rk_read_blob(reader);
+    if ((parts & MORE_JOBSET) != 0) out->jobset = rk_read_blob(reader);
     if ((parts & MORE_ORIGIN) != 0) {
         out->origin.source = rk_read_blob(reader);
         out->origin.stream = rk_read_varint(reader);
@@ -375,6 +387,11 @@ static bool take_field(struct rk_reader *reader, uint8_t version,
         return true;
     case RK_KIND_U8: rk_field_set_number(info, out, rk_read_u8(reader)); return true;
     case RK_KIND_MESSAGES: return take_messages(reader, version, out, arena);
+    case RK_KIND_MESSAGE: {
+        struct rk_message_in **message = at;
+        *message = rk_arena_alloc(arena, sizeof(**message));
+        return *message != NULL && rk_message_decode(*message, reader, arena) != RK_ENOMEM;
+    }
     default: return take_list(reader, info, out, arena);
     }
 }

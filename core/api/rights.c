@@ -391,7 +391,9 @@ bool rk_rights_cover_request(const struct rk_rights *rights,
         return false;
     switch (names_of(request->op)) {
     case RK_NAMES_NONE: return false;
-    case RK_NAMES_PREFIX: return covers(&covering, none, request->prefix);
+    case RK_NAMES_PREFIX:
+        return request->topic.size != 0 ? covers_topic(&covering, request->topic)
+                                        : covers(&covering, none, request->prefix);
     case RK_NAMES_NAME: return covers(&covering, none, request->name);
     case RK_NAMES_CACHE: return covers_cache(&covering, request);
     case RK_NAMES_TOPIC:
@@ -425,6 +427,11 @@ bool rk_rights_cover_destinations(const struct rk_rights *rights,
     case RK_OP_QUEUE_CONFIGURE: return may_publish(rights, request->dead_topic, topic);
     case RK_OP_SCHEDULE_SET: return may_publish(rights, request->topic, topic);
     case RK_OP_SCHEDULE_RUN: return rk_rights_have(rights->some, RK_OP_QUEUE_PUBLISH);
+    case RK_OP_JOBSET_OPEN:
+        return (request->on_complete == NULL ||
+                may_publish(rights, request->on_complete->topic, topic)) &&
+               (request->on_success == NULL ||
+                may_publish(rights, request->on_success->topic, topic));
     case RK_OP_QUEUE_ACK:
         for (uint32_t i = 0; i < request->message_count; i++)
             if (!may_publish(rights, request->messages[i].topic, topic)) return false;

@@ -13,6 +13,7 @@ static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delay
                                             "dead", "bytes", NULL};
 static const char *const rk_words_order[] = {"strict", "round_robin", NULL};
 static const char *const rk_words_state[] = {"", "ready", "delayed", "in_flight", NULL};
+static const char *const rk_words_ending[] = {"", "done", "dead", "removed", NULL};
 static const char *const rk_words_missed[] = {"once", "skip", "all", NULL};
 static const char *const rk_words_overlap[] = {"allow", "skip", NULL};
 /* In the order of enum rk_cache_policy. */
@@ -59,12 +60,13 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
 #define RK_SETTING_RULE(FIELD, name, unit, initial, range, since, ...)                     \
     {.field = RK_FIELD_##FIELD, RULE_##range, RULE_##since},
 
-#define RK_MESSAGE_OPTIONS                                                                 \
+#define RK_MESSAGE_OPTIONS RK_MESSAGE_OPTIONS_WITH(RK_HEADERS_MAX)
+#define RK_MESSAGE_OPTIONS_WITH(headers_max)                                               \
     RK_NAME(PUBLISH_ID, 0), {.field = RK_FIELD_UNIQUE},                                    \
         RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0),                                   \
         RK_UINT(DELIVER_AT, 0, 0, RK_EXACT_MAX, 0), RK_UINT(MESSAGE_PRIORITY, 0, 0, 9, 0), \
         RK_NAME(MESSAGE_GROUP, 0), RK_UINT(MESSAGE_TTL_MS, 0, 0, RK_YEAR_MS, 0),           \
-        RK_LIST(HEADERS, 0, 0, RK_HEADERS_MAX), RK_NAME(TENANT, 0, .version = 8)
+        RK_LIST(HEADERS, 0, 0, headers_max), RK_NAME(TENANT, 0, .version = 8)
 
 #define COUNT_OF(array)   (sizeof(array) / sizeof((array)[0]))
 #define RULES(name, list) const struct rk_rules name = {list, COUNT_OF(list)}
@@ -84,7 +86,13 @@ static const struct rk_field_rule message_rules[] = {
 static const struct rk_field_rule follow_up_rules[] = {
     RK_NAME(MESSAGE_TOPIC, RK_RULE_REQUIRED),
     RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
+    RK_NAME(MESSAGE_JOBSET, 0, .version = 17),
     RK_MESSAGE_OPTIONS,
+};
+static const struct rk_field_rule next_step_rules[] = {
+    RK_NAME(MESSAGE_TOPIC, RK_RULE_REQUIRED),
+    RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_JOBSET_STEP_SIZE_MAX),
+    RK_MESSAGE_OPTIONS_WITH(RK_HEADERS_MAX - RK_JOBSET_STEP_HEADERS),
 };
 static const struct rk_field_rule resource_rules[] = {
     RK_NAME(ITEM_RESOURCE, RK_RULE_REQUIRED),
@@ -103,6 +111,8 @@ struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
 {
     if (rule->field == RK_FIELD_PUBLISH)
         return (struct rk_rules){follow_up_rules, COUNT_OF(follow_up_rules)};
+    if (rk_rule_info(rule)->kind == RK_KIND_MESSAGE)
+        return (struct rk_rules){next_step_rules, COUNT_OF(next_step_rules)};
     return rule->field == RK_FIELD_MESSAGES ? rk_rules_message : rk_rules_resource;
 }
 
@@ -210,6 +220,7 @@ FOLDED bool is_valued(const struct rk_field_info *info, const void *base)
     case RK_KIND_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
     case RK_KIND_STRINGS: return ((const struct rk_strings *)at)->count != 0;
     case RK_KIND_MESSAGES: return request->message_count != 0;
+    case RK_KIND_MESSAGE: return *(struct rk_message_in *const *)at != NULL;
     case RK_KIND_RESOURCES: return request->resource_count != 0;
     case RK_KIND_DUE: return request->due_count != 0;
     case RK_KIND_POSITION: return request->position.history != 0;
@@ -318,15 +329,24 @@ static bool uses_rule(const struct rk_request *request, const struct rk_field_ru
            !(rule->is_zero_new && rk_field_is_valued(info, request));
 }
 
-uint32_t rk_request_version(const struct rk_request *request)
+static uint32_t version_of(const struct rk_request *request, struct rk_rules list,
+                           uint32_t version)
 {
-    const struct rk_op_info *info = &op_infos[request->op];
-    uint32_t version = info->version;
-    for (uint32_t i = 0; i < info->rule_count; i++) {
-        const struct rk_field_rule *rule = &info->rules[i];
+    for (uint32_t i = 0; i < list.count; i++) {
+        const struct rk_field_rule *rule = &list.rules[i];
         if (rule->version > version && uses_rule(request, rule)) version = rule->version;
     }
     return version;
+}
+
+uint32_t rk_request_version(const struct rk_request *request)
+{
+    const struct rk_op_info *info = &op_infos[request->op];
+    uint32_t version = version_of(request, (struct rk_rules){info->rules, info->rule_count},
+                                  info->version);
+    if (!RK_HAS(request, PUBLISH)) return version;
+    return version_of(
+        request, (struct rk_rules){follow_up_rules, COUNT_OF(follow_up_rules)}, version);
 }
 
 void rk_request_init(struct rk_request *request, enum rk_op op)

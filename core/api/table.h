@@ -3,6 +3,7 @@
 #define RK_API_TABLE_H
 
 #include "api/api.h"
+#include "api/jobset.h"
 
 enum {
     RK_CLIENT_MAX = 64,
@@ -33,7 +34,7 @@ extern const struct rk_rules rk_rules_call;
 extern const struct rk_rules rk_rules_message;
 extern const struct rk_rules rk_rules_resource;
 extern const struct rk_rules rk_rules_unique;
-/* The rules for the items of a field of the kind MESSAGES or RESOURCES. */
+/* The rules for the items of a field of the kind MESSAGE, MESSAGES or RESOURCES. */
 struct rk_rules rk_item_rules(const struct rk_field_rule *rule);
 /* Whether the fields of one message can be given at the top level of the request. They are
  * decoded into messages[0]. */
@@ -81,6 +82,7 @@ enum rk_part_kind {
     RK_PART_INLINE,   /* the parts of a struct behind a pointer */
     RK_PART_DOCUMENT, /* the whole body */
     RK_PART_STATUS,   /* log only */
+    RK_PART_FURTHER,  /* log only: another set of parts of the same struct */
     RK_PART_LINE,     /* log only: a char array */
 };
 

@@ -17,8 +17,9 @@ enum rk_purpose {
     RK_FOR_SETTINGS, /* new topics, caches, subscriptions, schedules, tokens and roles */
     RK_FOR_STORING,  /* publishes and cache writes */
     RK_FOR_RESULTS,  /* acks and progress reports with a large value */
-    RK_FOR_REASONS,  /* nacks with a reason, which they can go without */
-    RK_FOR_RETRIES,  /* the response that any request stores for a retry */
+    RK_FOR_SET_RESULTS, /* acks whose value a job set keeps, so that it cannot be evicted */
+    RK_FOR_REASONS,     /* nacks with a reason, which they can go without */
+    RK_FOR_RETRIES,     /* the response that any request stores for a retry */
     RK_PURPOSE_COUNT
 };
 

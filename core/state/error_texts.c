@@ -37,6 +37,12 @@ void rk_error_context_init(struct rk_error_context *context,
     } else if (request->to.size > 0) {
         context->field = "to";
         keep_value(&context->value, request->to);
+    } else if (request->jobset.size > 0) {
+        context->field = "jobset";
+        keep_value(&context->value, request->jobset);
+    } else if (request->name.size > 0 && request->topic.size > 0) {
+        context->field = "name";
+        keep_value(&context->value, request->name);
     } else if (request->policy.size > 0) {
         context->field = "policy";
         keep_value(&context->value, request->policy);

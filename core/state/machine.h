@@ -13,7 +13,8 @@
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 16,      /* the newest behaviour that this build knows */
+    RK_MACHINE_VERSION = 17,      /* the newest behaviour that this build knows */
+    RK_JOBSETS_VERSION = 17,      /* job sets, and notices of ended dead letters */
     RK_LIFECYCLE_VERSION = 16, /* jobs keep their IDs, and unreceived ones their attempts */
     RK_TABLES_VERSION = 15,    /* the Redis engine may store tables and reserves */
     RK_PACKED_VERSION = 14,    /* the Redis engine may store its packed format */
@@ -78,9 +79,10 @@ struct rk_machine_output {
     /* (client, seq) now waits, or waits already and asked again from node `home`. */
     void (*pending)(void *context, struct rk_slice client, uint64_t seq, uint64_t home);
     void (*event)(void *context, const struct rk_event *event);
-    /* Optional. A job has ended. This has no ordinal, because no event stream carries it.
-     */
-    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    /* Optional. A job has ended, or a set: see rk_jobset_event_id. This has no ordinal,
+     * because no event stream carries it. */
+    void (*job_ended)(void *context, const struct rk_delivery_id *id,
+                      enum rk_ending ending);
 };
 
 RK_MUST_CHECK enum rk_status rk_machine_new(struct rk_machine **out,

@@ -67,7 +67,8 @@ void rk_broker_outbox_ready(struct rk_broker *broker, struct rk_slice topic,
                             struct rk_slice to);
 
 /* A job has ended. These two do not call the engine, so its callbacks may call them. */
-void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id);
+void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id,
+                         enum rk_ending ending);
 /* Any number of the topic's jobs have ended. */
 void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic);
 

@@ -1,7 +1,9 @@
-/* queue.job with wait_ms, and queue.watch: they respond when a job has ended.
+/* queue.job and jobset.info with wait_ms, and queue.watch: they respond when a job or a set
+ * has ended.
  *
  * A wait reads its job at the start, and again when the engine reports that job's end. An
- * event can be lost, for example with a connection to Redis, so waits also poll slowly. */
+ * event can be lost, for example with a connection to Redis, so waits also poll slowly.
+ * A job can end without leaving a record. The event then tells how it has ended. */
 #include "broker/broker_internal.h"
 #include "broker/held.h"
 
@@ -11,7 +13,8 @@
 #include "base/heap.h"
 
 enum {
-    RETRY_MS = 100, /* after a failed read */
+    RETRY_MS = 100,     /* after a failed read */
+    EVENT_LAG_MS = 500, /* a read from the leader can be ahead of this node's events */
     JOB_POLL_MS = 1000,
     WATCH_POLL_MS = 10000, /* a worker also learns of the end from an extension */
     POLL_MS_PER_WAIT = 2,  /* limits the polls of all waits on a node */
@@ -31,18 +34,21 @@ struct waits {
 /* Exists while it has waits. */
 struct job {
     struct rk_map_node node;
-    uint64_t key[2];     /* slot and number */
-    uint64_t topic_hash; /* as of the last read; 0: unknown */
+    uint64_t key[2];       /* slot and number */
+    uint64_t topic_hash;   /* as of the last read; 0: unknown */
+    enum rk_ending ending; /* by the last event */
     struct rk_list waits;
 };
 
 struct wait {
-    struct rk_held held; /* first; its request is the queue.job to send */
+    struct rk_held held; /* first; its request is the read to send */
     struct job *job;
     struct rk_list link;
     struct rk_heap_node timer;
     uint64_t end_ms;
     uint64_t due_ms; /* of the next read; 0: the job has ended since the last one began */
+    struct rk_job_out
+        seen; /* the topic and the numbers of the last read that found the job */
     bool is_watch;
     bool is_polling;
 };
@@ -107,7 +113,7 @@ static void leave(struct wait *wait)
 
 static bool has_state(const struct rk_reply *reply, const char *state)
 {
-    return reply->status == RK_OK &&
+    return reply->status == RK_OK && reply->job != NULL &&
            rk_slice_is_equal(reply->job->state, rk_slice_of_string(state));
 }
 
@@ -121,23 +127,52 @@ static bool is_final(const struct wait *wait, const struct rk_reply *reply)
 {
     if (reply->status != RK_OK)
         return reply->status != RK_EUNAVAILABLE && reply->status != RK_EUNKNOWN;
+    if (reply->jobset != NULL) return reply->jobset->ended_at != 0;
     /* The caller must not learn when a job outside its permissions ends. */
     if (!rk_scope_has_topic(wait->held.request.scope, reply->job->topic)) return true;
     /* A worker can still ack a dead letter. */
     return is_gone(reply) || (!wait->is_watch && has_state(reply, "dead"));
 }
 
+static enum rk_ending ending_of(const struct wait *wait, const struct rk_reply *read)
+{
+    if (has_state(read, "done")) return RK_ENDING_DONE;
+    if (has_state(read, "removed")) return RK_ENDING_REMOVED;
+    /* Without an earlier read, nothing shows that the caller may know of this job. */
+    bool may_know = wait->seen.topic.size != 0 || wait->held.request.scope.count == 0;
+    return read->status == RK_ENOENT && may_know ? wait->job->ending : RK_ENDING_NONE;
+}
+
 /* The response to a watch keeps `job`, whose topic access control checks. */
 static void respond(struct wait *wait, const struct rk_reply *read)
 {
     struct rk_reply reply = *read;
+    enum rk_ending ending = ending_of(wait, read);
     if (wait->is_watch) {
         if (read->status == RK_ENOENT) reply = (struct rk_reply){.status = RK_OK};
         reply.op = RK_OP_QUEUE_WATCH;
         reply.deleted = is_gone(read);
+        if (ending != RK_ENDING_DEAD) reply.ending = rk_ending_text(ending);
+    } else if (read->status == RK_ENOENT && wait->seen.topic.size != 0 &&
+               (ending == RK_ENDING_REMOVED || ending == RK_ENDING_DEAD)) {
+        /* An acked job stays not_found, because its result is missing. */
+        wait->seen.state = rk_ending_text(ending);
+        reply = (struct rk_reply){.op = RK_OP_QUEUE_JOB, .job = &wait->seen};
     }
     leave(wait);
     rk_held_respond(&wait->held, &reply);
+}
+
+static void note_read(struct wait *wait, const struct rk_reply *reply)
+{
+    const struct rk_job_out *job = reply->job;
+    wait->job->topic_hash = rk_hash(job != NULL ? job->topic : reply->jobset->topic);
+    if (job == NULL) return;
+    if (wait->seen.topic.size == 0)
+        wait->seen.topic = rk_arena_copy(&wait->held.arena, job->topic);
+    wait->seen.attempts = job->attempts;
+    wait->seen.failures = job->failures;
+    wait->seen.published_at = job->published_at;
 }
 
 static uint64_t pause_ms(const struct wait *wait, const struct rk_reply *reply)
@@ -155,12 +190,17 @@ static void on_read(void *context, const struct rk_reply *reply)
     struct waits *waits = waits_of(wait);
     uint64_t now = rk_broker_now(waits->set.broker);
     end_poll(wait);
-    if (is_final(wait, reply) || now >= wait->end_ms) {
+    bool awaits_event = reply->status == RK_ENOENT && wait->seen.topic.size != 0 &&
+                        wait->job->ending == RK_ENDING_NONE;
+    if (awaits_event && now + EVENT_LAG_MS < wait->end_ms)
+        wait->end_ms = now + EVENT_LAG_MS;
+    if ((is_final(wait, reply) && !awaits_event) || now >= wait->end_ms) {
         respond(wait, reply);
         return;
     }
-    if (reply->status == RK_OK) wait->job->topic_hash = rk_hash(reply->job->topic);
+    if (reply->status == RK_OK) note_read(wait, reply);
     uint64_t poll_ms = now + pause_ms(wait, reply);
+    if (poll_ms > wait->end_ms) poll_ms = wait->end_ms;
     if (poll_ms < wait->due_ms) wait->due_ms = poll_ms;
     enum rk_status status = rk_heap_push(&waits->due, &wait->timer);
     RK_ASSERT(status == RK_OK); /* see join */
@@ -182,11 +222,14 @@ static void wake(struct waits *waits, struct job *job)
     waits->set.broker->wake_ms = 0;
 }
 
-void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id)
+void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id,
+                         enum rk_ending ending)
 {
     struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
     struct job *job = job_find(waits, id);
-    if (job != NULL) wake(waits, job);
+    if (job == NULL) return;
+    job->ending = ending;
+    wake(waits, job);
 }
 
 void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
@@ -196,6 +239,8 @@ void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
     uint64_t hash = rk_hash(topic);
     rk_map_each (node, &waits->jobs, &cursor) {
         struct job *job = RK_CONTAINER(node, struct job, node);
+        if (job->topic_hash == hash && job->ending == RK_ENDING_NONE)
+            job->ending = RK_ENDING_REMOVED;
         if (job->topic_hash == hash || job->topic_hash == 0) wake(waits, job);
     }
 }
@@ -203,12 +248,16 @@ void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
     bool is_watch = request->op == RK_OP_QUEUE_WATCH;
-    if (!is_watch && (request->op != RK_OP_QUEUE_JOB || !RK_HAS(request, WAIT_MS)))
+    bool is_set = request->op == RK_OP_JOBSET_INFO;
+    if (!is_watch &&
+        ((request->op != RK_OP_QUEUE_JOB && !is_set) || !RK_HAS(request, WAIT_MS)))
         return false;
     struct wait *wait = rk_held_new(state, number, request, sizeof(*wait));
     if (wait == NULL) return true;
     struct rk_delivery_id id;
-    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
+    if (is_set)
+        id = rk_jobset_event_id(request->topic, request->name);
+    else if (rk_delivery_id_parse(&id, request->id) != RK_OK)
         id = (struct rk_delivery_id){0}; /* the engine rejects it */
     if (!join(wait, &id)) {
         rk_held_fail(&wait->held);
@@ -221,7 +270,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
 
     /* No engine waits. Any wait_ms asks Redis to report the endings in the job's topic. */
     struct rk_request *read = &wait->held.request;
-    read->op = RK_OP_QUEUE_JOB;
+    if (is_watch) read->op = RK_OP_QUEUE_JOB;
     read->wait_ms = request->wait_ms != 0 && rk_broker_has_store(wait->held.set->broker);
     RK_UNSET(read, WAIT_MS);
     read_job(wait);

@@ -149,7 +149,8 @@ struct rk_host_io {
     void (*reply)(void *context, uint64_t call, const struct rk_reply *reply);
     void (*log)(void *context, enum rk_log_level level, const char *text);
     /* Optional. This node has applied the end of a job. It must not call the host. */
-    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    void (*job_ended)(void *context, const struct rk_delivery_id *id,
+                      enum rk_ending ending);
     /* The node can not go on (log I/O failed, state lost step, foreign data): end it. */
     void (*fatal)(void *context, enum rk_status status, const char *text);
     /* Optional. This flush has had its time: what else is committed is for the next one. */

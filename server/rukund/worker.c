@@ -103,10 +103,11 @@ static bool io_prefault(void *context, struct rk_prefault *prefault,
     return rk_reactor_prefault(&worker->reactor, prefault, need);
 }
 
-static void io_job_ended(void *context, const struct rk_delivery_id *id)
+static void io_job_ended(void *context, const struct rk_delivery_id *id,
+                         enum rk_ending ending)
 {
     struct rk_broker *broker = ((struct rk_worker *)context)->services.broker;
-    if (broker != NULL) rk_broker_job_ended(broker, id);
+    if (broker != NULL) rk_broker_job_ended(broker, id, ending);
 }
 
 static void io_log(void *context, enum rk_log_level level, const char *text)

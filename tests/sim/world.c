@@ -284,10 +284,11 @@ static void on_reply(void *context, uint64_t call, const struct rk_reply *reply)
     rk_broker_reply(node->broker, call, reply);
 }
 
-static void on_job_ended(void *context, const struct rk_delivery_id *id)
+static void on_job_ended(void *context, const struct rk_delivery_id *id,
+                         enum rk_ending ending)
 {
     const struct sim_node *node = context;
-    if (node->broker != NULL) rk_broker_job_ended(node->broker, id);
+    if (node->broker != NULL) rk_broker_job_ended(node->broker, id, ending);
 }
 
 static void on_log(void *context, enum rk_log_level level, const char *text)

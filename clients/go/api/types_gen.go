@@ -807,6 +807,382 @@ type ClusterTransferResponse struct {
 	Position string `msgpack:"position,omitempty"`
 }
 
+// JobsetCancelRequest is the request of `jobset.cancel`.
+//
+// Ends a set without publishing a next step, and removes its pending jobs, including those in
+// flight. In a large set, the removal continues after the response. A complete set changes only if
+// it has dead jobs, whose redrive then no longer leads to `on_success`.
+//
+// Permission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+type JobsetCancelRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+}
+
+// Method returns "jobset.cancel".
+func (JobsetCancelRequest) Method() string { return "jobset.cancel" }
+
+// JobsetCancelResponse is the response of `jobset.cancel`.
+type JobsetCancelResponse struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// `open`, `running`, `complete`, `cancelled` or `expired`.
+	State string `msgpack:"state"`
+	// Number of jobs: `pending` + `done` + `dead` + `removed`.
+	Total int64 `msgpack:"total"`
+	// Jobs that are waiting, delayed or in flight.
+	Pending int64 `msgpack:"pending"`
+	// Jobs that were acknowledged.
+	Done int64 `msgpack:"done"`
+	// Jobs that became dead letters and were not redriven.
+	Dead int64 `msgpack:"dead"`
+	// Jobs that were cancelled or purged, or that expired.
+	Removed int64 `msgpack:"removed"`
+	// Messages published with `jobset_offset`, including duplicates.
+	Added int64 `msgpack:"added"`
+	// The latest `jobset_checksum`.
+	Checksum int64 `msgpack:"checksum"`
+	// Differs between sets that have had the same name.
+	Incarnation int64 `msgpack:"incarnation"`
+	// Creation time in Unix milliseconds.
+	CreatedAt int64 `msgpack:"created_at"`
+	// When the set ended, in Unix milliseconds. Absent until then.
+	EndedAt int64 `msgpack:"ended_at,omitempty"`
+	// When an open set expires, or an ended set is deleted.
+	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// JobsetInfoRequest is the request of `jobset.info`.
+//
+// Returns the state and the counts of a set, or fails with `not_found`.
+//
+// Permission: `jobset.info`. Built-in roles: `admin`, `app`, `observer`.
+type JobsetInfoRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// Milliseconds to wait while the set is `open` or `running`. After that, the response has its
+	// current state. Default: 0.
+	WaitMs int64 `msgpack:"wait_ms,omitempty"`
+}
+
+// Method returns "jobset.info".
+func (JobsetInfoRequest) Method() string { return "jobset.info" }
+
+// JobsetInfoResponse is the response of `jobset.info`.
+type JobsetInfoResponse struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// `open`, `running`, `complete`, `cancelled` or `expired`.
+	State string `msgpack:"state"`
+	// Number of jobs: `pending` + `done` + `dead` + `removed`.
+	Total int64 `msgpack:"total"`
+	// Jobs that are waiting, delayed or in flight.
+	Pending int64 `msgpack:"pending"`
+	// Jobs that were acknowledged.
+	Done int64 `msgpack:"done"`
+	// Jobs that became dead letters and were not redriven.
+	Dead int64 `msgpack:"dead"`
+	// Jobs that were cancelled or purged, or that expired.
+	Removed int64 `msgpack:"removed"`
+	// Messages published with `jobset_offset`, including duplicates.
+	Added int64 `msgpack:"added"`
+	// The latest `jobset_checksum`.
+	Checksum int64 `msgpack:"checksum"`
+	// Differs between sets that have had the same name.
+	Incarnation int64 `msgpack:"incarnation"`
+	// Creation time in Unix milliseconds.
+	CreatedAt int64 `msgpack:"created_at"`
+	// When the set ended, in Unix milliseconds. Absent until then.
+	EndedAt int64 `msgpack:"ended_at,omitempty"`
+	// When an open set expires, or an ended set is deleted.
+	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// JobsetListRequest is the request of `jobset.list`.
+//
+// Lists job sets in order of topic and name.
+//
+// Permission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`.
+type JobsetListRequest struct {
+	// Return only the sets of this topic.
+	Topic string `msgpack:"topic,omitempty"`
+	// Return only sets whose topic starts with this text. With `topic`, it applies to the name of the
+	// set instead.
+	Prefix string `msgpack:"prefix,omitempty"`
+	// Maximum number of sets to return. Default: 100.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// Cursor: the `after` value of the previous response.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "jobset.list".
+func (JobsetListRequest) Method() string { return "jobset.list" }
+
+// JobsetListResponse is the response of `jobset.list`.
+type JobsetListResponse struct {
+	// The sets.
+	Jobsets []JobsetSummary `msgpack:"jobsets"`
+	// Cursor for the next page: pass it as `after`. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// JobsetSummary is an item of `jobsets` in JobsetListResponse.
+type JobsetSummary struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// `open`, `running`, `complete`, `cancelled` or `expired`.
+	State string `msgpack:"state"`
+	// Number of jobs: `pending` + `done` + `dead` + `removed`.
+	Total int64 `msgpack:"total"`
+	// Jobs that are waiting, delayed or in flight.
+	Pending int64 `msgpack:"pending"`
+	// Jobs that were acknowledged.
+	Done int64 `msgpack:"done"`
+	// Jobs that became dead letters and were not redriven.
+	Dead int64 `msgpack:"dead"`
+	// Jobs that were cancelled or purged, or that expired.
+	Removed int64 `msgpack:"removed"`
+	// Messages published with `jobset_offset`, including duplicates.
+	Added int64 `msgpack:"added"`
+	// The latest `jobset_checksum`.
+	Checksum int64 `msgpack:"checksum"`
+	// Differs between sets that have had the same name.
+	Incarnation int64 `msgpack:"incarnation"`
+	// Creation time in Unix milliseconds.
+	CreatedAt int64 `msgpack:"created_at"`
+	// When the set ended, in Unix milliseconds. Absent until then.
+	EndedAt int64 `msgpack:"ended_at,omitempty"`
+	// When an open set expires, or an ended set is deleted.
+	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+}
+
+// JobsetOpenRequest is the request of `jobset.open`.
+//
+// Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in
+// `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
+// differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the
+// permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
+// `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`,
+// `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+//
+// Permission: `jobset.open`. Built-in roles: `admin`, `app`.
+type JobsetOpenRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// Message to publish once, when the set is sealed and no job is pending. It takes the message
+	// options of `queue.publish`, with up to 57 headers.
+	OnComplete *NextStep `msgpack:"on_complete,omitempty"`
+	// Message to publish once, when the set is sealed and every job is done, even after a redrive. It
+	// has the same fields as `on_complete`.
+	OnSuccess *NextStep `msgpack:"on_success,omitempty"`
+	// An open set expires this many milliseconds after its last addition. Its pending jobs are then
+	// removed. Default: 604800000.
+	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+	// Milliseconds to keep the set and its results after it has ended. Default: 604800000.
+	KeepMs int64 `msgpack:"keep_ms,omitempty"`
+}
+
+// Method returns "jobset.open".
+func (JobsetOpenRequest) Method() string { return "jobset.open" }
+
+// NextStep is `on_complete` in JobsetOpenRequest.
+type NextStep struct {
+	// Destination of the next step.
+	Topic string `msgpack:"topic"`
+	// Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes
+	// (1 MiB by default) if that is less.
+	Data any `msgpack:"data"`
+	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
+	// the ID of the first message.
+	PublishID string `msgpack:"publish_id,omitempty"`
+	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
+	// has the ID of the existing message.
+	Unique *Unique `msgpack:"unique,omitempty"`
+	// Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+	DelayMs int64 `msgpack:"delay_ms,omitempty"`
+	// Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
+	// microseconds is rejected. Default: 0.
+	DeliverAt int64 `msgpack:"deliver_at,omitempty"`
+	// Messages with a higher priority are delivered first. Default: 0.
+	Priority int64 `msgpack:"priority,omitempty"`
+	// Ordering group. Its messages are delivered in order, one at a time.
+	Group string `msgpack:"group,omitempty"`
+	// The message expires this many milliseconds after it is published. 0 selects the default.
+	// Default: the topic's `ttl_ms`.
+	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
+	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
+	// 4096.
+	Headers map[string]string `msgpack:"headers,omitempty"`
+	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
+	// tenant.
+	Tenant string `msgpack:"tenant,omitempty"`
+}
+
+// Unique is `unique` in NextStep.
+type Unique struct {
+	// Uniqueness key within the topic.
+	Key string `msgpack:"key"`
+	// How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
+	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default: `queued`.
+	// Values: `queued`, `acked`, `window`.
+	Scope string `msgpack:"scope,omitempty"`
+}
+
+// JobsetOpenResponse is the response of `jobset.open`.
+type JobsetOpenResponse struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// `open`, `running`, `complete`, `cancelled` or `expired`.
+	State string `msgpack:"state"`
+	// Number of jobs: `pending` + `done` + `dead` + `removed`.
+	Total int64 `msgpack:"total"`
+	// Jobs that are waiting, delayed or in flight.
+	Pending int64 `msgpack:"pending"`
+	// Jobs that were acknowledged.
+	Done int64 `msgpack:"done"`
+	// Jobs that became dead letters and were not redriven.
+	Dead int64 `msgpack:"dead"`
+	// Jobs that were cancelled or purged, or that expired.
+	Removed int64 `msgpack:"removed"`
+	// Messages published with `jobset_offset`, including duplicates.
+	Added int64 `msgpack:"added"`
+	// The latest `jobset_checksum`.
+	Checksum int64 `msgpack:"checksum"`
+	// Differs between sets that have had the same name.
+	Incarnation int64 `msgpack:"incarnation"`
+	// Creation time in Unix milliseconds.
+	CreatedAt int64 `msgpack:"created_at"`
+	// When the set ended, in Unix milliseconds. Absent until then.
+	EndedAt int64 `msgpack:"ended_at,omitempty"`
+	// When an open set expires, or an ended set is deleted.
+	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// False if the set already existed.
+	Created bool `msgpack:"created"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// JobsetResultsRequest is the request of `jobset.results`.
+//
+// Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1
+// MiB, and can be short or empty although it has `after`.
+//
+// Permission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`.
+type JobsetResultsRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// Return only jobs in this state. Values: `done`, `dead`, `removed`.
+	State string `msgpack:"state,omitempty"`
+	// Maximum number of jobs to return. Default: 100.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// Cursor: the `after` value of the previous response.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "jobset.results".
+func (JobsetResultsRequest) Method() string { return "jobset.results" }
+
+// JobsetResultsResponse is the response of `jobset.results`.
+type JobsetResultsResponse struct {
+	// The jobs.
+	Results []JobsetResult `msgpack:"results"`
+	// Cursor for the next page: pass it as `after`. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// JobsetResult is an item of `results` in JobsetResultsResponse.
+type JobsetResult struct {
+	// Message ID. Pass it to `queue.redrive` to retry a dead job.
+	ID string `msgpack:"id"`
+	// Position in the creator's list, or -1 without `jobset_offset`.
+	Index int64 `msgpack:"index"`
+	// `done`, `dead` or `removed`.
+	State string `msgpack:"state"`
+	// The `value` from `queue.ack`, if any.
+	Result Value `msgpack:"result,omitempty"`
+	// Why the last delivery of a dead job failed, if known.
+	Reason string `msgpack:"reason,omitempty"`
+}
+
+// JobsetSealRequest is the request of `jobset.seal`.
+//
+// Seals a set, so that it completes when no job is pending. Afterwards only the follow-ups of its
+// members can join. Sealing it again has no effect. The request fails with `gone` if the set was
+// cancelled or has expired.
+//
+// Permission: `jobset.seal`. Built-in roles: `admin`, `app`.
+type JobsetSealRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// Fail with `version_mismatch` unless the set's `added` has this value.
+	Added *int64 `msgpack:"added,omitempty"`
+	// Fail with `not_found` unless the set has this `incarnation`.
+	Incarnation int64 `msgpack:"incarnation,omitempty"`
+}
+
+// Method returns "jobset.seal".
+func (JobsetSealRequest) Method() string { return "jobset.seal" }
+
+// JobsetSealResponse is the response of `jobset.seal`.
+type JobsetSealResponse struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// `open`, `running`, `complete`, `cancelled` or `expired`.
+	State string `msgpack:"state"`
+	// Number of jobs: `pending` + `done` + `dead` + `removed`.
+	Total int64 `msgpack:"total"`
+	// Jobs that are waiting, delayed or in flight.
+	Pending int64 `msgpack:"pending"`
+	// Jobs that were acknowledged.
+	Done int64 `msgpack:"done"`
+	// Jobs that became dead letters and were not redriven.
+	Dead int64 `msgpack:"dead"`
+	// Jobs that were cancelled or purged, or that expired.
+	Removed int64 `msgpack:"removed"`
+	// Messages published with `jobset_offset`, including duplicates.
+	Added int64 `msgpack:"added"`
+	// The latest `jobset_checksum`.
+	Checksum int64 `msgpack:"checksum"`
+	// Differs between sets that have had the same name.
+	Incarnation int64 `msgpack:"incarnation"`
+	// Creation time in Unix milliseconds.
+	CreatedAt int64 `msgpack:"created_at"`
+	// When the set ended, in Unix milliseconds. Absent until then.
+	EndedAt int64 `msgpack:"ended_at,omitempty"`
+	// When an open set expires, or an ended set is deleted.
+	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
 // LimitTakeRequest is the request of `limit.take`.
 //
 // Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst`
@@ -1259,6 +1635,10 @@ type FollowUp struct {
 	// Message body: any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes
 	// (1 MiB by default) if that is less.
 	Data any `msgpack:"data"`
+	// Job set that the follow-up joins. `topic` must be that of the acked message. After the seal, the
+	// acked message must be a member. If the set was cancelled or has expired, the follow-up is
+	// dropped.
+	Jobset string `msgpack:"jobset,omitempty"`
 	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
 	// the ID of the first message.
 	PublishID string `msgpack:"publish_id,omitempty"`
@@ -1283,16 +1663,6 @@ type FollowUp struct {
 	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
 	// tenant.
 	Tenant string `msgpack:"tenant,omitempty"`
-}
-
-// Unique is `unique` in FollowUp.
-type Unique struct {
-	// Uniqueness key within the topic.
-	Key string `msgpack:"key"`
-	// How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
-	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default: `queued`.
-	// Values: `queued`, `acked`, `window`.
-	Scope string `msgpack:"scope,omitempty"`
 }
 
 // QueueAckResponse is the response of `queue.ack`.
@@ -1455,6 +1825,8 @@ type QueueConsumeResponse struct {
 	LastAttempt bool `msgpack:"last_attempt,omitempty"`
 	// With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
 	Failures int64 `msgpack:"failures,omitempty"`
+	// Name of the job set that the message was added to, if any.
+	Jobset string `msgpack:"jobset,omitempty"`
 	// The deliveries. With `max`, this is the only field of the response.
 	Messages []Delivery `msgpack:"messages,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1495,6 +1867,8 @@ type Delivery struct {
 	LastAttempt bool `msgpack:"last_attempt,omitempty"`
 	// With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
 	Failures int64 `msgpack:"failures,omitempty"`
+	// Name of the job set that the message was added to, if any.
+	Jobset string `msgpack:"jobset,omitempty"`
 }
 
 // QueueConsumersRequest is the request of `queue.consumers`.
@@ -2154,6 +2528,8 @@ type QueuePeekMessage struct {
 	// With `report_failures`: true if the message is suspected of killing its workers. Otherwise
 	// absent.
 	Alone bool `msgpack:"alone,omitempty"`
+	// Name of the job set that the message was added to, if any.
+	Jobset string `msgpack:"jobset,omitempty"`
 }
 
 // QueueProgressRequest is the request of `queue.progress`.
@@ -2240,6 +2616,15 @@ type QueuePublishRequest struct {
 	FenceName string `msgpack:"fence_name,omitempty"`
 	// Add `duplicate` or `results` to the response.
 	ReportDuplicates bool `msgpack:"report_duplicates,omitempty"`
+	// Name of an open job set of the topic. The messages join it, except for duplicates.
+	Jobset string `msgpack:"jobset,omitempty"`
+	// Position of the first message in the creator's list of jobs. It must equal the set's `added`, or
+	// the request fails with `version_mismatch`.
+	JobsetOffset *int64 `msgpack:"jobset_offset,omitempty"`
+	// With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0.
+	JobsetChecksum int64 `msgpack:"jobset_checksum,omitempty"`
+	// Fail with `not_found` unless the set has this `incarnation`.
+	JobsetIncarnation int64 `msgpack:"jobset_incarnation,omitempty"`
 }
 
 // Method returns "queue.publish".
@@ -2465,6 +2850,10 @@ type QueueStatsResponse struct {
 	OutboxBytes int64 `msgpack:"outbox_bytes,omitempty"`
 	// Total number of messages that matched no subscription. Absent if 0.
 	Unrouted int64 `msgpack:"unrouted,omitempty"`
+	// Number of job sets that are not sealed yet. Absent if 0.
+	JobsetsOpen int64 `msgpack:"jobsets_open,omitempty"`
+	// Number of sealed job sets with pending jobs. Absent if 0.
+	JobsetsRunning int64 `msgpack:"jobsets_running,omitempty"`
 	// Where a write is stored when it is acknowledged, for example `fsync on a majority`.
 	Durability string `msgpack:"durability,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -2709,6 +3098,9 @@ func (QueueWatchRequest) Method() string { return "queue.watch" }
 type QueueWatchResponse struct {
 	// True if the message no longer exists. False if the time is up.
 	Gone bool `msgpack:"gone"`
+	// With `gone`: `done` after an ack, and otherwise `removed`. Absent if that is unknown, as for a
+	// job without a record that ended before the request.
+	State string `msgpack:"state,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

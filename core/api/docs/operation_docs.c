@@ -23,6 +23,8 @@ const struct rk_doc rk_docs[] = {
 
 #include "api/docs/consumers.def"
 
+#include "api/docs/jobsets.def"
+
 #include "api/docs/schedules.def"
 
 #include "api/docs/limits.def"

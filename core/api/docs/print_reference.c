@@ -48,6 +48,7 @@ static const struct section {
     {"session", "Sessions", "[Locks](../concepts/locks.md)"},
     {"lock", "Locks", "[Locks](../concepts/locks.md)"},
     {"queue", "Queues", "[Queues](../concepts/queues.md)"},
+    {"jobset", "Job sets", "[Job sets](../concepts/job-sets.md)"},
     {"schedule", "Schedules", "[Schedules](../concepts/schedules.md)"},
     {"limit", "Rate limiter", "[Rate limiter](../concepts/rate-limiter.md)"},
     {"quota", "Quotas", "[Quotas](../concepts/quotas.md)"},
@@ -128,7 +129,9 @@ static void print_limits(struct rk_buf *out, enum rk_op op,
         }
         return;
     }
-    if (info->kind == RK_KIND_BOOL || info->kind == RK_KIND_UNIQUE) return;
+    if (info->kind == RK_KIND_BOOL || info->kind == RK_KIND_UNIQUE ||
+        info->kind == RK_KIND_MESSAGE)
+        return;
     if (rule->max == INT64_MAX) {
         rk_buf_append_string(out, "signed 64-bit");
         return;
@@ -199,8 +202,11 @@ static void print_request_rows(struct rk_buf *out, enum rk_op op, struct rk_rule
             print_request_rows(out, op, rk_rules_resource, json_object_get(field, "items"),
                                "resources[].");
         if (rule->field == RK_FIELD_PUBLISH) /* The rest is as in queue.publish. */
-            print_request_rows(out, op, (struct rk_rules){rk_item_rules(rule).rules, 2},
+            print_request_rows(out, op, (struct rk_rules){rk_item_rules(rule).rules, 3},
                                json_object_get(field, "items"), "publish[].");
+        if (rule->field == RK_FIELD_ON_COMPLETE)
+            print_request_rows(out, op, (struct rk_rules){rk_item_rules(rule).rules, 2},
+                               field, "on_complete.");
     }
 }
 

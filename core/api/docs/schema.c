@@ -77,6 +77,7 @@ static json_t *field_schema(enum rk_op op, const struct rk_field_rule *rule)
     case RK_KIND_MESSAGES:
         return list_schema(rule, request_schema(op, rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return list_schema(rule, request_schema(op, rk_rules_resource));
+    case RK_KIND_MESSAGE: return request_schema(op, rk_item_rules(rule));
     case RK_KIND_UNIQUE: return request_schema(op, rk_rules_unique);
     case RK_KIND_HEADERS:
         return json_pack("{s:s, s:I, s:o, s:o}", "type", "object", "maxProperties",

@@ -185,6 +185,22 @@ static enum rk_status check_items(const struct rk_place *place, struct rk_reques
     return status;
 }
 
+static enum rk_status check_next_step(const struct rk_place *place,
+                                      const struct rk_field_rule *rule,
+                                      struct rk_message_in *step)
+{
+    struct rk_place inner = *place;
+    inner.object = rk_rule_info(rule)->name;
+    if (step == NULL) return rk_fault(&inner, RK_EINVAL, "", "must be an object");
+    for (uint32_t i = 0; i < step->headers.count; i++)
+        if (rk_slice_has_prefix(step->headers.items[i].name,
+                                RK_SLICE_LITERAL(RK_JOBSET_HEADER_PREFIX)))
+            return rk_fault(&inner, RK_EINVAL, "headers",
+                            "names that start with %s are reserved; rename header %u",
+                            RK_JOBSET_HEADER_PREFIX, i);
+    return check_message(&inner, rk_item_rules(rule), step);
+}
+
 static enum rk_status check_value(const struct rk_place *place,
                                   const struct rk_field_rule *rule,
                                   const struct rk_value *value)
@@ -218,6 +234,8 @@ static enum rk_status check_field(const struct rk_place *place,
     case RK_KIND_HEADERS: return check_headers(place, rule, at);
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES: return check_items(place, base, rule);
+    case RK_KIND_MESSAGE:
+        return check_next_step(place, rule, *(struct rk_message_in *const *)at);
     case RK_KIND_DUE:
         return check_count(place, rule, ((struct rk_request *)base)->due_count, "items");
     case RK_KIND_POSITION: return RK_OK;
@@ -400,6 +418,11 @@ static enum rk_status check_together(const struct rk_place *place,
     if (request->op == RK_OP_QUEUE_ACK && request->message_count > 0 && request->is_bulk)
         return rk_fault(place, RK_EINVAL, "publish",
                         "cannot be combined with ids; pass a single id");
+    if ((RK_HAS(request, JOBSET_OFFSET) || RK_HAS(request, JOBSET_CHECKSUM) ||
+         RK_HAS(request, JOBSET_INCARNATION)) &&
+        request->jobset.size == 0)
+        return rk_fault(place, RK_EINVAL, "jobset",
+                        "required field is missing; the other jobset fields need it");
     if (request->op == RK_OP_SCHEDULE_SET)
         return request->message_count == 1
                    ? check_message(place, rk_rules_message, request->messages)

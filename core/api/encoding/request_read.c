@@ -248,6 +248,20 @@ static enum rk_status read_unique(struct read *read, const struct rk_in *in, voi
     return status;
 }
 
+static enum rk_status read_message(struct read *read, const struct rk_field_rule *rule,
+                                   const struct rk_in *in, struct rk_message_in **out)
+{
+    const struct rk_rules lists[LISTS] = {rk_item_rules(rule)};
+    uint64_t outer_seen = read->seen;
+    *out = rk_arena_calloc(read->arena, 1, sizeof(**out));
+    if (*out == NULL) return no_memory(read);
+    read->place.object = rk_rule_info(rule)->name;
+    enum rk_status status = read_object(read, in, lists, *out);
+    read->place.object = NULL;
+    read->seen = outer_seen;
+    return status;
+}
+
 static enum rk_status read_position(struct read *read, const char *name,
                                     const struct rk_in *in, struct rk_position *out)
 {
@@ -283,6 +297,7 @@ static enum rk_status read_field(struct read *read, const struct rk_field_rule *
     case RK_KIND_HEADERS: return read_headers(read, rule, in, at);
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES: return read_items(read, rule, in);
+    case RK_KIND_MESSAGE: return read_message(read, rule, in, at);
     case RK_KIND_UNIQUE: return read_unique(read, in, base);
     case RK_KIND_POSITION: return read_position(read, info->name, in, at);
     default: return read_number(read, rule, in, base);

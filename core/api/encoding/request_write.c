@@ -75,6 +75,14 @@ static void write_field(struct rk_out *out, struct rk_out_map *map,
     case RK_KIND_POSITION: write_position(out, at); return;
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES: write_items(out, base, rule); return;
+    case RK_KIND_MESSAGE: {
+        struct rk_out_map inner;
+        rk_out_map_begin(out, &inner, false);
+        write_rules(out, &inner, rk_item_rules(rule), *(struct rk_message_in *const *)at,
+                    0);
+        rk_out_map_end(out, &inner);
+        return;
+    }
     case RK_KIND_UNIQUE: {
         struct rk_out_map inner;
         rk_out_map_begin(out, &inner, false);

@@ -331,6 +331,12 @@ static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
 }
 
+static enum rk_ending ending_of(enum rk_job_state state)
+{
+    if (state == RK_JOB_DONE) return RK_ENDING_DONE;
+    return state == RK_JOB_DEAD ? RK_ENDING_DEAD : RK_ENDING_REMOVED;
+}
+
 enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
                           struct rk_job_ref job, enum rk_job_state state)
 {
@@ -348,7 +354,7 @@ enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
     const struct rk_machine_output *output = apply->output;
     const struct rk_delivery_id id = {job.topic->slot, machine->history, job.number, 0};
     if (status == RK_OK && output != NULL && output->job_ended != NULL)
-        output->job_ended(output->context, &id);
+        output->job_ended(output->context, &id, ending_of(state));
     return status;
 }
 

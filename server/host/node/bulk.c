@@ -2,6 +2,7 @@
 
 #include "api/cache_policy.h"
 #include "api/delivery_id.h"
+#include "api/jobset.h"
 #include "api/kept.h"
 
 #include <inttypes.h>
@@ -325,6 +326,8 @@ static bool lists_add(struct rk_arena *arena, struct rk_reply *whole,
                 part->listed_count, sizeof(*part->listed)) &&
            join(arena, &whole->topics, &whole->topic_count, part->topics, part->topic_count,
                 sizeof(*part->topics)) &&
+           join(arena, &whole->jobsets, &whole->jobset_count, part->jobsets,
+                part->jobset_count, sizeof(*part->jobsets)) &&
            join(arena, &whole->caches, &whole->cache_count, part->caches, part->cache_count,
                 sizeof(*part->caches));
 }
@@ -344,9 +347,16 @@ static uint32_t page_end(struct rk_reply *whole, uint64_t limit, uint32_t count,
     return (uint32_t)limit;
 }
 
-static void lists_finish(const struct rk_gather *gather, struct rk_reply *whole)
+static void lists_finish(const struct rk_gather *gather, struct rk_reply *whole,
+                         uint8_t cursor[RK_JOBSET_KEY_MAX])
 {
     uint64_t limit = gather->limit;
+    rk_jobset_lines_sort(whole->jobsets, whole->jobset_count);
+    if (limit != 0 && whole->jobset_count >= limit) {
+        const struct rk_jobset_line *last = &whole->jobsets[limit - 1];
+        const struct rk_slice key = rk_jobset_key(cursor, last->topic, last->name);
+        whole->jobset_count = page_end(whole, limit, whole->jobset_count, &key);
+    }
     if (whole->listed_count > 0) {
         qsort(whole->listed, whole->listed_count, sizeof(*whole->listed), listed_compare);
         whole->listed_count = page_end(whole, limit, whole->listed_count,
@@ -465,6 +475,7 @@ static void gather_finish(struct rk_loop *loop, struct rk_gather *gather)
 {
     struct rk_call *call = gather->call;
     struct rk_reply whole, reply, failure;
+    uint8_t cursor[RK_JOBSET_KEY_MAX];
     bool may_be_done = false, has_failed = false;
     enum rk_status status = whole_init(gather, &loop->replies, &whole);
     for (uint32_t i = 0; i < gather->part_count && status == RK_OK; i++) {
@@ -489,7 +500,7 @@ static void gather_finish(struct rk_loop *loop, struct rk_gather *gather)
     } else if (has_failed) {
         error_take(&whole, &failure, may_be_done);
     } else {
-        lists_finish(gather, &whole);
+        lists_finish(gather, &whole, cursor);
     }
     if (whole.status != RK_OK) loop->metrics.calls_failed++;
     positions_add(gather, &loop->replies, &whole);

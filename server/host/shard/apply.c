@@ -126,10 +126,11 @@ static enum rk_status apply_membership(struct rk_group *group,
     return RK_OK;
 }
 
-static void on_job_ended(void *context, const struct rk_delivery_id *id)
+static void on_job_ended(void *context, const struct rk_delivery_id *id,
+                         enum rk_ending ending)
 {
     const struct rk_host_io *io = &((const struct rk_group *)context)->loop->io;
-    if (io->job_ended != NULL) io->job_ended(io->context, id);
+    if (io->job_ended != NULL) io->job_ended(io->context, id, ending);
 }
 
 static enum rk_status run_machine(struct rk_group *group, const struct rk_raft_entry *entry)

@@ -21,6 +21,8 @@ static const char *const kinds[] = {
     [RK_CONTENT_ROUTES] = "topic routes",
     [RK_CONTENT_OUTBOX] = "outbox entries",
     [RK_CONTENT_WATERMARK] = "relay watermarks",
+    [RK_CONTENT_JOBSET] = "job sets",
+    [RK_CONTENT_JOBSET_ROW] = "jobs in sets",
 };
 
 static const char *const reasons[] = {

@@ -121,7 +121,7 @@ bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
         if (end < payload.size && payload.data[end] != ' ') continue;
         if (rk_delivery_id_parse(&id, rk_slice_of(payload.data + start, end - start)) ==
             RK_OK)
-            io->job_ended(io->context, &id);
+            io->job_ended(io->context, &id, RK_ENDING_NONE);
         start = end + 1;
     }
     return true;

@@ -69,7 +69,8 @@ struct rk_store_io {
     bool (*has_lifecycle)(void *context);
     /* One job, or all, have ended in a topic where a queue.job with wait_ms recently found
      * a message. Both may be NULL. */
-    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    void (*job_ended)(void *context, const struct rk_delivery_id *id,
+                      enum rk_ending ending);
     void (*emptied)(void *context, struct rk_slice topic);
 };
 

@@ -64,7 +64,8 @@ bool rk_access_narrow(struct rk_call *call, struct rk_request *request)
     const struct rk_rights *rights = &call->login->who->rights;
     if (request->op != RK_OP_LOCK_LIST && request->op != RK_OP_QUEUE_LIST &&
         request->op != RK_OP_QUEUE_TABLE && request->op != RK_OP_SCHEDULE_LIST &&
-        request->op != RK_OP_QUOTA_LIST)
+        request->op != RK_OP_QUOTA_LIST &&
+        (request->op != RK_OP_JOBSET_LIST || request->topic.size != 0))
         return false;
     uint32_t at = next_rule(rights, request, request->after);
     if (at == UINT32_MAX) return false;

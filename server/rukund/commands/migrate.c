@@ -69,6 +69,8 @@ static void print_json(const struct move *move, const uint64_t taken[RK_CONTENT_
         [RK_CONTENT_ROUTES] = "routes",
         [RK_CONTENT_OUTBOX] = "outbox_entries",
         [RK_CONTENT_WATERMARK] = "watermarks",
+        [RK_CONTENT_JOBSET] = "jobsets",
+        [RK_CONTENT_JOBSET_ROW] = "jobset_jobs",
     };
     (void)printf("{\"dry_run\":%s", move->is_dry ? "true" : "false");
     for (int i = 0; i < RK_CONTENT_KINDS; i++)

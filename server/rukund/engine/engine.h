@@ -30,7 +30,8 @@ struct rk_engine {
     /* An external store reports an outbox with entries in a group that this node leads. */
     void (*outbox_ready)(void *context, struct rk_slice topic, struct rk_slice to);
     /* Likewise, see rk_broker_job_ended and rk_broker_topic_emptied. */
-    void (*job_ended)(void *context, const struct rk_delivery_id *id);
+    void (*job_ended)(void *context, const struct rk_delivery_id *id,
+                      enum rk_ending ending);
     void (*topic_emptied)(void *context, struct rk_slice topic);
     void *context;
 };

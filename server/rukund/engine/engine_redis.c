@@ -213,11 +213,12 @@ static void on_outbox(void *context, struct rk_slice topic, struct rk_slice to)
     engine->base->outbox_ready(engine->base->context, topic, to);
 }
 
-static void on_job_ended(void *context, const struct rk_delivery_id *id)
+static void on_job_ended(void *context, const struct rk_delivery_id *id,
+                         enum rk_ending ending)
 {
     const struct rk_engine *base = ((struct rk_redis_engine *)context)->base;
     rk_reactor_touch(base->reactor);
-    base->job_ended(base->context, id);
+    base->job_ended(base->context, id, ending);
 }
 
 static void on_emptied(void *context, struct rk_slice topic)

@@ -26,6 +26,7 @@ static int class_of(enum rk_op op)
     /* Two letters tell all areas apart. */
     for (int i = 0; info != NULL && i < RK_METRICS_CLASSES; i++)
         if (memcmp(info->name, class_names[i], 2) == 0) return i;
+    if (info != NULL && memcmp(info->name, "jo", 2) == 0) return class_of(RK_OP_QUEUE_JOB);
     return RK_METRICS_CLASSES - 1;
 }
 

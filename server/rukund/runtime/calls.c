@@ -218,6 +218,14 @@ static bool refuse_size(struct rk_calls *calls, struct rk_call *call,
                        i);
         field = item;
     }
+    if (request->on_complete != NULL && request->on_complete->data.bytes.size > bound) {
+        size = request->on_complete->data.bytes.size;
+        field = "on_complete.data";
+    } else if (request->on_success != NULL &&
+               request->on_success->data.bytes.size > bound) {
+        size = request->on_success->data.bytes.size;
+        field = "on_success.data";
+    }
     if (size <= bound) return false;
     struct rk_reply reply;
     rk_reply_problem(

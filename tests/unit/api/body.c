@@ -39,6 +39,7 @@ json_t *body_sample(const struct rk_field_rule *rule)
     case RK_KIND_MESSAGES: return json_pack("[o]", object_of(rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return json_pack("[o]", object_of(rk_rules_resource));
     case RK_KIND_HEADERS: return json_pack("{s:s,s:s}", "trace", "1", "empty", "");
+    case RK_KIND_MESSAGE: return object_of(rk_item_rules(rule));
     case RK_KIND_UNIQUE: return object_of(rk_rules_unique);
     case RK_KIND_POSITION: return json_string("1f:0=5,3=70000");
     default: return json_integer((json_int_t)(rule->max < 77 ? rule->max : 77));

@@ -79,6 +79,8 @@ static json_t *body_with(const struct spot *spot, json_t *value)
             if ((spot->info->rules[i].flags & RK_RULE_ONE_OF) != 0)
                 json_object_del(body, rk_field_info(spot->info->rules[i].field)->name);
     }
+    if (strncmp(name, "jobset_", 7) == 0)
+        json_object_set_new(body, "jobset", json_string("s"));
     json_object_set_new(target, name, value);
     return body;
 }
@@ -197,6 +199,7 @@ static bool is_right_type(const struct rk_field_info *info, const json_t *json)
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES: return json_is_array(json);
     case RK_KIND_HEADERS:
+    case RK_KIND_MESSAGE:
     case RK_KIND_UNIQUE: return json_is_object(json);
     default: return json_is_integer(json) || json_real_value(json) == 1.0;
     }
@@ -229,6 +232,7 @@ static void check_spot(struct fixture *fixture, const struct spot *spot)
         expect_at(fixture, spot, json_true(), RK_OK);
         expect_at(fixture, spot, json_false(), RK_OK);
         return;
+    case RK_KIND_MESSAGE:
     case RK_KIND_UNIQUE: expect_at(fixture, spot, body_sample(spot->rule), RK_OK); return;
     case RK_KIND_POSITION:
         expect_at(fixture, spot, json_string("0:"), RK_EINVAL);

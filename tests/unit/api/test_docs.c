@@ -138,7 +138,8 @@ static bool has_request_field(struct rk_rules list, int field)
         int own = list.rules[i].field;
         if (own == field ||
             (own == RK_FIELD_UNIQUE && has_request_field(rk_rules_unique, field)) ||
-            ((own == RK_FIELD_RESOURCES || own == RK_FIELD_PUBLISH) &&
+            ((own == RK_FIELD_RESOURCES || own == RK_FIELD_PUBLISH ||
+              own == RK_FIELD_ON_COMPLETE) &&
              has_request_field(rk_item_rules(&list.rules[i]), field)))
             return true;
     }

@@ -834,6 +834,404 @@ export interface ClusterTransferResponse {
 }
 
 /**
+ * The request of `jobset.cancel`.
+ *
+ * Ends a set without publishing a next step, and removes its pending jobs, including those in
+ * flight. In a large set, the removal continues after the response. A complete set changes only if
+ * it has dead jobs, whose redrive then no longer leads to `on_success`.
+ *
+ * Permission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+ */
+export interface JobsetCancelRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+}
+
+/** The response of `jobset.cancel`. */
+export interface JobsetCancelResponse {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** `open`, `running`, `complete`, `cancelled` or `expired`. */
+  state: string;
+  /** Number of jobs: `pending` + `done` + `dead` + `removed`. */
+  total: number;
+  /** Jobs that are waiting, delayed or in flight. */
+  pending: number;
+  /** Jobs that were acknowledged. */
+  done: number;
+  /** Jobs that became dead letters and were not redriven. */
+  dead: number;
+  /** Jobs that were cancelled or purged, or that expired. */
+  removed: number;
+  /** Messages published with `jobset_offset`, including duplicates. */
+  added: number;
+  /** The latest `jobset_checksum`. */
+  checksum: number;
+  /** Differs between sets that have had the same name. */
+  incarnation: number;
+  /** Creation time in Unix milliseconds. */
+  created_at: number;
+  /** When the set ended, in Unix milliseconds. Absent until then. */
+  ended_at?: number;
+  /** When an open set expires, or an ended set is deleted. */
+  expires_at?: number;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `jobset.info`.
+ *
+ * Returns the state and the counts of a set, or fails with `not_found`.
+ *
+ * Permission: `jobset.info`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface JobsetInfoRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /**
+   * Milliseconds to wait while the set is `open` or `running`. After that, the response has its
+   * current state. Default: 0.
+   */
+  wait_ms?: number | undefined;
+}
+
+/** The response of `jobset.info`. */
+export interface JobsetInfoResponse {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** `open`, `running`, `complete`, `cancelled` or `expired`. */
+  state: string;
+  /** Number of jobs: `pending` + `done` + `dead` + `removed`. */
+  total: number;
+  /** Jobs that are waiting, delayed or in flight. */
+  pending: number;
+  /** Jobs that were acknowledged. */
+  done: number;
+  /** Jobs that became dead letters and were not redriven. */
+  dead: number;
+  /** Jobs that were cancelled or purged, or that expired. */
+  removed: number;
+  /** Messages published with `jobset_offset`, including duplicates. */
+  added: number;
+  /** The latest `jobset_checksum`. */
+  checksum: number;
+  /** Differs between sets that have had the same name. */
+  incarnation: number;
+  /** Creation time in Unix milliseconds. */
+  created_at: number;
+  /** When the set ended, in Unix milliseconds. Absent until then. */
+  ended_at?: number;
+  /** When an open set expires, or an ended set is deleted. */
+  expires_at?: number;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `jobset.list`.
+ *
+ * Lists job sets in order of topic and name.
+ *
+ * Permission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface JobsetListRequest {
+  /** Return only the sets of this topic. */
+  topic?: string | undefined;
+  /**
+   * Return only sets whose topic starts with this text. With `topic`, it applies to the name of the
+   * set instead.
+   */
+  prefix?: string | undefined;
+  /** Maximum number of sets to return. Default: 100. */
+  limit?: number | undefined;
+  /** Cursor: the `after` value of the previous response. */
+  after?: string | undefined;
+}
+
+/** The response of `jobset.list`. */
+export interface JobsetListResponse {
+  /** The sets. */
+  jobsets: JobsetSummary[];
+  /** Cursor for the next page: pass it as `after`. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/** An item of `jobsets` in JobsetListResponse. */
+export interface JobsetSummary {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** `open`, `running`, `complete`, `cancelled` or `expired`. */
+  state: string;
+  /** Number of jobs: `pending` + `done` + `dead` + `removed`. */
+  total: number;
+  /** Jobs that are waiting, delayed or in flight. */
+  pending: number;
+  /** Jobs that were acknowledged. */
+  done: number;
+  /** Jobs that became dead letters and were not redriven. */
+  dead: number;
+  /** Jobs that were cancelled or purged, or that expired. */
+  removed: number;
+  /** Messages published with `jobset_offset`, including duplicates. */
+  added: number;
+  /** The latest `jobset_checksum`. */
+  checksum: number;
+  /** Differs between sets that have had the same name. */
+  incarnation: number;
+  /** Creation time in Unix milliseconds. */
+  created_at: number;
+  /** When the set ended, in Unix milliseconds. Absent until then. */
+  ended_at?: number;
+  /** When an open set expires, or an ended set is deleted. */
+  expires_at?: number;
+}
+
+/**
+ * The request of `jobset.open`.
+ *
+ * Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in
+ * `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
+ * differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the
+ * permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
+ * `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`,
+ * `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+ *
+ * Permission: `jobset.open`. Built-in roles: `admin`, `app`.
+ */
+export interface JobsetOpenRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /**
+   * Message to publish once, when the set is sealed and no job is pending. It takes the message
+   * options of `queue.publish`, with up to 57 headers.
+   */
+  on_complete?: NextStep | undefined;
+  /**
+   * Message to publish once, when the set is sealed and every job is done, even after a redrive. It
+   * has the same fields as `on_complete`.
+   */
+  on_success?: NextStep | undefined;
+  /**
+   * An open set expires this many milliseconds after its last addition. Its pending jobs are then
+   * removed. Default: 604800000.
+   */
+  ttl_ms?: number | undefined;
+  /** Milliseconds to keep the set and its results after it has ended. Default: 604800000. */
+  keep_ms?: number | undefined;
+}
+
+/** `on_complete` in JobsetOpenRequest. */
+export interface NextStep {
+  /** Destination of the next step. */
+  topic: string;
+  /**
+   * Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes
+   * (1 MiB by default) if that is less.
+   */
+  data: unknown;
+  /**
+   * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
+   * the ID of the first message.
+   */
+  publish_id?: string | undefined;
+  /**
+   * Allows only one message with a given key at a time. A duplicate is not stored, and the response
+   * has the ID of the existing message.
+   */
+  unique?: Unique | undefined;
+  /**
+   * Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+   */
+  delay_ms?: number | undefined;
+  /**
+   * Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
+   * microseconds is rejected. Default: 0.
+   */
+  deliver_at?: number | undefined;
+  /** Messages with a higher priority are delivered first. Default: 0. */
+  priority?: number | undefined;
+  /** Ordering group. Its messages are delivered in order, one at a time. */
+  group?: string | undefined;
+  /**
+   * The message expires this many milliseconds after it is published. 0 selects the default.
+   * Default: the topic's `ttl_ms`.
+   */
+  ttl_ms?: number | undefined;
+  /**
+   * String headers that are delivered with the message. A name has up to 512 bytes and a value up
+   * to 4096.
+   */
+  headers?: Record<string, string> | undefined;
+  /**
+   * Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
+   * tenant.
+   */
+  tenant?: string | undefined;
+}
+
+/** `unique` in NextStep. */
+export interface Unique {
+  /** Uniqueness key within the topic. */
+  key: string;
+  /**
+   * How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
+   * acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default:
+   * `queued`.
+   */
+  scope?: "queued" | "acked" | "window" | undefined;
+}
+
+/** The response of `jobset.open`. */
+export interface JobsetOpenResponse {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** `open`, `running`, `complete`, `cancelled` or `expired`. */
+  state: string;
+  /** Number of jobs: `pending` + `done` + `dead` + `removed`. */
+  total: number;
+  /** Jobs that are waiting, delayed or in flight. */
+  pending: number;
+  /** Jobs that were acknowledged. */
+  done: number;
+  /** Jobs that became dead letters and were not redriven. */
+  dead: number;
+  /** Jobs that were cancelled or purged, or that expired. */
+  removed: number;
+  /** Messages published with `jobset_offset`, including duplicates. */
+  added: number;
+  /** The latest `jobset_checksum`. */
+  checksum: number;
+  /** Differs between sets that have had the same name. */
+  incarnation: number;
+  /** Creation time in Unix milliseconds. */
+  created_at: number;
+  /** When the set ended, in Unix milliseconds. Absent until then. */
+  ended_at?: number;
+  /** When an open set expires, or an ended set is deleted. */
+  expires_at?: number;
+  /** False if the set already existed. */
+  created: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `jobset.results`.
+ *
+ * Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1
+ * MiB, and can be short or empty although it has `after`.
+ *
+ * Permission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface JobsetResultsRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** Return only jobs in this state. */
+  state?: "done" | "dead" | "removed" | undefined;
+  /** Maximum number of jobs to return. Default: 100. */
+  limit?: number | undefined;
+  /** Cursor: the `after` value of the previous response. */
+  after?: string | undefined;
+}
+
+/** The response of `jobset.results`. */
+export interface JobsetResultsResponse {
+  /** The jobs. */
+  results: JobsetResult[];
+  /** Cursor for the next page: pass it as `after`. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/** An item of `results` in JobsetResultsResponse. */
+export interface JobsetResult {
+  /** Message ID. Pass it to `queue.redrive` to retry a dead job. */
+  id: string;
+  /** Position in the creator's list, or -1 without `jobset_offset`. */
+  index: number;
+  /** `done`, `dead` or `removed`. */
+  state: string;
+  /** The `value` from `queue.ack`, if any. */
+  result?: unknown;
+  /** Why the last delivery of a dead job failed, if known. */
+  reason?: string;
+}
+
+/**
+ * The request of `jobset.seal`.
+ *
+ * Seals a set, so that it completes when no job is pending. Afterwards only the follow-ups of its
+ * members can join. Sealing it again has no effect. The request fails with `gone` if the set was
+ * cancelled or has expired.
+ *
+ * Permission: `jobset.seal`. Built-in roles: `admin`, `app`.
+ */
+export interface JobsetSealRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** Fail with `version_mismatch` unless the set's `added` has this value. */
+  added?: number | undefined;
+  /** Fail with `not_found` unless the set has this `incarnation`. */
+  incarnation?: number | undefined;
+}
+
+/** The response of `jobset.seal`. */
+export interface JobsetSealResponse {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** `open`, `running`, `complete`, `cancelled` or `expired`. */
+  state: string;
+  /** Number of jobs: `pending` + `done` + `dead` + `removed`. */
+  total: number;
+  /** Jobs that are waiting, delayed or in flight. */
+  pending: number;
+  /** Jobs that were acknowledged. */
+  done: number;
+  /** Jobs that became dead letters and were not redriven. */
+  dead: number;
+  /** Jobs that were cancelled or purged, or that expired. */
+  removed: number;
+  /** Messages published with `jobset_offset`, including duplicates. */
+  added: number;
+  /** The latest `jobset_checksum`. */
+  checksum: number;
+  /** Differs between sets that have had the same name. */
+  incarnation: number;
+  /** Creation time in Unix milliseconds. */
+  created_at: number;
+  /** When the set ended, in Unix milliseconds. Absent until then. */
+  ended_at?: number;
+  /** When an open set expires, or an ended set is deleted. */
+  expires_at?: number;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
  * The request of `limit.take`.
  *
  * Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst`
@@ -1312,6 +1710,12 @@ export interface FollowUp {
    */
   data: unknown;
   /**
+   * Job set that the follow-up joins. `topic` must be that of the acked message. After the seal,
+   * the acked message must be a member. If the set was cancelled or has expired, the follow-up is
+   * dropped.
+   */
+  jobset?: string | undefined;
+  /**
    * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
    * the ID of the first message.
    */
@@ -1349,18 +1753,6 @@ export interface FollowUp {
    * tenant.
    */
   tenant?: string | undefined;
-}
-
-/** `unique` in FollowUp. */
-export interface Unique {
-  /** Uniqueness key within the topic. */
-  key: string;
-  /**
-   * How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
-   * acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default:
-   * `queued`.
-   */
-  scope?: "queued" | "acked" | "window" | undefined;
 }
 
 /** The response of `queue.ack`. */
@@ -1562,6 +1954,8 @@ export interface QueueConsumeResponse {
    * With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
    */
   failures?: number;
+  /** Name of the job set that the message was added to, if any. */
+  jobset?: string;
   /** The deliveries. With `max`, this is the only field of the response. */
   messages?: Delivery[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1608,6 +2002,8 @@ export interface Delivery {
    * With `report_failures`: nacks and timeouts since the publish or the last redrive. Absent if 0.
    */
   failures?: number;
+  /** Name of the job set that the message was added to, if any. */
+  jobset?: string;
 }
 
 /**
@@ -2294,6 +2690,8 @@ export interface QueuePeekMessage {
    * absent.
    */
   alone?: boolean;
+  /** Name of the job set that the message was added to, if any. */
+  jobset?: string;
 }
 
 /**
@@ -2405,6 +2803,17 @@ export interface QueuePublishRequest {
   fence_name?: string | undefined;
   /** Add `duplicate` or `results` to the response. */
   report_duplicates?: boolean | undefined;
+  /** Name of an open job set of the topic. The messages join it, except for duplicates. */
+  jobset?: string | undefined;
+  /**
+   * Position of the first message in the creator's list of jobs. It must equal the set's `added`,
+   * or the request fails with `version_mismatch`.
+   */
+  jobset_offset?: number | undefined;
+  /** With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0. */
+  jobset_checksum?: number | undefined;
+  /** Fail with `not_found` unless the set has this `incarnation`. */
+  jobset_incarnation?: number | undefined;
 }
 
 /** An item of `messages` in QueuePublishRequest. */
@@ -2648,6 +3057,10 @@ export interface QueueStatsResponse {
   outbox_bytes?: number;
   /** Total number of messages that matched no subscription. Absent if 0. */
   unrouted?: number;
+  /** Number of job sets that are not sealed yet. Absent if 0. */
+  jobsets_open?: number;
+  /** Number of sealed job sets with pending jobs. Absent if 0. */
+  jobsets_running?: number;
   /** Where a write is stored when it is acknowledged, for example `fsync on a majority`. */
   durability?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -2889,6 +3302,11 @@ export interface QueueWatchRequest {
 export interface QueueWatchResponse {
   /** True if the message no longer exists. False if the time is up. */
   gone: boolean;
+  /**
+   * With `gone`: `done` after an ack, and otherwise `removed`. Absent if that is unknown, as for a
+   * job without a record that ended before the request.
+   */
+  state?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -3790,6 +4208,12 @@ export interface Operations {
   "cluster.remove": { request: ClusterRemoveRequest; response: ClusterRemoveResponse };
   "cluster.replace": { request: ClusterReplaceRequest; response: ClusterReplaceResponse };
   "cluster.transfer": { request: ClusterTransferRequest; response: ClusterTransferResponse };
+  "jobset.cancel": { request: JobsetCancelRequest; response: JobsetCancelResponse };
+  "jobset.info": { request: JobsetInfoRequest; response: JobsetInfoResponse };
+  "jobset.list": { request: JobsetListRequest; response: JobsetListResponse };
+  "jobset.open": { request: JobsetOpenRequest; response: JobsetOpenResponse };
+  "jobset.results": { request: JobsetResultsRequest; response: JobsetResultsResponse };
+  "jobset.seal": { request: JobsetSealRequest; response: JobsetSealResponse };
   "limit.take": { request: LimitTakeRequest; response: LimitTakeResponse };
   "lock.acquire": { request: LockAcquireRequest; response: LockAcquireResponse };
   "lock.break": { request: LockBreakRequest; response: LockBreakResponse };
@@ -3943,6 +4367,24 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "cluster.transfer": {
     effect: "leader", isWrite: false, route: "zero", routeFields: [], waits: false,
+  },
+  "jobset.cancel": {
+    effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.info": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: true,
+  },
+  "jobset.list": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.open": {
+    effect: "stores", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.results": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.seal": {
+    effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
   },
   "limit.take": {
     effect: "leader", isWrite: false, route: "name", routeFields: ["name"], waits: false,

@@ -1,0 +1,99 @@
+#include "api/jobset.h"
+
+#include "api/table.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/slot.h"
+
+#include <stdlib.h>
+
+struct rk_slice rk_jobset_tag_print(uint8_t out[RK_JOBSET_TAG_MAX],
+                                    struct rk_jobset_tag tag)
+{
+    RK_ASSERT(tag.name.size != 0 && tag.name.size <= RK_NAME_MAX);
+    rk_put_u64(out, tag.incarnation);
+    rk_put_u32(out + sizeof(uint64_t), tag.ordinal);
+    memcpy(out + RK_JOBSET_TAG_HEAD, tag.name.data, tag.name.size);
+    return rk_slice_of(out, RK_JOBSET_TAG_HEAD + tag.name.size);
+}
+
+struct rk_slice rk_jobset_key(uint8_t out[RK_JOBSET_KEY_MAX], struct rk_slice topic,
+                              struct rk_slice name)
+{
+    /* No set has longer names, nor an empty topic. */
+    if (topic.size > RK_NAME_MAX || name.size > RK_NAME_MAX) topic = name = RK_SLICE_EMPTY;
+    if (topic.size != 0) memcpy(out, topic.data, topic.size);
+    out[topic.size] = RK_JOBSET_SEPARATOR;
+    if (name.size != 0) memcpy(out + topic.size + 1, name.data, name.size);
+    return rk_slice_of(out, topic.size + 1 + name.size);
+}
+
+bool rk_jobset_topic_is_valid(struct rk_slice topic)
+{
+    return topic.size != 0 && topic.size <= RK_NAME_MAX &&
+           rk_topic_base(topic).size == topic.size &&
+           memchr(topic.data, RK_JOBSET_SEPARATOR, topic.size) == NULL;
+}
+
+struct rk_slice rk_jobset_state_text(enum rk_jobset_state state)
+{
+    static const char *const texts[] = {"open", "running", "complete", "cancelled",
+                                        "expired"};
+    RK_ASSERT(state <= RK_JOBSET_EXPIRED);
+    return rk_slice_of_string(texts[state]);
+}
+
+/* SDKs add these by themselves, with other values in each run. */
+static bool is_trace_header(struct rk_slice name)
+{
+    return rk_slice_is_equal(name, RK_SLICE_LITERAL("traceparent")) ||
+           rk_slice_is_equal(name, RK_SLICE_LITERAL("tracestate")) ||
+           rk_slice_is_equal(name, RK_SLICE_LITERAL("baggage"));
+}
+
+static uint64_t step_hash(const struct rk_message_in *step)
+{
+    if (step == NULL) return 0;
+    const struct rk_slice texts[] = {step->topic, step->data.bytes, step->unique_key,
+                                     step->group, step->tenant};
+    const uint64_t numbers[] = {step->data.encoding, step->unique_scope, step->priority,
+                                step->delay_ms,      step->deliver_at,   step->ttl_ms};
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < step->headers.count; i++) {
+        const struct rk_header *header = &step->headers.items[i];
+        if (!is_trace_header(header->name))
+            hash += rk_hash_seeded(header->value, rk_hash_seeded(header->name, 0));
+    }
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        hash = rk_hash_seeded(texts[i], hash);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        hash = rk_hash_mix(hash, numbers[i]);
+    return hash;
+}
+
+uint64_t rk_jobset_fingerprint(const struct rk_request *request)
+{
+    if (request->on_complete == NULL && request->on_success == NULL) return 0;
+    uint64_t first = rk_hash_mix(step_hash(request->on_complete), 1);
+    return (rk_hash_mix(first, step_hash(request->on_success)) & RK_EXACT_MAX) | 1;
+}
+
+struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name)
+{
+    /* No message has a number with this bit. */
+    uint64_t number = rk_hash_seeded(name, rk_hash_seeded(topic, 0)) | UINT64_C(1) << 63;
+    return (struct rk_delivery_id){(uint16_t)rk_slot_of_topic(topic), 1, number, 0};
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct rk_jobset_line *left = a, *right = b;
+    uint8_t keys[2][RK_JOBSET_KEY_MAX];
+    return rk_slice_compare(rk_jobset_key(keys[0], left->topic, left->name),
+                            rk_jobset_key(keys[1], right->topic, right->name));
+}
+
+void rk_jobset_lines_sort(struct rk_jobset_line *lines, uint32_t count)
+{
+    if (count != 0) qsort(lines, count, sizeof(*lines), by_key);
+}

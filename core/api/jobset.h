@@ -1,0 +1,75 @@
+/* jobset.h - what both engines share about job sets.
+ *
+ * A set has one row for each member, numbered in the order of joining. A member's first
+ * header is RK_HEADER_JOBSET, which names its row. The header stays on the message wherever
+ * it goes, so a message is a member only while that row has its number.
+ * docs/internals/job-sets.md has the rules. */
+#ifndef RK_API_JOBSET_H
+#define RK_API_JOBSET_H
+
+#include "api/delivery_id.h"
+#include "api/reply.h"
+
+enum {
+    RK_JOBSET_JOBS_MAX = 10000000,
+    RK_JOBSET_STEP_SIZE_MAX = 256 << 10, /* of the data of a next step */
+    RK_JOBSET_STEP_HEADERS = 7,          /* that a next step gets */
+    RK_JOBSET_RESULTS_SIZE = 1 << 20,    /* of the values in a page, after the first */
+    RK_JOBSET_SEPARATOR = 0x1f,
+    RK_JOBSET_KEY_MAX = 2 * RK_NAME_MAX + 1,
+    RK_JOBSET_TAG_HEAD = 12,
+    RK_JOBSET_TAG_MAX = RK_JOBSET_TAG_HEAD + RK_NAME_MAX,
+};
+
+/* The values of these two are stored. */
+enum rk_jobset_state {
+    RK_JOBSET_OPEN,
+    RK_JOBSET_RUNNING,
+    RK_JOBSET_COMPLETE,
+    RK_JOBSET_CANCELLED,
+    RK_JOBSET_EXPIRED,
+};
+enum rk_jobset_step { RK_ON_COMPLETE, RK_ON_SUCCESS, RK_JOBSET_STEPS };
+
+/* The names of the headers that a next step gets start with this. */
+#define RK_JOBSET_HEADER_PREFIX "rukun-jobset"
+
+/* Hidden; see dead_letter.h. Its value is a tag: u64 incarnation, u32 ordinal, name. */
+#define RK_HEADER_JOBSET RK_SLICE_LITERAL("\0set")
+
+struct rk_jobset_tag {
+    uint64_t incarnation; /* 0: none */
+    uint32_t ordinal;
+    struct rk_slice name;
+};
+
+/* The result borrows from the value. It is zeroed if that is no tag. */
+static inline struct rk_jobset_tag rk_jobset_tag_parse(struct rk_slice value)
+{
+    struct rk_jobset_tag tag = {0, 0, {NULL, 0}};
+    if (value.size <= RK_JOBSET_TAG_HEAD) return tag;
+    tag.incarnation = rk_take_u64(value.data);
+    tag.ordinal = rk_take_u32(value.data + sizeof(uint64_t));
+    tag.name =
+        rk_slice_of(value.data + RK_JOBSET_TAG_HEAD, value.size - RK_JOBSET_TAG_HEAD);
+    return tag;
+}
+
+/* The results of these two point into `out`. */
+struct rk_slice rk_jobset_tag_print(uint8_t out[RK_JOBSET_TAG_MAX],
+                                    struct rk_jobset_tag tag);
+/* Orders jobset.list, and is its cursor: the topic, RK_JOBSET_SEPARATOR and the name. */
+struct rk_slice rk_jobset_key(uint8_t out[RK_JOBSET_KEY_MAX], struct rk_slice topic,
+                              struct rk_slice name);
+
+/* Whether a topic with this name can have sets. */
+bool rk_jobset_topic_is_valid(struct rk_slice topic);
+struct rk_slice rk_jobset_state_text(enum rk_jobset_state state);
+/* Identifies the next steps of a jobset.open. It is below 2^53, and 0 without any. It is
+ * stored, so the function never changes. */
+uint64_t rk_jobset_fingerprint(const struct rk_request *request);
+/* An engine reports the end of a set like that of a job with this ID. */
+struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name);
+/* Sorts lines by their keys. */
+void rk_jobset_lines_sort(struct rk_jobset_line *lines, uint32_t count);
+#endif
