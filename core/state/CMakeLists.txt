@@ -26,7 +26,9 @@ rk_library(rk_state
         queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
         queues/queues_publish.c queues/queues_read.c queues/queues_search.c
-        queues/queues_stats.c queues/queues_topic.c queues/relocate.c
+        queues/queues_stats.c queues/queues_topic.c queues/relocate.c queues/ties.c
+        jobsets/life.c jobsets/members.c jobsets/reads.c jobsets/rows.c jobsets/table.c
+        jobsets/transfer.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
         caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
         caches/caches_relocate.c caches/caches_write.c caches/floors.c

@@ -20,6 +20,7 @@ enum {
     POLL_MS_PER_WAIT = 2,  /* limits the polls of all waits on a node */
     POLL_MAX_MS = 60000,   /* Redis reports endings for longer than this after a read */
     POLLS_MAX = 16,        /* in flight, so that they do not pile up in a slow engine */
+    REMOVALS_MAX = 4096,
     READS_PER_TICK = 256,
     DEADLINE_DIVISOR = 8, /* this part of the deadline is left for the last read */
 };
@@ -29,6 +30,9 @@ struct waits {
     struct rk_map jobs;     /* struct job */
     struct rk_heap due;     /* struct wait, unless its read is in flight */
     size_t polls;           /* in flight */
+    /* Hashes of recently removed jobs that a worker may be running. Its watch can begin
+     * after the event. */
+    uint64_t removals[REMOVALS_MAX];
 };
 
 /* Exists while it has waits. */
@@ -72,6 +76,11 @@ static struct job *job_find(const struct waits *waits, const struct rk_delivery_
     return node != NULL ? RK_CONTAINER(node, struct job, node) : NULL;
 }
 
+static uint64_t hash_of(const struct rk_delivery_id *id)
+{
+    return rk_hash_mix(0, id->slot) + id->message;
+}
+
 /* False: there is no memory. */
 static bool join(struct wait *wait, const struct rk_delivery_id *id)
 {
@@ -82,6 +91,8 @@ static bool join(struct wait *wait, const struct rk_delivery_id *id)
         job = rk_malloc(sizeof(*job));
         if (job == NULL) return false;
         *job = (struct job){.key = {id->slot, id->message}};
+        if (waits->removals[hash_of(id) % REMOVALS_MAX] == hash_of(id))
+            job->ending = RK_ENDING_REMOVED;
         job->node.key = rk_slice_of(job->key, sizeof(job->key));
         rk_list_init(&job->waits);
         if (rk_map_insert(&waits->jobs, &job->node) != RK_OK) {
@@ -138,9 +149,7 @@ static enum rk_ending ending_of(const struct wait *wait, const struct rk_reply *
 {
     if (has_state(read, "done")) return RK_ENDING_DONE;
     if (has_state(read, "removed")) return RK_ENDING_REMOVED;
-    /* Without an earlier read, nothing shows that the caller may know of this job. */
-    bool may_know = wait->seen.topic.size != 0 || wait->held.request.scope.count == 0;
-    return read->status == RK_ENOENT && may_know ? wait->job->ending : RK_ENDING_NONE;
+    return read->status == RK_ENOENT ? wait->job->ending : RK_ENDING_NONE;
 }
 
 /* The response to a watch keeps `job`, whose topic access control checks. */
@@ -227,6 +236,8 @@ void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *
 {
     struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
     struct job *job = job_find(waits, id);
+    if (ending == RK_ENDING_REMOVED && (id->attempt != 0 || rk_broker_has_store(broker)))
+        waits->removals[hash_of(id) % REMOVALS_MAX] = hash_of(id);
     if (job == NULL) return;
     job->ending = ending;
     wake(waits, job);

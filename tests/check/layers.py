@@ -23,10 +23,10 @@ STATE_USES = {
     "fences": "kernel", "outbox": "kernel", "queues": "kernel fences outbox",
     "caches": "kernel idempotency fences",
     "locks": "kernel idempotency", "schedules": "kernel", "routes": "kernel",
-    "definitions": "kernel",
-    "quotas": "kernel fences outbox queues caches locks routes schedules",
+    "definitions": "kernel", "jobsets": "kernel outbox queues",
+    "quotas": "kernel fences outbox queues jobsets caches locks routes schedules",
     "machine": "kernel quotas routes schedules members auth idempotency fences outbox queues "
-               "caches locks definitions",
+               "jobsets caches locks definitions",
 }
 
 CORE = {"core/base", "core/api", "core/policy", "core/cron", "core/ring", "core/raft",

@@ -52,6 +52,15 @@ static void split_bucket(struct rk_machine *machine)
     }
 }
 
+/* Memory for one more object. */
+static enum rk_status reserve(struct rk_machine *machine)
+{
+    if (reserve_buckets(machine) != RK_OK) return RK_ENOMEM;
+    if (rk_heap_reserve(&machine->timers, machine->object_count + 1) != RK_OK)
+        return RK_ENOMEM;
+    return machine->changes.is_on ? rk_changes_reserve(machine, 1) : RK_OK;
+}
+
 enum rk_status rk_object_enter(struct rk_machine *machine, struct rk_object *object,
                                uint8_t kind, uint64_t id)
 {
@@ -62,10 +71,7 @@ enum rk_status rk_object_enter(struct rk_machine *machine, struct rk_object *obj
 enum rk_status rk_object_insert(struct rk_machine *machine, struct rk_object *object,
                                 uint8_t kind, uint64_t id)
 {
-    if (reserve_buckets(machine) != RK_OK) return RK_ENOMEM;
-    if (rk_heap_reserve(&machine->timers, machine->object_count + 1) != RK_OK)
-        return RK_ENOMEM;
-    if (machine->changes.is_on && rk_changes_reserve(machine, 1) != RK_OK) return RK_ENOMEM;
+    if (reserve(machine) != RK_OK) return RK_ENOMEM;
     if (id == 0) id = ++machine->object_id;
     if (machine->object_count >= machine->id_used) split_bucket(machine);
     object->id = id;
@@ -77,6 +83,18 @@ enum rk_status rk_object_insert(struct rk_machine *machine, struct rk_object *ob
     rk_list_push_back(&machine->objects, &object->link);
     machine->object_count++;
     rk_changes_note(machine, object);
+    return RK_OK;
+}
+
+enum rk_status rk_object_renew(struct rk_machine *machine, struct rk_object *object)
+{
+    const struct rk_object old = *object;
+    if (reserve(machine) != RK_OK) return RK_ENOMEM;
+    rk_object_leave(machine, object);
+    memset(object, 0, sizeof(*object));
+    enum rk_status status = rk_object_insert(machine, object, old.kind, 0);
+    RK_ASSERT(status == RK_OK);
+    rk_object_count(machine, object, old.bytes);
     return RK_OK;
 }
 

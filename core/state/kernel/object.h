@@ -53,6 +53,9 @@ enum rk_object_kind {
     RK_OBJECT_DEFINITION = 49, /* since version 9 */
     RK_OBJECT_SEGMENT = 50,    /* 50 and 51 exist since version 10 */
     RK_OBJECT_RUN = 51,        /* the index of some cold messages */
+    RK_OBJECT_JOBSET = 52,     /* 52 to 54 exist since version 17 */
+    RK_OBJECT_SET_PAGE = 53,
+    RK_OBJECT_SET_VALUE = 54,
     RK_OBJECT_KIND_MAX = 64
 };
 
@@ -182,6 +185,8 @@ struct rk_apply {
     uint64_t thawed_bytes;  /* logical, of the cold messages that it moved into memory */
     uint64_t thaw_count;    /* these messages, and those that it found lost */
     uint32_t cold_steps;    /* timers of cold messages that it handled */
+    uint32_t set_steps;     /* its work on cancelled and deleted job sets */
+    struct rk_notice *notices; /* to send at its end; see queues/ties.c */
     /* A handler that returned RK_PAGE_MISSING is called again with is_resumed. The result
      * must not depend on where it stopped, so it keeps its loop state here. */
     bool is_resumed;
@@ -203,6 +208,10 @@ RK_MUST_CHECK enum rk_status rk_object_enter(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_object_insert(struct rk_machine *machine,
                                               struct rk_object *object, uint8_t kind,
                                               uint64_t id);
+/* Makes a touched object the newest one, with a new ID and no timer. RK_ENOMEM: nothing
+ * changed. */
+RK_MUST_CHECK enum rk_status rk_object_renew(struct rk_machine *machine,
+                                             struct rk_object *object);
 /* Whether an object of any kind has the ID. */
 bool rk_object_has(const struct rk_machine *machine, uint64_t id);
 /* Must be called before the first change of an object in an apply, and before removal. */
@@ -389,6 +398,7 @@ struct rk_machine {
     struct rk_definitions *definitions;
     struct rk_outboxes *outboxes;
     struct rk_queues *queues;
+    struct rk_jobsets *jobsets;
     struct rk_caches *caches;
     struct rk_route_table *route_table;
     struct rk_tokens *tokens;

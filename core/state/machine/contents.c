@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "state/caches/caches.h"
+#include "state/jobsets/jobsets.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/outbox_queue.h"
@@ -260,6 +261,7 @@ static enum rk_status object_give(const struct rk_machine *machine,
     switch (object->kind) {
     case RK_OBJECT_TOPIC:
         return is_listed_topic(object) ? topic_give(machine, as, take, context) : RK_OK;
+    case RK_OBJECT_JOBSET: return rk_jobset_give(machine, as, take, context);
     case RK_OBJECT_DEDUP: return window_give(machine, as, take, context);
     case RK_OBJECT_SOURCE: return routes_give(as, take, context);
     case RK_OBJECT_WATERMARK: return watermark_give(as, take, context);
@@ -304,6 +306,11 @@ static enum rk_status in_calendar_time(void *context, const struct rk_content *s
         times[0] = &content.entry.expires_at;
         times[1] = &content.entry.soft_at;
         break;
+    case RK_CONTENT_JOBSET:
+        times[0] = &content.jobset.created_at;
+        times[1] = &content.jobset.ended_at;
+        times[2] = &content.jobset.expires_at;
+        break;
     case RK_CONTENT_WINDOW: times[0] = &content.window.expires_at; break;
     case RK_CONTENT_OUTBOX: times[0] = &content.outbox.appended_at; break;
     case RK_CONTENT_WATERMARK: times[0] = &content.watermark.expires_at; break;
@@ -322,6 +329,7 @@ static enum rk_status all_give(const struct rk_machine *machine, rk_content_take
         RK_OBJECT_DEDUP, RK_OBJECT_SOURCE, RK_OBJECT_OUTBOX_ENTRY, RK_OBJECT_WATERMARK,
         RK_OBJECT_CACHE, RK_OBJECT_ENTRY,  RK_OBJECT_FENCE};
     enum rk_status status = kind_give(machine, RK_OBJECT_TOPIC, take, context);
+    if (status == RK_OK) status = kind_give(machine, RK_OBJECT_JOBSET, take, context);
     rk_list_each (link, &machine->objects) {
         const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
         if (status != RK_OK) break;

@@ -3,6 +3,7 @@
 #include "base/slot.h"
 #include "state/caches/caches.h"
 #include "state/contents.h"
+#include "state/jobsets/jobsets.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/flow.h"
 
@@ -94,6 +95,7 @@ static enum rk_status message_fill(struct rk_machine *machine,
     *number = message->object.id;
     message_time(machine, message, from);
     status = rk_message_attach(machine, NULL, message, topic);
+    if (status == RK_OK) status = rk_jobset_claim_row(machine, message);
     if (status == RK_OK && is_held)
         status = rk_dedup_remember(machine, NULL, topic,
                                    (enum rk_unique_scope)from->unique_scope,
@@ -240,6 +242,8 @@ enum rk_status rk_machine_fill(struct rk_machine *machine, const struct rk_conte
     case RK_CONTENT_ROUTES: return routes_fill(machine, content);
     case RK_CONTENT_OUTBOX: return outbox_entry_fill(machine, content);
     case RK_CONTENT_WATERMARK: return watermark_fill(machine, content);
+    case RK_CONTENT_JOBSET: return rk_jobset_fill(machine, content);
+    case RK_CONTENT_JOBSET_ROW: return rk_jobset_fill_row(machine, content);
     case RK_CONTENT_CACHE: return cache_fill(machine, content);
     case RK_CONTENT_ENTRY: return entry_fill(machine, content);
     default: break;

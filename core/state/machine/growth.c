@@ -7,8 +7,9 @@
 #include "state/caches/caches.h"
 #include "state/definitions.h"
 #include "state/idempotency/dedup.h"
+#include "state/jobsets/jobsets.h"
 #include "state/queues/flow.h"
-#include "state/queues/jobs.h"
+#include "state/queues/letters.h"
 #include "state/queues/outbox_queue.h"
 
 enum {
@@ -95,6 +96,36 @@ static void add_message(struct rk_growth *growth, const struct rk_message_in *me
         growth->bytes += RK_DEDUP_BYTES + 16 + message->unique_key.size;
 }
 
+/* The rows and the headers of jobs that join a set. */
+static void add_members(struct rk_growth *growth, struct rk_slice name, uint64_t count)
+{
+    enum { HEADER_BYTES = 40 }; /* without the name, but with padding */
+    growth->spillable_bytes += count * (HEADER_BYTES + name.size);
+    growth->bytes += count * (HEADER_BYTES + name.size + RK_ROW_BYTES) +
+                     (count / RK_SET_PAGE_ROWS + 1) * RK_SET_PAGE_BYTES;
+}
+
+static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_command *command,
+                            const struct rk_request *request)
+{
+    size_t key_size = request->topic.size + 1 + request->name.size;
+    growth->bytes += key_size; /* of the response */
+    if (rk_jobset_find(machine, request->topic, request->name) != NULL) {
+        growth->purpose = RK_FOR_FREEING;
+        return;
+    }
+    (void)use_topic(growth, machine, request->topic);
+    growth->bytes +=
+        RK_SET_BYTES + key_size +
+        (uint64_t)RK_JOBSET_STEPS * rk_jobset_step_bytes(command->request.size, key_size);
+}
+
+static void add_recall(struct rk_growth *growth, struct rk_ref letter)
+{
+    growth->bytes += BURIAL_BYTES + (letter.run != NULL ? rk_ref_cost(letter) : 0);
+}
+
 /* queue.publish and internal.deliver. */
 static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *machine,
                             const struct rk_request *request)
@@ -111,7 +142,8 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             (in == request->messages || in->origin.stream != in[-1].origin.stream ||
              !rk_slice_is_equal(in->origin.source, in[-1].origin.source)))
             growth->bytes += OBJECT_BYTES + request->topic.size + in->origin.source.size;
-        if (request->op == RK_OP_DELIVER && rk_is_recall(in)) growth->bytes += BURIAL_BYTES;
+        if (request->op == RK_OP_DELIVER && rk_is_recall(in))
+            add_recall(growth, rk_letter_recalled(machine, topic, in));
         if (request->op == RK_OP_DELIVER &&
             (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED || rk_is_retraction(in)))
             continue;
@@ -123,6 +155,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
         else
             add_message(growth, in);
     }
+    if (request->jobset.size != 0) add_members(growth, request->jobset, count);
     add_fence(growth, request);
     if (is_fanout) {
         growth->bytes += source->routes.count * (RK_TOPIC_BYTES + request->topic.size);
@@ -213,6 +246,42 @@ static void add_follow_ups(struct rk_growth *growth, const struct rk_machine *ma
     }
 }
 
+/* What an ack or a nack leaves in job sets, where nothing can be evicted. */
+static void grow_sets(struct rk_growth *growth, const struct rk_machine *machine,
+                      const struct rk_request *request)
+{
+    bool is_ack = request->op == RK_OP_QUEUE_ACK;
+    uint64_t each =
+        rk_row_value_bytes(is_ack ? request->value.bytes.size : request->reason.size);
+    for (uint32_t i = 0; each != 0 && i < request->ids.count; i++) {
+        struct rk_delivery_id id;
+        if (rk_delivery_id_parse(&id, request->ids.items[i]) != RK_OK) continue;
+        struct rk_job_ref job = {.number = id.message,
+                                 .message = rk_message_find(machine, &id)};
+        job.topic = rk_ref_exists(job.message) ? rk_ref_topic(job.message)
+                                               : rk_job_find_late(machine, &id).topic;
+        const struct rk_jobset *set =
+            job.topic != NULL ? rk_member_of(machine, job).set : NULL;
+        if (set == NULL) continue;
+        growth->bytes += each;
+        if (growth->topic_bytes < set->value_bytes) growth->topic_bytes = set->value_bytes;
+        if (is_ack) growth->purpose = RK_FOR_SET_RESULTS;
+    }
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        const struct rk_message_in *in = &request->messages[i];
+        if (in->jobset.size == 0) continue;
+        add_message(growth, in);
+        add_members(growth, in->jobset, 1);
+        if (in->publish_id.size != 0)
+            add_record(growth, RK_HOLDS_PUBLISH_IDS,
+                       RK_DEDUP_BYTES + 16 + in->publish_id.size);
+        const struct rk_topic *topic = rk_topic_find(machine, in->topic);
+        if (topic != NULL && growth->topic_bytes < topic->bytes)
+            growth->topic_bytes = topic->bytes;
+        growth->purpose = RK_FOR_SET_RESULTS;
+    }
+}
+
 /* Requests that name deliveries. One that has timed out may have become cold. */
 static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *machine,
                              const struct rk_command *command,
@@ -253,6 +322,7 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         if (growth->purpose == RK_FOR_FREEING && growth->result_bytes > SMALL_RESULT_SIZE)
             growth->purpose = RK_FOR_RESULTS;
     }
+    if (machine->jobsets->ties.root != NULL) grow_sets(growth, machine, request);
 }
 
 static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *machine,
@@ -406,6 +476,7 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     case RK_OP_DELIVER: grow_by_publish(out, machine, request); break;
     case RK_OP_QUEUE_CONSUME: grow_by_consume(out, machine, request, &line_count); break;
     case RK_OP_QUEUE_REDRIVE: grow_by_redrive(out, machine, request); break;
+    case RK_OP_JOBSET_OPEN: grow_by_opening(out, machine, command, request); break;
     case RK_OP_QUEUE_CONFIGURE:
     case RK_OP_QUEUE_PAUSE:
     case RK_OP_QUEUE_RESUME:
@@ -446,7 +517,9 @@ bool rk_machine_is_neutral(const struct rk_machine *machine,
         uint64_t added = 0;
         for (uint32_t i = 0; i < request->message_count; i++)
             added += rk_publish_cost(&request->messages[i]);
-        return rk_ref_exists(acked) && added <= rk_ref_cost(acked);
+        struct rk_growth kept = {0};
+        grow_sets(&kept, machine, request);
+        return kept.bytes == 0 && rk_ref_exists(acked) && added <= rk_ref_cost(acked);
     }
     if (request->op != RK_OP_CACHE_PUT && request->op != RK_OP_CACHE_ADD) return false;
     const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));

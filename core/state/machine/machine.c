@@ -10,6 +10,7 @@
 #include "state/definitions/definitions_internal.h"
 #include "state/idempotency/archive.h"
 #include "state/idempotency/dedup.h"
+#include "state/jobsets/jobsets.h"
 #include "state/kernel/calendar.h"
 #include "state/kernel/changes.h"
 #include "state/kernel/owners.h"
@@ -23,7 +24,7 @@
 #include "state/members/handlers.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
-#include "state/queues/jobs.h"
+#include "state/queues/letters.h"
 #include "state/queues/outbox_queue.h"
 #include "state/quotas/quotas_internal.h"
 #include "state/routes/routes_internal.h"
@@ -96,6 +97,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_flow_classes,     rk_quota_classes,        rk_definition_classes,
     rk_segment_classes,  rk_run_classes,          rk_archive_classes,
     rk_pack_classes,     rk_calendar_classes,     rk_last_backup_classes,
+    rk_jobset_classes,   rk_set_row_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */
@@ -121,6 +123,7 @@ struct storage {
     struct rk_definitions definitions;
     struct rk_outboxes outboxes;
     struct rk_queues queues;
+    struct rk_jobsets jobsets;
     struct rk_caches caches;
     struct rk_route_table route_table;
     struct rk_locks locks;
@@ -177,6 +180,8 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_definition_handlers);
     add_handlers(machine, rk_outbox_handlers);
     add_handlers(machine, rk_queue_handlers);
+    add_handlers(machine, rk_jobset_handlers);
+    add_handlers(machine, rk_jobset_read_handlers);
     add_handlers(machine, rk_cache_handlers);
     add_handlers(machine, rk_route_table_handlers);
     add_handlers(machine, rk_token_handlers);
@@ -191,6 +196,8 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     rk_schedules_init(machine->schedules = &storage->schedules);
     rk_outboxes_init(machine->outboxes = &storage->outboxes);
     rk_queues_init(machine->queues = &storage->queues);
+    machine->queues->sets = &rk_jobset_hooks;
+    machine->jobsets = &storage->jobsets;
     rk_caches_init(machine->caches = &storage->caches);
     rk_locks_init(machine->locks = &storage->locks);
     machine->route_table = &storage->route_table;
@@ -275,6 +282,8 @@ static enum rk_status entry_run(struct rk_machine *machine, struct entry *entry,
         return status;
     }
     RK_ASSERT(status != RK_OK || machine->bytes <= entry->bytes_max);
+    /* Notices are not admitted: each replaces dead letters, and frees their job records. */
+    if (status == RK_OK && apply->notices != NULL) status = rk_notices_send(machine, apply);
     if (status == RK_OK && !apply->is_pending && entry->command.client.size != 0 &&
         output != NULL && output->reply != NULL)
         output->reply(output->context, entry->command.client, entry->command.seq,
@@ -290,7 +299,8 @@ static bool may_suspend(const struct rk_machine *machine, enum rk_op op)
     if (machine->queues->cold.segment_count == 0) return false;
     return op == RK_OP_QUEUE_CONSUME || op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK ||
            op == RK_OP_QUEUE_EXTEND || op == RK_OP_QUEUE_PROGRESS ||
-           op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_REDRIVE || op == RK_OP_COMPACT;
+           op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_REDRIVE || op == RK_OP_COMPACT ||
+           op == RK_OP_DELIVER;
 }
 
 /* An entry that may be suspended is decoded from a copy, which outlives the call. */
@@ -377,6 +387,13 @@ enum rk_status rk_machine_resume(struct rk_machine *machine,
     return entry_run(machine, entry_of(machine), output);
 }
 
+static bool reads_queues(enum rk_op op)
+{
+    const struct rk_slice name = rk_slice_of_string(rk_op_info(op)->name);
+    return rk_slice_has_prefix(name, RK_SLICE_LITERAL("queue.")) ||
+           rk_slice_has_prefix(name, RK_SLICE_LITERAL("jobset."));
+}
+
 enum rk_status rk_machine_query(struct rk_machine *machine,
                                 const struct rk_request *request, uint64_t now,
                                 struct rk_arena *arena, struct rk_reply *reply)
@@ -387,10 +404,7 @@ enum rk_status rk_machine_query(struct rk_machine *machine,
     if (request->op >= RK_OP_MAX) return RK_EUNSUPPORTED;
     const struct rk_op_handler *handler = machine->handlers[request->op];
     if (handler == NULL || handler->query == NULL) return RK_EUNSUPPORTED;
-    if (machine->suspended != 0 &&
-        rk_slice_has_prefix(rk_slice_of_string(rk_op_info(request->op)->name),
-                            RK_SLICE_LITERAL("queue.")))
-        return RK_PAGE_MISSING;
+    if (machine->suspended != 0 && reads_queues(request->op)) return RK_PAGE_MISSING;
     enum rk_status status = handler->query(machine, request, now, arena, reply);
     if (status != RK_PAGE_LOST) return status;
     *reply = (struct rk_reply){.op = request->op, .is_bulk = request->is_bulk};

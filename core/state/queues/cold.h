@@ -12,8 +12,9 @@
 
 enum {
     RK_RUN_SLOTS_MAX = 4096,
-    RK_LANE_REQUEUED = 128,         /* added to the priority in the record of such a lane */
-    RK_RUN_BLOCK_SLOTS = 64,        /* see rk_run.due_floors */
+    RK_LANE_REQUEUED = 128,  /* added to the priority in the record of such a lane */
+    RK_RUN_HAS_TIES = 2,     /* added to its flag for unique keys in the record of a run */
+    RK_RUN_BLOCK_SLOTS = 64, /* see rk_run.due_floors */
     RK_THAW_BYTES_MAX = 32 << 20,   /* logical bytes that one entry thaws by request */
     RK_REDRIVE_BYTES_MAX = 4 << 20, /* likewise a redrive, since machine version 11 */
     RK_COLD_RECORD_BYTES = 32,      /* typical size of a record without its contents */
@@ -42,6 +43,9 @@ enum rk_column_name {
     RK_COLUMN_EXPIRES,  /* 0: never. Otherwise 1 + zigzag(expires_at - ready_at) */
     RK_COLUMN_LANE,
     RK_COLUMN_BY_ID, /* row n: RK_RUN_SLOTS_MAX + the slot with the nth lowest ID - n */
+    /* Only in a run with ties, since machine version 17. See struct rk_tie. */
+    RK_COLUMN_TIE, /* 0: none. Otherwise 1 + an offset in rk_run.ties */
+    RK_COLUMN_TIE_NUMBER,
     RK_COLUMN_COUNT
 };
 
@@ -85,7 +89,8 @@ struct rk_run {
     /* After the keys, one per block of slots: none of its messages is due earlier. Derived,
      * and raised lazily from 0. */
     uint64_t *due_floors;
-    uint8_t *flags; /* after the floors; the columns follow */
+    uint8_t *flags;       /* after the floors; the columns follow */
+    struct rk_slice ties; /* after the columns; blobs with a source or a u64 incarnation */
     struct rk_lane lanes[];
 };
 
@@ -134,6 +139,11 @@ static inline bool rk_segment_is_lost(const struct rk_segment *segment)
 static inline uint32_t rk_run_block_count(const struct rk_run *run)
 {
     return (run->count + RK_RUN_BLOCK_SLOTS - 1u) / RK_RUN_BLOCK_SLOTS;
+}
+
+static inline int rk_column_count(struct rk_slice ties)
+{
+    return ties.size != 0 ? RK_COLUMN_COUNT : RK_COLUMN_TIE;
 }
 
 static inline uint64_t rk_run_value(const struct rk_run *run, enum rk_column_name name,

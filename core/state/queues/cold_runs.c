@@ -5,7 +5,8 @@
 #include "state/kernel/snapshot.h"
 #include "state/queues/relocate.h"
 
-_Static_assert(sizeof(struct rk_run) <= RK_RUN_BYTES, "logical bytes follow memory");
+_Static_assert(sizeof(struct rk_run) <= RK_RUN_BYTES + RK_RUN_BYTES / 8,
+               "logical bytes follow memory");
 
 enum {
     STORED_FLAGS = RK_SLOT_LIVE | RK_SLOT_DELAYED | RK_SLOT_GROUP | RK_SLOT_UNIQUE |
@@ -52,8 +53,9 @@ static void run_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, run->count);
     rk_buf_varint(out, run->lane_count);
     rk_buf_u8(out, run->groups != NULL);
-    rk_buf_u8(out, run->uniques != NULL);
-    for (int i = 0; i < RK_COLUMN_COUNT; i++) {
+    rk_buf_u8(out, (run->uniques != NULL) | (run->ties.size != 0 ? RK_RUN_HAS_TIES : 0));
+    if (run->ties.size != 0) rk_buf_blob(out, run->ties);
+    for (int i = 0; i < rk_column_count(run->ties); i++) {
         rk_buf_varint(out, run->columns[i].base);
         rk_buf_u8(out, run->columns[i].width);
     }
@@ -77,7 +79,12 @@ static enum rk_status run_new(struct rk_run **out, struct rk_machine *machine,
     head.first_record = rk_record_u32(body);
     uint32_t count = rk_record_u32(body), lane_count = rk_record_u32(body);
     size_t group_count = rk_record_flags(body, 1) != 0 ? count : 0;
-    size_t unique_count = rk_record_flags(body, 1) != 0 ? count : 0;
+    uint8_t flags = rk_record_flags(body, 1 | RK_RUN_HAS_TIES);
+    size_t unique_count = (flags & 1) != 0 ? count : 0;
+    if ((flags & RK_RUN_HAS_TIES) != 0) {
+        head.ties = rk_read_blob(body);
+        if (head.ties.size == 0) return RK_EPROTO;
+    }
     if (head.topic == NULL || head.segment == NULL || count > RK_RUN_SLOTS_MAX ||
         lane_count == 0 || lane_count > count ||
         (uint64_t)head.first_record + count >
@@ -86,7 +93,7 @@ static enum rk_status run_new(struct rk_run **out, struct rk_machine *machine,
     head.count = (uint16_t)count;
     head.lane_count = (uint16_t)lane_count;
     uint32_t size = count; /* of the flags and the columns */
-    for (int i = 0; i < RK_COLUMN_COUNT; i++) {
+    for (int i = 0; i < rk_column_count(head.ties); i++) {
         struct rk_column *column = &head.columns[i];
         column->base = rk_read_varint(body);
         column->width = rk_read_u8(body);
@@ -96,10 +103,10 @@ static enum rk_status run_new(struct rk_run **out, struct rk_machine *machine,
     }
     if (body->is_failed) return RK_EPROTO;
     size_t key_count = group_count + unique_count, block_count = rk_run_block_count(&head);
-    struct rk_run *run =
-        rk_calloc(1, sizeof(*run) + lane_count * sizeof(struct rk_lane) +
-                         key_count * sizeof(struct rk_cold_key) +
-                         block_count * sizeof(uint64_t) + size + LOAD_SIZE);
+    struct rk_run *run = rk_calloc(1, sizeof(*run) + lane_count * sizeof(struct rk_lane) +
+                                          key_count * sizeof(struct rk_cold_key) +
+                                          block_count * sizeof(uint64_t) + size +
+                                          head.ties.size + LOAD_SIZE);
     if (run == NULL) return RK_ENOMEM;
     *run = head;
     struct rk_cold_key *keys = (void *)(run->lanes + lane_count);
@@ -107,6 +114,8 @@ static enum rk_status run_new(struct rk_run **out, struct rk_machine *machine,
     run->uniques = unique_count != 0 ? keys + group_count : NULL;
     run->due_floors = (void *)(keys + key_count);
     run->flags = (uint8_t *)(run->due_floors + block_count);
+    if (head.ties.size != 0)
+        run->ties.data = memcpy(run->flags + size, head.ties.data, head.ties.size);
     *out = run;
     return RK_OK;
 }
@@ -207,7 +216,8 @@ static void run_link(struct rk_machine *machine, struct rk_run *run)
         1 + (size_t)KEY_BYTES * ((run->groups != NULL) + (run->uniques != NULL));
     rk_object_count(machine, &run->object,
                     (uint32_t)(RK_RUN_BYTES + (size_t)run->lane_count * LANE_BYTES +
-                               run->count * slot_bytes + column_bytes(run)));
+                               run->count * slot_bytes + column_bytes(run) +
+                               run->ties.size));
     topic->cold.index_bytes += run->object.bytes;
 }
 

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "state/queues/flow.h"
+#include "state/queues/jobs.h"
 
 #include <stdlib.h>
 
@@ -153,6 +154,8 @@ struct draft {
     struct rk_message *const *messages;
     uint32_t count, lane_count;
     uint8_t all_flags;
+    struct rk_buf ties;                       /* see struct rk_run */
+    uint32_t tie_table[2 * RK_RUN_SLOTS_MAX]; /* open addressing; RK_COLUMN_TIE */
     struct row rows[RK_RUN_SLOTS_MAX];
     struct rk_lane lanes[RK_RUN_SLOTS_MAX];
     uint16_t lane_table[2 * RK_RUN_SLOTS_MAX]; /* open addressing; 1 + the lane, or 0 */
@@ -184,7 +187,28 @@ static uint64_t lane_for(struct draft *draft, const struct rk_message *message)
     return draft->lane_count - 1;
 }
 
-static void row_fill(struct draft *draft, uint32_t slot)
+/* The value of RK_COLUMN_TIE. */
+static uint64_t tie_for(struct draft *draft, struct rk_tie tie)
+{
+    uint8_t bytes[sizeof(uint64_t)];
+    rk_put_u64(bytes, tie.incarnation);
+    struct rk_slice target =
+        tie.incarnation != 0 ? rk_slice_of(bytes, sizeof(bytes)) : tie.source;
+    if (target.size == 0 || draft->ties.is_failed) return 0;
+    uint32_t size = 2 * draft->count, at = (uint32_t)(rk_hash(target) % size);
+    for (; draft->tie_table[at] != 0; at = (at + 1) % size) {
+        struct rk_reader reader;
+        size_t offset = draft->tie_table[at] - 1;
+        rk_reader_init(&reader,
+                       rk_slice_of(draft->ties.data + offset, draft->ties.size - offset));
+        if (rk_slice_is_equal(rk_read_blob(&reader), target)) return draft->tie_table[at];
+    }
+    draft->tie_table[at] = (uint32_t)draft->ties.size + 1;
+    rk_buf_blob(&draft->ties, target);
+    return draft->tie_table[at];
+}
+
+static void row_fill(const struct rk_machine *machine, struct draft *draft, uint32_t slot)
 {
     const struct rk_message *message = draft->messages[slot];
     struct row *row = &draft->rows[slot];
@@ -201,6 +225,10 @@ static void row_fill(struct draft *draft, uint32_t slot)
                                          ? 2 * (expires_at - ready_at) + 1
                                          : 2 * (ready_at - expires_at);
     row->values[RK_COLUMN_LANE] = lane_for(draft, message);
+    const struct rk_tie tie =
+        message->headers_size != 0 ? rk_message_tie(machine, message) : (struct rk_tie){0};
+    row->values[RK_COLUMN_TIE] = tie_for(draft, tie);
+    row->values[RK_COLUMN_TIE_NUMBER] = tie.number;
     bool is_calendar = is_delayed && message->object.timer.is_calendar;
     row->flags = (uint8_t)(RK_SLOT_LIVE | (is_delayed ? RK_SLOT_DELAYED : 0) |
                            (is_calendar ? RK_SLOT_CALENDAR : 0) |
@@ -217,14 +245,15 @@ static int by_id(const void *a, const void *b)
     return (left->id > right->id) - (left->id < right->id);
 }
 
-static void draft_fill(struct draft *draft)
+static void draft_fill(const struct rk_machine *machine, struct draft *draft)
 {
     bool is_sorted = true;
     draft->lane_count = 0;
     draft->all_flags = 0;
     memset(draft->lane_table, 0, (size_t)2 * draft->count * sizeof(*draft->lane_table));
+    memset(draft->tie_table, 0, (size_t)2 * draft->count * sizeof(*draft->tie_table));
     for (uint32_t slot = 0; slot < draft->count; slot++) {
-        row_fill(draft, slot);
+        row_fill(machine, draft, slot);
         if (slot > 0 && draft->by_id[slot].id < draft->by_id[slot - 1].id)
             is_sorted = false;
     }
@@ -256,11 +285,15 @@ static void digest_encode(struct rk_buf *out, struct rk_digest digest)
 static void draft_encode(const struct draft *draft, struct rk_buf *out)
 {
     struct rk_column columns[RK_COLUMN_COUNT];
+    const struct rk_slice ties = rk_buf_slice(&draft->ties);
+    const int column_count = rk_column_count(ties);
     rk_buf_varint(out, draft->count);
     rk_buf_varint(out, draft->lane_count);
     rk_buf_u8(out, (draft->all_flags & RK_SLOT_GROUP) != 0);
-    rk_buf_u8(out, (draft->all_flags & RK_SLOT_UNIQUE) != 0);
-    for (int i = 0; i < RK_COLUMN_COUNT; i++) {
+    rk_buf_u8(out, ((draft->all_flags & RK_SLOT_UNIQUE) != 0) |
+                       (ties.size != 0 ? RK_RUN_HAS_TIES : 0));
+    if (ties.size != 0) rk_buf_blob(out, ties);
+    for (int i = 0; i < column_count; i++) {
         columns[i] = column_measure(draft, i);
         rk_buf_varint(out, columns[i].base);
         rk_buf_u8(out, columns[i].width);
@@ -269,7 +302,7 @@ static void draft_encode(const struct draft *draft, struct rk_buf *out)
         rk_lane_encode(out, &draft->lanes[i]);
     for (uint32_t slot = 0; slot < draft->count; slot++)
         rk_buf_u8(out, draft->rows[slot].flags);
-    for (int i = 0; i < RK_COLUMN_COUNT; i++) {
+    for (int i = 0; i < column_count; i++) {
         for (uint32_t slot = 0; columns[i].width != 0 && slot < draft->count; slot++) {
             uint8_t bytes[sizeof(uint64_t)];
             rk_put_u64(bytes, draft->rows[slot].values[i] - columns[i].base);
@@ -294,13 +327,16 @@ static enum rk_status run_build(struct rk_machine *machine, struct draft *draft,
     struct rk_buf *record = &machine->scratch;
     struct rk_reader reader;
     struct rk_object *object = NULL;
-    draft_fill(draft);
+    rk_buf_init(&draft->ties);
+    draft_fill(machine, draft);
     if (RK_MUTANT(spill_loses_message) && draft->count > 1) draft->rows[1].flags = 0;
     rk_buf_reset(record);
     rk_buf_varint(record, draft->messages[0]->topic_id);
     rk_buf_varint(record, segment->id.number);
     rk_buf_varint(record, first_record);
     draft_encode(draft, record);
+    if (draft->ties.is_failed) record->is_failed = true;
+    rk_buf_fini(&draft->ties);
     rk_reader_init(&reader, rk_buf_slice(record));
     enum rk_status status = rk_buf_check(record);
     if (status == RK_OK)

@@ -7,7 +7,10 @@
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/queues/cold.h"
+#include "state/queues/letters.h"
 #include "state/queues/relocate.h"
+
+enum { STORED_PINNED = 128 }; /* added to the state in a record */
 
 struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 {
@@ -30,6 +33,12 @@ static bool is_nacked(const struct rk_job *job)
     return route.size != 0 && route.data[route.size - 1] == 0;
 }
 
+/* Whether it is in rk_queues.ended_jobs. */
+static bool is_pooled(const struct rk_job *job)
+{
+    return job->state != RK_JOB_LIVE && !job->is_pinned;
+}
+
 /* --- one job */
 
 static void job_count(struct rk_machine *machine, struct rk_job *job)
@@ -37,10 +46,10 @@ static void job_count(struct rk_machine *machine, struct rk_job *job)
     size_t size = 0;
     for (int i = 0; i < RK_JOB_TEXTS; i++)
         size += (job->texts[i].size + 15) / 16 * 16;
-    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
     rk_job_topic_count(machine, job, RK_JOB_BYTES + size - job->object.bytes);
     rk_object_count(machine, &job->object, (uint32_t)(RK_JOB_BYTES + size));
-    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes += job->object.bytes;
+    if (is_pooled(job)) machine->queues->ended_bytes += job->object.bytes;
 }
 
 /* Of a touched job, which takes over the caller's hold on the blob. */
@@ -115,7 +124,7 @@ enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job)
 {
     enum rk_status status = rk_object_touch(machine, &job->object);
     if (status != RK_OK) return status;
-    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
     machine->queues->late_count -= has_route(job);
     rk_list_remove(&job->ended);
     rk_job_topic_leave(machine, job);
@@ -244,8 +253,9 @@ enum rk_status rk_job_refunded(struct rk_machine *machine, const struct rk_messa
 
 static bool is_before(const struct rk_job *a, const struct rk_job *b)
 {
-    return a->ended_ms != b->ended_ms ? a->ended_ms < b->ended_ms
-                                      : a->object.id < b->object.id;
+    uint64_t a_ms = a->released_ms > a->ended_ms ? a->released_ms : a->ended_ms;
+    uint64_t b_ms = b->released_ms > b->ended_ms ? b->released_ms : b->ended_ms;
+    return a_ms != b_ms ? a_ms < b_ms : a->object.id < b->object.id;
 }
 
 /* Several that end in one millisecond stand in the order of their ids, as after a restore.
@@ -298,24 +308,22 @@ static enum rk_status evict_overstayed(struct rk_machine *machine, uint64_t now,
     return status;
 }
 
-/* It may free the job. */
-static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *apply,
-                                   struct rk_job *job, enum rk_job_state state)
+/* Takes a touched job out of the ended ones, before its state changes. */
+static enum rk_status pool_leave(struct rk_machine *machine, struct rk_job *job, bool pins)
+{
+    if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
+    rk_list_remove(&job->ended);
+    return job->is_pinned != pins ? rk_job_pin(machine, job, pins) : RK_OK;
+}
+
+/* Adds it to them, and evicts the oldest. It may free the job. */
+static enum rk_status pool_join(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_job *job)
 {
     struct rk_queues *queues = machine->queues;
-    /* In <topic>/dead, the message has the state, and the record lasts as long as it does.
-     */
-    if (state == RK_JOB_DEAD && !has_route(job)) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &job->object);
-    if (status == RK_OK && state == RK_JOB_DONE && job->keep_ms != 0)
-        status = value_set(machine, apply, job, RK_JOB_RESULT);
-    if (status != RK_OK) return status;
-    if (job->state == RK_JOB_LIVE) queues->ended_bytes += job->object.bytes;
-    job->state = (uint8_t)state;
-    job->ended_ms = apply->now;
-    rk_list_remove(&job->ended);
+    enum rk_status status = RK_OK;
+    queues->ended_bytes += job->object.bytes;
     ended_insert(queues, job);
-    rk_timer_start_at(machine, &job->object, apply->now + retention_ms(machine, job));
     if (machine->version >= RK_LIFECYCLE_VERSION)
         status = evict_overstayed(machine, apply->now, job);
     if (status != RK_OK) return status;
@@ -331,10 +339,42 @@ static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
 }
 
+/* It may free the job. */
+static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_job *job, enum rk_job_state state)
+{
+    /* In <topic>/dead, the message has the state, and the record lasts as long as it does.
+     */
+    if (state == RK_JOB_DEAD && !has_route(job)) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK && state == RK_JOB_DONE && job->keep_ms != 0)
+        status = value_set(machine, apply, job, RK_JOB_RESULT);
+    if (status != RK_OK) return status;
+    bool pins = state == RK_JOB_DEAD && machine->version >= RK_JOBSETS_VERSION &&
+                !rk_job_is_dropped(job);
+    status = pool_leave(machine, job, pins);
+    if (status != RK_OK) return status;
+    job->state = (uint8_t)state;
+    job->ended_ms = apply->now;
+    rk_timer_start_at(machine, &job->object, apply->now + retention_ms(machine, job));
+    return pins ? RK_OK : pool_join(machine, apply, job);
+}
+
 static enum rk_ending ending_of(enum rk_job_state state)
 {
     if (state == RK_JOB_DONE) return RK_ENDING_DONE;
     return state == RK_JOB_DEAD ? RK_ENDING_DEAD : RK_ENDING_REMOVED;
+}
+
+static enum rk_status follow_tie(struct rk_machine *machine, struct rk_apply *apply,
+                                 const struct rk_job_ref *job, enum rk_ending ending)
+{
+    const struct rk_tie tie = rk_job_tie(machine, job);
+    enum rk_status status = RK_OK;
+    if (tie.source.size != 0 && ending != RK_ENDING_DEAD && !job->is_forwarded)
+        status = rk_notice_add(apply, job->topic, tie, ending == RK_ENDING_REMOVED);
+    return status == RK_OK ? machine->queues->sets->ended(machine, apply, job, tie, ending)
+                           : status;
 }
 
 enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
@@ -342,17 +382,21 @@ enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
 {
     RK_ASSERT(state != RK_JOB_LIVE);
     if (job.topic->outbox != NULL) return RK_OK; /* its entries are not jobs */
+    struct rk_message *hot = job.message.hot;
+    enum rk_status status = hot != NULL ? rk_dedup_release(machine, hot) : RK_OK;
+    if (job.message.run != NULL) status = rk_slot_release_unique(machine, job.message);
+    bool is_plain = hot != NULL && hot->source_size == 0 && job.topic->jobsets.all == 0 &&
+                    !job.topic->is_dead;
+    if (status == RK_OK && !is_plain)
+        status = follow_tie(machine, apply, &job, ending_of(state));
     struct rk_job *record = rk_job_find(machine, job.number);
-    enum rk_status status = RK_OK;
-    if (record != NULL && (record->state == RK_JOB_LIVE || !rk_ref_exists(job.message)))
+    if (status == RK_OK && record != NULL &&
+        (record->state == RK_JOB_LIVE || !rk_ref_exists(job.message)))
         status = record_close(machine, apply, record, state);
-    if (status == RK_OK && job.message.hot != NULL)
-        status = rk_dedup_release(machine, job.message.hot);
-    if (status == RK_OK && job.message.run != NULL)
-        status = rk_slot_release_unique(machine, job.message);
 
     const struct rk_machine_output *output = apply->output;
-    const struct rk_delivery_id id = {job.topic->slot, machine->history, job.number, 0};
+    const struct rk_delivery_id id = {job.topic->slot, machine->history, job.number,
+                                      hot != NULL ? hot->attempt : 0};
     if (status == RK_OK && output != NULL && output->job_ended != NULL)
         output->job_ended(output->context, &id, ending_of(state));
     return status;
@@ -395,6 +439,9 @@ enum rk_status rk_job_buried(struct rk_machine *machine, const struct rk_message
     if (status == RK_OK && is_new) status = text_set(machine, job, RK_JOB_TOPIC, topic);
     if (status != RK_OK) return status;
     job->attempts = message->attempt;
+    const struct rk_tie tie = rk_message_tie(machine, message);
+    job->incarnation = tie.incarnation;
+    job->ordinal = tie.incarnation != 0 ? (uint32_t)tie.number : 0;
     if (is_complete) {
         job->failures = message->failures;
         job->published_ms = message->published_ms;
@@ -448,8 +495,25 @@ enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
     return status;
 }
 
+enum rk_status rk_job_letter_ended(struct rk_machine *machine, struct rk_apply *apply,
+                                   uint64_t number)
+{
+    struct rk_job *job = rk_job_find(machine, number);
+    if (job == NULL || !has_route(job) || rk_job_is_dropped(job)) return RK_OK;
+    uint64_t least_ms = job->state == RK_JOB_DEAD && !is_nacked(job) ? RK_LATE_ACK_MS : 0;
+    uint64_t until = job->ended_ms + (job->keep_ms > least_ms ? job->keep_ms : least_ms);
+    if (until <= apply->now) return rk_job_remove(machine, job);
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK) status = pool_leave(machine, job, false);
+    if (status != RK_OK) return status;
+    job->released_ms = apply->now;
+    rk_timer_start_at(machine, &job->object, until);
+    return pool_join(machine, apply, job);
+}
+
 enum rk_status rk_job_resume(struct rk_job_identity *out, struct rk_machine *machine,
-                             const struct rk_topic *topic, struct rk_slice id)
+                             struct rk_apply *apply, const struct rk_topic *topic,
+                             struct rk_slice id)
 {
     struct rk_delivery_id parsed;
     *out = (struct rk_job_identity){0};
@@ -463,15 +527,15 @@ enum rk_status rk_job_resume(struct rk_job_identity *out, struct rk_machine *mac
     if (status != RK_OK) return status;
     if (late.topic != topic || rk_object_has(machine, job->number)) {
         job->state = RK_JOB_REMOVED;
-        return RK_OK;
+        return job->is_pinned ? rk_job_letter_ended(machine, apply, job->number) : RK_OK;
     }
     *out = (struct rk_job_identity){job->number, job->published_ms, job->attempts};
     if (job->keep_ms == 0) return rk_job_remove(machine, job);
-    machine->queues->ended_bytes -= job->object.bytes;
-    rk_list_remove(&job->ended);
+    status = pool_leave(machine, job, false);
+    if (status != RK_OK) return status;
     rk_timer_stop(machine, &job->object);
     job->state = RK_JOB_LIVE;
-    job->ended_ms = 0;
+    job->ended_ms = job->released_ms = job->incarnation = job->ordinal = 0;
     return text_set(machine, job, RK_JOB_ROUTE, RK_SLICE_EMPTY);
 }
 
@@ -482,7 +546,7 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
 {
     const struct rk_job *job = (const void *)object;
     rk_buf_varint(out, job->number);
-    rk_buf_u8(out, job->state);
+    rk_buf_u8(out, job->state | (job->is_pinned ? STORED_PINNED : 0));
     rk_buf_varint(out, job->keep_ms);
     rk_buf_varint(out, job->published_ms);
     rk_buf_varint(out, job->taken_ms);
@@ -494,6 +558,10 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     rk_record_value(machine, out, rk_job_text(job, RK_JOB_RESULT),
                     job->texts[RK_JOB_RESULT].data);
     if (has_route(job)) rk_buf_blob(out, rk_job_text(job, RK_JOB_ROUTE));
+    if (job->incarnation == 0 && job->released_ms == 0) return;
+    rk_buf_varint(out, job->incarnation);
+    rk_buf_varint(out, job->ordinal);
+    rk_buf_varint(out, job->released_ms);
 }
 
 static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
@@ -523,6 +591,14 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
         texts[i] = rk_read_blob(body);
     bool has_more = rk_reader_left(body) != 0; /* since machine version 13 */
     texts[RK_JOB_ROUTE] = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    if (rk_reader_left(body) != 0) { /* since machine version 17 */
+        fields.incarnation = rk_read_varint(body);
+        fields.ordinal = rk_record_u32(body);
+        fields.released_ms = rk_read_varint(body);
+        if (fields.incarnation == 0 && fields.released_ms == 0) return RK_EPROTO;
+    }
+    fields.is_pinned = has_more && fields.state == STORED_PINNED + RK_JOB_DEAD;
+    if (fields.is_pinned) fields.state = RK_JOB_DEAD;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
     if (fields.state > RK_JOB_RETRACTED || texts[RK_JOB_TOPIC].size == 0 ||
@@ -534,6 +610,7 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
             return RK_EPROTO;
     struct rk_job *job;
     status = job_enter(machine, fields.number, id, &job);
+    if (status == RK_OK) job->is_pinned = fields.is_pinned;
     for (int i = 0; status == RK_OK && i < RK_JOB_TEXTS; i++)
         status = text_restore(machine, job, (enum rk_job_text)i, texts[i]);
     if (status != RK_OK) return status;
@@ -544,7 +621,10 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     job->ended_ms = fields.ended_ms;
     job->attempts = fields.attempts;
     job->failures = fields.failures;
-    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes += job->object.bytes;
+    job->incarnation = fields.incarnation;
+    job->ordinal = fields.ordinal;
+    job->released_ms = fields.released_ms;
+    if (is_pooled(job)) machine->queues->ended_bytes += job->object.bytes;
     *out = &job->object;
     return RK_OK;
 }
@@ -559,8 +639,7 @@ static int by_end(const void *a, const void *b)
 static enum rk_status attach_restored(struct rk_machine *machine, struct rk_object *object)
 {
     struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
-    if (job->state != RK_JOB_LIVE)
-        rk_list_push_back(&machine->queues->ended_jobs, &job->ended);
+    if (is_pooled(job)) rk_list_push_back(&machine->queues->ended_jobs, &job->ended);
     return RK_OK;
 }
 

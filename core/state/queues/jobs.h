@@ -49,8 +49,13 @@ struct rk_job {
     uint64_t number;
     uint64_t keep_ms;
     uint64_t published_ms, taken_ms, ended_ms; /* group time; the last two may be 0 */
+    uint64_t released_ms; /* by rk_job_letter_ended, or 0; it is evicted as if it had ended
+                             then */
     uint32_t attempts, failures;
-    uint8_t state; /* enum rk_job_state */
+    uint64_t incarnation; /* with RK_JOB_ROUTE: the tie of a set's member, or 0 */
+    uint32_t ordinal;
+    uint8_t state;  /* enum rk_job_state */
+    bool is_pinned; /* its dead letter exists, so it is not among the ended jobs */
     struct rk_text {
         uint8_t *data; /* a blob, held; the jobs of one ack share their result */
         uint32_t size;
@@ -86,22 +91,74 @@ struct rk_job_ref {
     const struct rk_topic *topic;
     uint64_t number;
     struct rk_ref message; /* none: it has gone to a dead_topic */
+    bool is_forwarded;     /* a dead letter that lives on in an outbox */
 };
 
 static inline struct rk_job_ref rk_job_at(struct rk_ref message)
 {
-    return (struct rk_job_ref){rk_ref_topic(message), rk_ref_number(message), message};
+    return (struct rk_job_ref){rk_ref_topic(message), rk_ref_number(message), message,
+                               false};
 }
 
 static inline struct rk_job_ref rk_job_of(struct rk_message *message)
 {
-    return (struct rk_job_ref){message->topic, message->object.id, {message, NULL, 0}};
+    return (struct rk_job_ref){
+        message->topic, message->object.id, {message, NULL, 0}, false};
 }
 
-/* Every job ends here. It updates the job's record, frees its unique key and reports the
- * event. The caller then discards or moves the message. RK_JOB_DONE takes the request's
- * value as the result. A job that ended as RK_JOB_DEAD can be redriven, and can end again.
- * RK_ENOMEM. */
+/* Who must learn of the end of a job: its set, or the source of a dead letter. A cold
+ * message has it in its run, so that a removal reads no page. */
+struct rk_tie {
+    uint64_t incarnation;   /* of the set, or 0 */
+    struct rk_slice source; /* or empty; borrowed from the message or its run */
+    uint64_t number;        /* the ordinal in the set, or the job's number in the source */
+};
+struct rk_tie rk_message_tie(const struct rk_machine *machine,
+                             const struct rk_message *message);
+struct rk_tie rk_job_tie(const struct rk_machine *machine, const struct rk_job_ref *job);
+
+/* How the queues call the job sets, which are a layer above them. */
+struct rk_jobset;
+struct rk_set_hooks {
+    /* The set that a publish names. NULL: the request is rejected. */
+    struct rk_jobset *(*admit_publish)(const struct rk_machine *machine,
+                                       struct rk_apply *apply);
+    /* Stores message `at` of that request in the touched topic. `added` follows the last.
+     */
+    enum rk_status (*join)(struct rk_machine *machine, struct rk_apply *apply,
+                           struct rk_jobset *set, uint32_t at, uint64_t *number);
+    enum rk_status (*added)(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_jobset *set);
+    /* False: the ack is rejected, because a follow-up cannot join its set. */
+    bool (*admit_follow_ups)(const struct rk_machine *machine, struct rk_apply *apply,
+                             const struct rk_job_ref *job);
+    bool (*is_member)(const struct rk_machine *machine, const struct rk_job_ref *job);
+    /* Counts the job, and stores the follow-ups that join a set. */
+    enum rk_status (*ended)(struct rk_machine *machine, struct rk_apply *apply,
+                            const struct rk_job_ref *job, struct rk_tie tie,
+                            enum rk_ending ending);
+    /* A message from elsewhere was attached to a topic with sets. */
+    enum rk_status (*arrived)(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_message *message);
+    /* A message in <topic>/dead is delivered. */
+    enum rk_status (*letter_taken)(struct rk_machine *machine, struct rk_message *message);
+    /* Deletes a slice of the sets of a dropped topic, and sets *has_more if some are left.
+     */
+    enum rk_status (*sweep)(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_topic *topic, bool *has_more);
+};
+
+static inline bool rk_job_admits_follow_ups(const struct rk_machine *machine,
+                                            struct rk_apply *apply, struct rk_job_ref job)
+{
+    return apply->request->message_count == 0 ||
+           machine->queues->sets->admit_follow_ups(machine, apply, &job);
+}
+
+/* Every job ends here. It updates the job's record, frees its unique key, follows its tie
+ * and reports the event. The caller then discards or moves the message. RK_JOB_DONE takes
+ * the request's value as the result. A job that ended as RK_JOB_DEAD can be redriven, and
+ * can end again. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
                                         struct rk_job_ref job, enum rk_job_state state);
 
@@ -129,6 +186,11 @@ RK_MUST_CHECK enum rk_status rk_job_settle(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
                                              bool *is_done);
 
+/* The dead letter of the job has ended, so its record stays only for keep_ms or a late ack.
+ */
+RK_MUST_CHECK enum rk_status rk_job_letter_ended(struct rk_machine *machine,
+                                                 struct rk_apply *apply, uint64_t number);
+
 /* What a returning dead letter gets back. */
 struct rk_job_identity {
     uint64_t number;       /* 0: it is a new job */
@@ -137,10 +199,9 @@ struct rk_job_identity {
 };
 /* That dead letter is about to be stored in `topic`, or copied to subscribers if it is
  * NULL. */
-RK_MUST_CHECK enum rk_status rk_job_resume(struct rk_job_identity *out,
-                                           struct rk_machine *machine,
-                                           const struct rk_topic *topic,
-                                           struct rk_slice id);
+RK_MUST_CHECK enum rk_status
+rk_job_resume(struct rk_job_identity *out, struct rk_machine *machine,
+              struct rk_apply *apply, const struct rk_topic *topic, struct rk_slice id);
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message);
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
@@ -159,11 +220,16 @@ RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk
 /* Lists the newest job under its topic. */
 RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
                                                struct rk_job *job, struct rk_slice name);
+/* Pins or unpins a touched job that is not dropped. It gets a new object ID, and loses its
+ * timer. */
+RK_MUST_CHECK enum rk_status rk_job_pin(struct rk_machine *machine, struct rk_job *job,
+                                        bool is_pinned);
 /* Adds bytes to the job's topic, modulo 2^64, if it is listed under one. */
 void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
                         uint64_t bytes);
 uint64_t rk_job_topic_bytes(const struct rk_machine *machine, struct rk_slice name);
-/* Removes about `bytes` of a topic's oldest jobs, except those in flight and `spared`. */
+/* Removes about `bytes` of a topic's oldest jobs, except those in flight and `spared`, the
+ * job that needs the space. Pinned ones go only without `spared`, and if no other can. */
 RK_MUST_CHECK enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
                                            uint64_t bytes, const struct rk_job *spared);
 /* One of the eligible topics with the most job bytes. False: there is none. */

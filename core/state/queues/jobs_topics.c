@@ -1,6 +1,7 @@
 /* The jobs of each topic name, so that queue.drop finds them. Jobs outlive their topic, so
  * the lists are kept by name. */
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "state/queues/jobs.h"
 #include "state/queues/relocate.h"
 
@@ -14,9 +15,9 @@ struct rk_job_topic {
     struct rk_object
         drop; /* in the machine while is_dropping; jobs with lower ids are gone */
     struct rk_map_node node;
-    struct rk_list jobs; /* by id */
-    uint64_t bytes;      /* logical, of the jobs */
-    struct rk_rank rank; /* in rk_queues.by_job_bytes */
+    struct rk_list jobs, pinned; /* each by id */
+    uint64_t bytes;              /* logical, of the jobs */
+    struct rk_rank rank;         /* in rk_queues.by_job_bytes */
     bool is_dropping;
     uint8_t name[];
 };
@@ -37,6 +38,7 @@ static struct rk_job_topic *find_or_add(struct rk_machine *machine, struct rk_sl
     memcpy(topic->name, name.data, name.size);
     topic->node.key = rk_slice_of(topic->name, name.size);
     rk_list_init(&topic->jobs);
+    rk_list_init(&topic->pinned);
     if (rk_map_insert(&machine->queues->job_topics, &topic->node) == RK_OK) return topic;
     rk_free(topic);
     return NULL;
@@ -44,9 +46,16 @@ static struct rk_job_topic *find_or_add(struct rk_machine *machine, struct rk_sl
 
 static void free_if_unused(struct rk_machine *machine, struct rk_job_topic *topic)
 {
-    if (topic->is_dropping || !rk_list_is_empty(&topic->jobs)) return;
+    if (topic->is_dropping || !rk_list_is_empty(&topic->jobs) ||
+        !rk_list_is_empty(&topic->pinned))
+        return;
     rk_map_remove(&machine->queues->job_topics, &topic->node);
     rk_free(topic);
+}
+
+static struct rk_list *list_of(const struct rk_job *job)
+{
+    return job->is_pinned ? &job->topic->pinned : &job->topic->jobs;
 }
 
 static void topic_relocate(struct rk_relocation *move, struct rk_job_topic *from)
@@ -58,8 +67,11 @@ static void topic_relocate(struct rk_relocation *move, struct rk_job_topic *from
     if (to == NULL) return;
     rk_relink_map(&move->machine->queues->job_topics, &to->node, &from->node);
     rk_relink_list(&to->jobs, &from->jobs);
+    rk_relink_list(&to->pinned, &from->pinned);
     rk_relink_list(&to->rank.link, &from->rank.link);
     rk_list_each (link, &to->jobs)
+        RK_CONTAINER(link, struct rk_job, topic_link)->topic = to;
+    rk_list_each (link, &to->pinned)
         RK_CONTAINER(link, struct rk_job, topic_link)->topic = to;
 }
 
@@ -68,7 +80,7 @@ void rk_job_relocate(struct rk_relocation *move, struct rk_object *object)
     struct rk_job *from = RK_CONTAINER(object, struct rk_job, object);
     for (int i = 0; i < RK_JOB_TEXTS; i++)
         from->texts[i].data = rk_relocate_blob(move, from->texts[i].data);
-    if (from->topic->jobs.next == &from->topic_link) topic_relocate(move, from->topic);
+    if (list_of(from)->next == &from->topic_link) topic_relocate(move, from->topic);
     struct rk_job *to = rk_relocate_object(move, object);
     if (to == NULL) return;
     rk_relink_map(&move->machine->queues->jobs, &to->node, &from->node);
@@ -81,8 +93,20 @@ enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
 {
     job->topic = find_or_add(machine, name);
     if (job->topic == NULL) return RK_ENOMEM;
-    rk_list_push_back(&job->topic->jobs, &job->topic_link);
+    rk_list_push_back(list_of(job), &job->topic_link);
     rk_job_topic_count(machine, job, job->object.bytes);
+    return RK_OK;
+}
+
+/* The new ID keeps both lists in the order that a restore gives them. */
+enum rk_status rk_job_pin(struct rk_machine *machine, struct rk_job *job, bool is_pinned)
+{
+    RK_ASSERT(!rk_job_is_dropped(job));
+    enum rk_status status = rk_object_renew(machine, &job->object);
+    if (status != RK_OK) return status;
+    job->is_pinned = is_pinned;
+    rk_list_remove(&job->topic_link);
+    rk_list_push_back(list_of(job), &job->topic_link);
     return RK_OK;
 }
 
@@ -126,24 +150,6 @@ static bool is_in_flight(const struct rk_machine *machine, const struct rk_job *
            message->state == RK_MESSAGE_IN_FLIGHT;
 }
 
-enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
-                             uint64_t bytes, const struct rk_job *spared)
-{
-    struct rk_job_topic *topic = find(machine, name);
-    struct rk_list *link = topic != NULL ? rk_list_first(&topic->jobs) : NULL;
-    enum rk_status status = RK_OK;
-    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
-         status == RK_OK && link != NULL && left > 0 && bytes > 0; left--) {
-        struct rk_job *job = RK_CONTAINER(link, struct rk_job, topic_link);
-        link =
-            link->next != &topic->jobs ? link->next : NULL; /* the last frees the topic */
-        if (job == spared || is_in_flight(machine, job)) continue;
-        bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
-        status = rk_job_remove(machine, job);
-    }
-    return status;
-}
-
 static bool has_evictable(const struct rk_machine *machine,
                           const struct rk_job_topic *topic)
 {
@@ -156,6 +162,26 @@ static bool has_evictable(const struct rk_machine *machine,
     return false;
 }
 
+enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
+                             uint64_t bytes, const struct rk_job *spared)
+{
+    struct rk_job_topic *topic = find(machine, name);
+    if (topic == NULL) return RK_OK;
+    struct rk_list *list =
+        spared != NULL || has_evictable(machine, topic) ? &topic->jobs : &topic->pinned;
+    struct rk_list *link = rk_list_first(list);
+    enum rk_status status = RK_OK;
+    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+         status == RK_OK && link != NULL && left > 0 && bytes > 0; left--) {
+        struct rk_job *job = RK_CONTAINER(link, struct rk_job, topic_link);
+        link = link->next != list ? link->next : NULL; /* the last frees the topic */
+        if (job == spared || is_in_flight(machine, job)) continue;
+        bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
+        status = rk_job_remove(machine, job);
+    }
+    return status;
+}
+
 bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_eligible,
                            void *context, struct rk_slice *out)
 {
@@ -166,7 +192,9 @@ bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_
         const struct rk_job_topic *topic =
             RK_CONTAINER_CONST(rank, struct rk_job_topic, rank);
         *out = topic->node.key;
-        if (is_eligible(context, *out) && has_evictable(machine, topic)) return true;
+        if (is_eligible(context, *out) &&
+            (!rk_list_is_empty(&topic->pinned) || has_evictable(machine, topic)))
+            return true;
     }
     return false;
 }
@@ -187,12 +215,18 @@ static enum rk_status drop_begin(struct rk_machine *machine, struct rk_job_topic
     return RK_OK;
 }
 
-static struct rk_job *first_dropped(const struct rk_job_topic *topic)
+static struct rk_job *first_dropped_in(const struct rk_list *list)
 {
-    struct rk_list *link = rk_list_first(&topic->jobs);
+    struct rk_list *link = rk_list_first(list);
     struct rk_job *job =
         link != NULL ? RK_CONTAINER(link, struct rk_job, topic_link) : NULL;
     return job != NULL && rk_job_is_dropped(job) ? job : NULL;
+}
+
+static struct rk_job *first_dropped(const struct rk_job_topic *topic)
+{
+    struct rk_job *job = first_dropped_in(&topic->jobs);
+    return job != NULL ? job : first_dropped_in(&topic->pinned);
 }
 
 static enum rk_status job_drop_due(struct rk_machine *machine, struct rk_apply *apply,

@@ -8,8 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define HEADER_SOURCE    RK_SLICE_LITERAL("rukun-source")
-#define HEADER_SOURCE_ID RK_SLICE_LITERAL("rukun-source-id")
+#define HEADER_SOURCE RK_SLICE_LITERAL("rukun-source")
 
 enum { ADDED_HEADERS_MAX = 3 };
 
@@ -100,7 +99,7 @@ static enum rk_status send_to_dead_topic(struct rk_machine *machine, struct rk_a
     }
     copy.origin.is_dead_letter = true;
     put_last(headers, HEADER_SOURCE, rk_topic_name(message->topic));
-    put_last(headers, HEADER_SOURCE_ID, id);
+    put_last(headers, RK_HEADER_SOURCE_ID, id);
     put_last(headers, RK_HEADER_ORIGIN, origin);
     put_last(headers, RK_HEADER_LETTER, rk_message_header(message, RK_HEADER_LETTER));
     uint8_t key[1 + RK_DELIVERY_ID_SIZE];
@@ -110,12 +109,15 @@ static enum rk_status send_to_dead_topic(struct rk_machine *machine, struct rk_a
     if (status == RK_OK)
         status = rk_job_end(machine, apply, rk_job_of(message),
                             has_job ? RK_JOB_DEAD : RK_JOB_REMOVED);
+    if (status == RK_OK)
+        status =
+            rk_notice_add(apply, message->topic, rk_message_tie(machine, message), false);
     if (has_job) {
         copy.unique_key = hidden_key(key, id);
         copy.unique_scope = RK_UNIQUE_ACKED;
     }
     if (status == RK_OK)
-        status = rk_topic_send(machine, message->topic, to, &copy, message);
+        status = rk_outbox_send(machine, rk_topic_name(message->topic), to, &copy, message);
     return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
@@ -215,7 +217,7 @@ static enum rk_status retract(struct rk_machine *machine, struct rk_apply *apply
         .headers = {is_recall ? headers : headers + 1, is_recall ? 2 : 1}};
     enum rk_status status = rk_object_touch(machine, &late.topic->object);
     if (status != RK_OK) return status;
-    return rk_topic_send(machine, late.topic, late.to, &retraction, NULL);
+    return rk_outbox_send(machine, rk_topic_name(late.topic), late.to, &retraction, NULL);
 }
 
 static struct rk_job_ref ref_of(struct rk_late_job late)
@@ -259,7 +261,9 @@ enum rk_status rk_letter_settle(struct rk_machine *machine, struct rk_apply *app
         apply->topic = rk_arena_copy(apply->arena, rk_topic_name(late.topic));
         if (apply->topic.size == 0) return RK_ENOMEM;
     }
-    return result->status == RK_OK ? ack_late(machine, apply, late) : RK_OK;
+    if (result->status != RK_OK || !rk_job_admits_follow_ups(machine, apply, ref_of(late)))
+        return RK_OK;
+    return ack_late(machine, apply, late);
 }
 
 enum rk_status rk_letter_delete(struct rk_machine *machine, struct rk_apply *apply,
@@ -310,6 +314,15 @@ struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_t
     return holder_of(machine, topic, hidden_key(key, id));
 }
 
+struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
+                                 const struct rk_topic *topic,
+                                 const struct rk_message_in *in)
+{
+    if (topic == NULL || !rk_is_recall(in) || in->headers.items[1].value.size > RK_NAME_MAX)
+        return (struct rk_ref){0};
+    return holder_of(machine, topic, in->headers.items[1].value);
+}
+
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_topic *topic, const struct rk_message_in *in,
                                  bool *is_void)
@@ -322,7 +335,7 @@ enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *ap
     const struct rk_ref ref = holder_of(machine, topic, key);
     if (!rk_ref_exists(ref)) return RK_OK;
     if (!rk_is_recall(in)) return rk_ref_remove(machine, apply, ref);
-    /* As in a redrive, a message in flight stays. This entry cannot wait for a page. */
+    /* As in a redrive, a message in flight stays. So does one that was not thawed. */
     if (ref.hot == NULL || ref.hot->state == RK_MESSAGE_IN_FLIGHT ||
         ref.hot->source_size == 0)
         return RK_OK;
@@ -372,10 +385,17 @@ enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply
     const struct rk_slice letter = rk_headers_take(&copy.headers, RK_HEADER_LETTER);
     if (letter.size != 0 && rk_slice_is_equal(to, rk_message_source(message))) {
         put_last(&copy.headers, RK_HEADER_RETURN,
-                 rk_message_header(message, HEADER_SOURCE_ID));
+                 rk_message_header(message, RK_HEADER_SOURCE_ID));
         copy.unique_key = rk_letter_parse(letter).unique_key;
         if (copy.unique_key.size != 0) copy.unique_scope = RK_UNIQUE_ACKED;
+    } else {
+        status =
+            rk_notice_add(apply, message->topic, rk_message_tie(machine, message), false);
     }
-    status = rk_topic_send(machine, from, to, &copy, message);
-    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
+    struct rk_job_ref job = rk_job_of(message);
+    job.is_forwarded = true;
+    if (status == RK_OK)
+        status = rk_outbox_send(machine, rk_topic_name(from), to, &copy, message);
+    if (status == RK_OK) status = rk_job_end(machine, apply, job, RK_JOB_REMOVED);
+    return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }

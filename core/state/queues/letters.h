@@ -4,7 +4,9 @@
 #ifndef RK_STATE_LETTERS_H
 #define RK_STATE_LETTERS_H
 
-#include "state/queues/queues.h"
+#include "state/queues/jobs.h"
+
+#define RK_HEADER_SOURCE_ID RK_SLICE_LITERAL("rukun-source-id")
 
 /* Makes a touched message a dead letter. In <topic>/dead it keeps its number, so a late ack
  * still finds it. With a dead_topic, the relay delivers it as a new message instead. */
@@ -34,6 +36,11 @@ RK_MUST_CHECK enum rk_status rk_letter_recall(struct rk_machine *machine,
  */
 struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_topic *topic,
                              struct rk_slice id);
+/* The dead letter that an outbox entry recalls from the topic, which may be NULL; or none.
+ */
+struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
+                                 const struct rk_topic *topic,
+                                 const struct rk_message_in *in);
 /* Acts on the hidden header of an outbox entry that arrives in a touched topic. *is_void:
  * there is nothing to store. */
 RK_MUST_CHECK enum rk_status
@@ -50,4 +57,23 @@ RK_MUST_CHECK enum rk_status rk_letter_send(struct rk_machine *machine,
                                             struct rk_apply *apply,
                                             struct rk_message *message,
                                             struct rk_topic *from, struct rk_slice to);
+
+/* --- ties.c: notices, since machine version 17 */
+
+/* A message has left the topic for good. This does nothing unless the tie has a source. */
+RK_MUST_CHECK enum rk_status rk_notice_add(struct rk_apply *apply,
+                                           const struct rk_topic *topic, struct rk_tie tie,
+                                           bool is_removed);
+/* The same for an arriving message that is copied to subscribers instead of being stored.
+ */
+RK_MUST_CHECK enum rk_status rk_notice_add_copied(const struct rk_machine *machine,
+                                                  struct rk_apply *apply,
+                                                  const struct rk_topic *topic,
+                                                  const struct rk_message_in *in);
+/* Appends the entry's notices to their outboxes. */
+RK_MUST_CHECK enum rk_status rk_notices_send(struct rk_machine *machine,
+                                             struct rk_apply *apply);
+RK_MUST_CHECK enum rk_status rk_notice_receive(struct rk_machine *machine,
+                                               struct rk_apply *apply,
+                                               const struct rk_message_in *in);
 #endif

@@ -90,7 +90,10 @@ struct rk_topic {
     uint64_t state_counts[3]; /* by enum rk_message_state */
     uint64_t event_index;     /* the entry that said so last that something is ready */
     uint64_t spillable_bytes;
-    uint32_t cost_max;      /* no message has more logical bytes */
+    uint32_t cost_max; /* no message has more logical bytes */
+    struct {
+        uint32_t all, open, running;
+    } jobsets;
     struct rk_list windows; /* struct rk_dedup with a window, oldest first */
     /* By order. Purged ones come first: they are counted nowhere, but block their groups.
      */
@@ -214,6 +217,7 @@ struct rk_queues {
     struct rk_list ended_jobs; /* derived: the oldest first */
     uint64_t ended_bytes;      /* likewise: logical bytes of these */
     uint64_t late_count;       /* likewise: jobs with an RK_JOB_ROUTE */
+    const struct rk_set_hooks *sets;
     struct rk_cold cold;
 
     /* Derived, see queues_stats.c. */
@@ -430,8 +434,10 @@ bool rk_message_parts_are_valid(const struct rk_message_parts *parts);
 
 /* --- queues_headers.c */
 
-/* As a message stores them; nothing if there are none. */
-void rk_headers_encode(struct rk_buf *out, struct rk_headers headers);
+/* As a message stores them; nothing if there are none. A `tag` becomes RK_HEADER_JOBSET. */
+void rk_headers_encode(struct rk_buf *out, struct rk_slice tag, struct rk_headers headers);
+/* The value of that header, or an empty slice. */
+struct rk_slice rk_message_tag(const struct rk_message *message);
 size_t rk_headers_size(struct rk_headers headers);
 /* Its current headers, including hidden ones; texts are lent. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_headers(struct rk_headers *out,
@@ -489,6 +495,13 @@ RK_MUST_CHECK enum rk_status rk_windows_sweep(struct rk_machine *machine,
 /* --- queues_publish.c */
 
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply);
+/* Stores a member of a job set in a touched topic, whatever its limits and subscriptions.
+ * If it is a duplicate, *number is that of the first message. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_topic_store(struct rk_machine *machine,
+                                            struct rk_apply *apply, struct rk_topic *topic,
+                                            const struct rk_message_in *in,
+                                            struct rk_slice tag, uint64_t *number,
+                                            bool *is_new);
 /* RK_OP_DELIVER */
 enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply);
 
@@ -512,16 +525,17 @@ RK_MUST_CHECK enum rk_status rk_fanout(struct rk_machine *machine,
                                        const struct rk_topic *topic,
                                        struct rk_source *source,
                                        const struct rk_message_in *in);
-/* Appends each message of the request to the topic's outbox for its destination. */
+/* Appends each message of the request to the topic's outbox for its destination, unless it
+ * joins a job set. */
 RK_MUST_CHECK enum rk_status rk_topic_send_all(struct rk_machine *machine,
                                                struct rk_topic *topic,
                                                const struct rk_request *request);
 /* Appends a message to the topic's outbox for `to`. data_blob holds its data, or is NULL.
  */
-RK_MUST_CHECK enum rk_status rk_topic_send(struct rk_machine *machine,
-                                           struct rk_topic *topic, struct rk_slice to,
-                                           const struct rk_message_in *message,
-                                           const void *data_blob);
+RK_MUST_CHECK enum rk_status rk_outbox_send(struct rk_machine *machine,
+                                            struct rk_slice topic, struct rk_slice to,
+                                            const struct rk_message_in *message,
+                                            const void *data_blob);
 
 /* --- queues_deliver.c: hand-out and what becomes of it */
 

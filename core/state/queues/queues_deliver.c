@@ -88,7 +88,9 @@ static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
     }
     if (status != RK_OK) return status;
     result->status = delivery_check(message, named.attempt, apply->request);
-    if (result->status != RK_OK) return RK_OK;
+    if (result->status != RK_OK ||
+        !rk_job_admits_follow_ups(machine, apply, rk_job_of(message)))
+        return RK_OK;
     status = rk_object_touch(machine, &message->topic->object);
     if (status == RK_OK) status = rk_object_touch(machine, &message->object);
     return status == RK_OK ? one(machine, apply, message) : status;
@@ -111,6 +113,8 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
         enum rk_status status = settle(machine, apply, one, &results[*at]);
         if (status != RK_OK) return status;
     }
+    if (apply->reply->status != RK_OK)
+        return RK_OK; /* a job set has rejected a follow-up */
     *is_all = true;
     for (uint32_t i = 0; i < count; i++)
         if (results[i].status != RK_OK) *is_all = false;
@@ -158,6 +162,8 @@ static enum rk_status hand_out(struct rk_machine *machine, struct rk_apply *appl
         message->first_delivered_ms = apply->now;
     rk_timer_start(machine, &message->object, apply->now, visibility_ms);
     status = rk_job_taken(machine, apply, message);
+    if (status == RK_OK && message->topic->is_dead)
+        status = machine->queues->sets->letter_taken(machine, message);
     if (status != RK_OK) return status;
     return rk_message_move(apply, message, RK_MESSAGE_IN_FLIGHT);
 }

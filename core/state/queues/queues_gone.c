@@ -33,7 +33,7 @@ static bool can_go(const struct rk_machine *machine, const struct rk_topic *topi
 {
     return topic->message_count == 0 && !rk_topic_has_purged(topic) &&
            !is_configured(topic) && topic->flow == NULL && topic->dropped == 0 &&
-           rk_topic_dead(machine, topic) == NULL &&
+           topic->jobsets.all == 0 && rk_topic_dead(machine, topic) == NULL &&
            !rk_source_is_used(rk_source_find(machine, rk_topic_name(topic)));
 }
 
@@ -102,6 +102,8 @@ static enum rk_status sweep(struct rk_machine *machine, struct rk_apply *apply,
     bool has_more = false;
     enum rk_status status = rk_topic_sweep(machine, apply, topic);
     if (status == RK_OK) status = rk_windows_sweep(machine, topic, &has_more);
+    if (status == RK_OK && topic->dropped != 0 && topic->jobsets.all != 0)
+        status = machine->queues->sets->sweep(machine, apply, topic, &has_more);
     if (has_more)
         rk_timer_start(machine, &topic->object, apply->now, 0);
     else

@@ -19,9 +19,11 @@ static void header_encode(struct rk_buf *out, struct rk_header header)
     rk_buf_blob(out, header.value);
 }
 
-void rk_headers_encode(struct rk_buf *out, struct rk_headers headers)
+void rk_headers_encode(struct rk_buf *out, struct rk_slice tag, struct rk_headers headers)
 {
-    if (headers.count != 0) rk_buf_varint(out, headers.count);
+    if (headers.count == 0 && tag.size == 0) return;
+    rk_buf_varint(out, headers.count + (tag.size != 0));
+    if (tag.size != 0) header_encode(out, (struct rk_header){RK_HEADER_JOBSET, tag});
     for (uint32_t i = 0; i < headers.count; i++)
         header_encode(out, headers.items[i]);
 }
@@ -61,6 +63,16 @@ static bool header_read(struct rk_header *out, struct rk_reader *reader)
     out->name = rk_read_blob(reader);
     out->value = rk_read_blob(reader);
     return !reader->is_failed;
+}
+
+struct rk_slice rk_message_tag(const struct rk_message *message)
+{
+    struct rk_reader reader;
+    rk_reader_init(&reader, rk_message_stored_headers(message));
+    (void)rk_read_varint(&reader);
+    return rk_slice_is_equal(rk_read_blob(&reader), RK_HEADER_JOBSET)
+               ? rk_read_blob(&reader)
+               : RK_SLICE_EMPTY;
 }
 
 static bool is_overridden(const struct rk_message *message, struct rk_slice name)

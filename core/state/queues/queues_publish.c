@@ -16,6 +16,7 @@ struct target {
     uint64_t allowed_count;          /* of new messages that a delivery may still store */
     uint8_t *duplicates;             /* the `value` of its response, or NULL */
     struct rk_job_identity identity; /* of the current message, if it is a returning job */
+    struct rk_slice tag;             /* likewise, if it joins a job set */
 };
 
 struct load {
@@ -25,12 +26,10 @@ struct load {
 static struct target target_of(const struct rk_machine *machine, struct rk_slice name)
 {
     struct rk_source *source = rk_source_find(machine, name);
-    return (struct target){rk_topic_find(machine, name),
-                           source,
-                           source != NULL && source->routes.count != 0,
-                           UINT64_MAX,
-                           NULL,
-                           {0}};
+    return (struct target){.topic = rk_topic_find(machine, name),
+                           .source = source,
+                           .is_fanout = source != NULL && source->routes.count != 0,
+                           .allowed_count = UINT64_MAX};
 }
 
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
@@ -87,7 +86,7 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
     const struct rk_job_identity *identity = &target->identity;
     struct rk_buf *headers = &machine->scratch;
     rk_buf_reset(headers);
-    rk_headers_encode(headers, in->headers);
+    rk_headers_encode(headers, target->tag, in->headers);
     if (headers->is_failed) return RK_ENOMEM;
     uint64_t ttl_ms = in->ttl_ms != 0 ? in->ttl_ms : topic->settings.ttl_ms;
     const struct rk_message fields = {
@@ -121,11 +120,16 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
     if (target->is_fanout ||
         (machine->version >= 9 && rk_destinations_are_listed(in->headers))) {
         *number = ++machine->object_id; /* no message will have it */
-        return target->is_fanout ? rk_fanout(machine, target->topic, target->source, in)
-                                 : RK_OK;
+        if (!target->is_fanout) return RK_OK;
+        enum rk_status status = rk_fanout(machine, target->topic, target->source, in);
+        return status == RK_OK ? rk_notice_add_copied(machine, apply, target->topic, in)
+                               : status;
     }
     struct rk_message *message;
     enum rk_status status = message_enter(machine, apply, target, in, &message);
+    if (status == RK_OK && target->topic->jobsets.all != 0 &&
+        apply->request->op == RK_OP_DELIVER)
+        status = machine->queues->sets->arrived(machine, apply, message);
     if (status != RK_OK) return status;
     *number = message->object.id;
     if (in->unique_scope == RK_UNIQUE_NONE) return RK_OK;
@@ -148,6 +152,17 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
     if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != 0) return RK_OK;
     return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, in->publish_id, *number,
                              NULL);
+}
+
+enum rk_status rk_topic_store(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_topic *topic, const struct rk_message_in *in,
+                              struct rk_slice tag, uint64_t *number, bool *is_new)
+{
+    const struct target target = {.topic = topic, .tag = tag};
+    uint64_t order = topic->order;
+    enum rk_status status = publish_one(machine, apply, &target, in, number);
+    *is_new = topic->order != order;
+    return status;
 }
 
 /* What the topic holds, including the entries that wait in its outboxes. */
@@ -198,8 +213,9 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
 }
 
 static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *apply,
-                                  const struct target *target)
+                                  const struct target *target, struct rk_jobset *set)
 {
+    const struct rk_set_hooks *sets = machine->queues->sets;
     const struct rk_request *request = apply->request;
     struct rk_topic *topic = target->topic;
     struct rk_slice *ids =
@@ -212,7 +228,9 @@ static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *a
     enum rk_status status = rk_object_touch(machine, &topic->object);
     for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
         uint64_t number = 0, published = topic->published;
-        status = publish_one(machine, apply, target, &request->messages[i], &number);
+        status = set != NULL
+                     ? sets->join(machine, apply, set, i, &number)
+                     : publish_one(machine, apply, target, &request->messages[i], &number);
         if (status != RK_OK) break;
         ids[i] = rk_message_id_text(machine, topic, number, 0, apply->arena);
         if (ids[i].size == 0) status = RK_ENOMEM;
@@ -220,6 +238,7 @@ static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *a
             results[i] =
                 (struct rk_result){.id = ids[i], .deleted = topic->published == published};
     }
+    if (status == RK_OK && set != NULL) status = sets->added(machine, apply, set);
     if (status != RK_OK) return status;
     if (results != NULL) rk_reply_duplicates(apply->reply, request, results);
     apply->reply->ok = true;
@@ -238,6 +257,11 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
     enum rk_status status = rk_fence_check(machine, apply, RK_FENCE_TOPIC, request->topic,
                                            RK_SLICE_EMPTY, &is_passed);
     if (status != RK_OK || !is_passed) return status;
+    struct rk_jobset *set = NULL;
+    if (request->jobset.size != 0) {
+        set = machine->queues->sets->admit_publish(machine, apply);
+        if (set == NULL) return RK_OK;
+    }
 
     struct target target = target_of(machine, request->topic);
     if (target.topic == NULL) {
@@ -253,7 +277,7 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
     if (!has_room(machine, &target, request->messages, request->message_count,
                   apply->reply))
         return RK_OK;
-    status = publish_all(machine, apply, &target);
+    status = publish_all(machine, apply, &target, set);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_TOPIC, request->topic, RK_SLICE_EMPTY);
 }
@@ -307,7 +331,7 @@ static enum rk_status resume(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_slice id)
 {
     enum { DIGITS_SIZE = 12 };
-    enum rk_status status = rk_job_resume(&target->identity, machine,
+    enum rk_status status = rk_job_resume(&target->identity, machine, apply,
                                           target->is_fanout ? NULL : target->topic, id);
     if (status != RK_OK || target->identity.number == 0) return status;
     uint32_t count = in->headers.count;
@@ -327,6 +351,10 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_watermark *watermark)
 {
     if (watermark != NULL && in->origin.seq <= watermark->seq) return RK_OK;
+    if (rk_is_notice(in) && machine->version >= RK_JOBSETS_VERSION) {
+        if (watermark != NULL) watermark->seq = in->origin.seq;
+        return rk_notice_receive(machine, apply, in);
+    }
     enum rk_status status =
         target->topic != NULL
             ? rk_object_touch(machine, &target->topic->object)
@@ -365,6 +393,28 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     return status == RK_OK ? publish_one(machine, apply, target, in, &number) : status;
 }
 
+/* Loads the dead letters that a delivery recalls. This comes first, because it may wait for
+ * a page. It lowers *count if one entry cannot load them all. */
+static enum rk_status thaw_recalled(struct rk_machine *machine, struct rk_apply *apply,
+                                    const struct rk_topic *topic, uint32_t *count)
+{
+    if (machine->version < RK_JOBSETS_VERSION || topic == NULL || topic->cold.count == 0)
+        return RK_OK;
+    for (uint32_t *at = &apply->progress.at; *at < *count; ++*at) {
+        const struct rk_ref ref =
+            rk_letter_recalled(machine, topic, &apply->request->messages[*at]);
+        struct rk_message *message;
+        if (ref.run == NULL) continue;
+        if (apply->thawed_bytes >= RK_REDRIVE_BYTES_MAX) {
+            *count = *at;
+            break;
+        }
+        enum rk_status status = rk_ref_thaw(&message, machine, apply, ref);
+        if (status != RK_OK && status != RK_PAGE_LOST) return status;
+    }
+    return RK_OK;
+}
+
 enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -376,7 +426,7 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
     uint32_t count = target.is_fanout ? rk_fanout_batch_count(target.source, request)
                                       : request->message_count;
     struct rk_watermark *watermark = NULL;
-    enum rk_status status = RK_OK;
+    enum rk_status status = thaw_recalled(machine, apply, target.topic, &count);
     for (uint32_t i = 0; status == RK_OK && i < count; i++) {
         const struct rk_message_in *in = &request->messages[i];
         if (in->origin.source.size == 0)

@@ -226,6 +226,8 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
         .failed = topic->failed,
         .expired = topic->expired,
         .paused = topic->is_paused,
+        .jobsets_open = topic->jobsets.open,
+        .jobsets_running = topic->jobsets.running,
         .settings = topic->settings,
         .tenants = topic->flow != NULL ? topic->flow->active_count : 0,
     };
@@ -356,6 +358,8 @@ enum rk_status rk_message_usage(struct rk_machine *machine,
     const struct rk_topic *topic =
         has_message ? rk_ref_topic(ref) : rk_job_find_late(machine, &id).topic;
     if (topic == NULL) return RK_OK;
+    const struct rk_job_ref job = {.topic = topic, .number = id.message, .message = ref};
+    reply->ok = machine->queues->sets->is_member(machine, &job);
     reply->found = true;
     reply->topic = rk_topic_name(topic);
     reply->count = has_message ? rk_ref_cost(ref) : 0;

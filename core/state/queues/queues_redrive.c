@@ -37,6 +37,9 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
     struct rk_machine *machine = redrive->machine;
     struct rk_apply *apply = redrive->apply;
     enum rk_status status = rk_object_touch(machine, &message->object);
+    if (status == RK_OK && to != redrive->base)
+        status =
+            rk_notice_add(apply, message->topic, rk_message_tie(machine, message), false);
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
     /* A dead letter that also failed in its dead_topic returns there as a dead letter. */

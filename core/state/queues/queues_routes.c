@@ -72,14 +72,14 @@ static enum rk_status copy_append(struct rk_machine *machine, struct rk_source *
                              machine->time_ms);
 }
 
-enum rk_status rk_topic_send(struct rk_machine *machine, struct rk_topic *topic,
-                             struct rk_slice to, const struct rk_message_in *message,
-                             const void *data_blob)
+enum rk_status rk_outbox_send(struct rk_machine *machine, struct rk_slice topic,
+                              struct rk_slice to, const struct rk_message_in *message,
+                              const void *data_blob)
 {
     struct rk_source *source;
     struct copy copy = {0};
     enum rk_status status = copy_init(&copy, machine, *message, data_blob);
-    if (status == RK_OK) status = rk_source_ensure(&source, machine, rk_topic_name(topic));
+    if (status == RK_OK) status = rk_source_ensure(&source, machine, topic);
     if (status == RK_OK) status = copy_append(machine, source, to, &copy);
     copy_fini(&copy);
     return status;
@@ -162,8 +162,9 @@ enum rk_status rk_topic_send_all(struct rk_machine *machine, struct rk_topic *to
     for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
         struct rk_message_in message = request->messages[i];
         message.origin = (struct rk_origin){0};
-        if (message.topic.size != 0)
-            status = rk_topic_send(machine, topic, message.topic, &message, NULL);
+        if (message.topic.size != 0 && message.jobset.size == 0)
+            status = rk_outbox_send(machine, rk_topic_name(topic), message.topic, &message,
+                                    NULL);
     }
     return status;
 }

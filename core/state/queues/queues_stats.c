@@ -43,6 +43,8 @@ static void totals_add(struct rk_queues *queues, const struct rk_topic *topic,
     sum->acked += sign * topic->acked;
     sum->failed += sign * topic->failed;
     sum->expired += sign * topic->expired;
+    sum->jobsets_open += sign * topic->jobsets.open;
+    sum->jobsets_running += sign * topic->jobsets.running;
 }
 
 void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic)

@@ -261,7 +261,9 @@ enum rk_status rk_message_arrive(struct rk_machine *machine, struct rk_apply *ap
         rk_timer_start_at(machine, &message->object, message->expires_at);
     else
         rk_timer_stop(machine, &message->object);
-    return rk_message_attach(machine, apply, message, topic);
+    enum rk_status status = rk_message_attach(machine, apply, message, topic);
+    if (status != RK_OK || topic->jobsets.all == 0) return status;
+    return machine->queues->sets->arrived(machine, apply, message);
 }
 
 enum rk_status rk_group_unblock(struct rk_machine *machine, struct rk_apply *apply,

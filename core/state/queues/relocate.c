@@ -151,6 +151,7 @@ void rk_run_relocate(struct rk_relocation *move, struct rk_object *object)
     to->uniques = rk_rebase(to, from, from->uniques);
     to->due_floors = rk_rebase(to, from, from->due_floors);
     to->flags = rk_rebase(to, from, from->flags);
+    to->ties.data = rk_rebase(to, from, from->ties.data);
     rk_relink_list(&to->segment_link, &from->segment_link);
     rk_span_relink(&cold->runs, &to->by_id, &from->by_id);
     rk_span_relink(&to->topic->cold.runs, &to->by_order, &from->by_order);

@@ -6,6 +6,7 @@
 #include "base/slot.h"
 #include "state/caches/caches.h"
 #include "state/fences/fences.h"
+#include "state/jobsets/jobsets.h"
 #include "state/kernel/meter.h"
 #include "state/kernel/owners.h"
 #include "state/locks/locks.h"
@@ -106,6 +107,11 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
         return topic->outbox != NULL
                    ? 0
                    : topic_account(machine, AREA_COLD, rk_topic_name(topic));
+    case RK_OBJECT_JOBSET:
+        return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_jobset)->topic);
+    case RK_OBJECT_SET_PAGE:
+    case RK_OBJECT_SET_VALUE:
+        return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_set_part)->set->topic);
     case RK_OBJECT_OUTBOX_ENTRY:
         return topic_account(machine, AREA_UNCOUNTED,
                              AS(rk_outbox_entry)->outbox->source->name_node.name);
@@ -224,6 +230,9 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_OUTBOX_ENTRY, RK_HOLDS_MESSAGES},
         {RK_OBJECT_RUN, RK_HOLDS_MESSAGES},
         {RK_OBJECT_TENANT, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_JOBSET, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_SET_PAGE, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_SET_VALUE, RK_HOLDS_MESSAGES},
         {RK_OBJECT_ENTRY, RK_HOLDS_CACHES},
         {RK_OBJECT_LOCK, RK_HOLDS_LOCKS},
         {RK_OBJECT_GRANT, RK_HOLDS_LOCKS},

@@ -256,7 +256,7 @@ static bool may_proceed(const struct write *write)
     return !must_queue(write) && rk_write_judge(write, &worst) == RK_PROCEED;
 }
 
-/* --- acks with follow-up messages */
+/* --- acks with follow-up messages or results */
 
 static void on_message(void *context, const struct rk_reply *reply)
 {
@@ -274,7 +274,8 @@ static void on_message(void *context, const struct rk_reply *reply)
     if (reply->status == RK_OK && reply->found &&
         rk_scope_has_topic(write->request->scope, reply->topic)) {
         write->topic = rk_arena_copy(&write->arena, reply->topic);
-        if (write->topic.size == 0 || !rk_write_charge_ack(write, reply->count)) {
+        if (write->topic.size == 0 ||
+            !rk_write_charge_ack(write, reply->count, reply->ok)) {
             (void)reject_for_memory(write->module, write->number, write->op);
             return;
         }
@@ -326,9 +327,7 @@ bool rk_quotas_admit(struct rk_quotas_module *module, uint64_t number,
                      const struct rk_request *request)
 {
     rk_write_charger *charge = rk_write_charger_of(request);
-    bool has_follow_ups = request->op == RK_OP_QUEUE_ACK && request->message_count != 0 &&
-                          request->ids.count != 0;
-    if (charge == NULL && !has_follow_ups) return false;
+    if (charge == NULL && !rk_ack_may_grow(request)) return false;
     if (!rk_quotas_sync(module)) return reject_for_memory(module, number, request->op);
     if (!module->has_limits) return false;
 

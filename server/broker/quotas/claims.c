@@ -215,7 +215,10 @@ void rk_write_rejection(struct rk_reply *out, const struct write *write,
     struct rk_claim claim = claim_of(write, charge, part);
     const char *unit = part % 2 == 0 ? "bytes" : "objects";
     bool is_oversized = write->op == RK_OP_QUEUE_ACK && can_never_fit(write);
-    rk_broker_error(out, write->op, RK_EFULL, is_oversized ? "publish" : NULL,
+    rk_broker_error(out, write->op, RK_EFULL,
+                    !is_oversized                        ? NULL
+                    : write->request->message_count != 0 ? "publish"
+                                                         : "value",
                     "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
                     " %s %s and this write adds %" PRIu64 "; %s, or raise %s_max",
                     shown_size(prefix), (const char *)prefix.data, claim.used, claim.limit,

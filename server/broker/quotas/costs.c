@@ -11,6 +11,9 @@ enum {
     /* Estimates of what the engines count in addition to names and values. */
     ITEM_BYTES = 320,
     LOCK_BYTES = 768,
+    JOBSET_BYTES = 448,
+    NEXT_STEP_BYTES = 1408,
+    MEMBER_BYTES = 48,
     COUNTER_BYTES = 24,
 };
 
@@ -33,19 +36,24 @@ static struct rk_amount copies_of(struct rk_amount one, uint64_t stored_copies,
                               .waiting_objects = one.objects * waiting_copies};
 }
 
+static uint64_t member_bytes(struct rk_slice jobset)
+{
+    return jobset.size != 0 ? MEMBER_BYTES + jobset.size : 0;
+}
+
 static struct rk_amount message_cost(const struct rk_message_in *message)
 {
     uint64_t size = message->data.bytes.size + message->group.size + message->tenant.size;
     for (uint32_t i = 0; i < message->headers.count; i++)
         size +=
             message->headers.items[i].name.size + message->headers.items[i].value.size + 4;
-    return stored(ITEM_BYTES + padded(size), 1);
+    return stored(ITEM_BYTES + padded(size) + member_bytes(message->jobset), 1);
 }
 
 static void charge_messages(struct write *write, const struct rk_request *request,
                             uint32_t count)
 {
-    struct rk_amount sum = {0};
+    struct rk_amount sum = stored(count * member_bytes(request->jobset), 0);
     for (uint32_t i = 0; i < count; i++)
         if (write->op != RK_OP_DELIVER ||
             (request->messages[i].ttl_ms != RK_OUTBOX_TTL_EXPIRED &&
@@ -160,6 +168,17 @@ static bool charge_redrive(struct write *write, const struct rk_request *request
                         stored(ITEM_BYTES, 1));
 }
 
+static bool charge_jobset(struct write *write, const struct rk_request *request)
+{
+    const struct rk_message_in *steps[] = {request->on_complete, request->on_success};
+    uint64_t bytes = JOBSET_BYTES + request->topic.size + request->name.size;
+    for (int i = 0; i < RK_JOBSET_STEPS; i++)
+        if (steps[i] != NULL) bytes += NEXT_STEP_BYTES + message_cost(steps[i]).bytes;
+    write->area = RK_QUOTA_TOPICS;
+    return charge_rules(write, rule_of_topic(write->module, request->topic), RK_SLICE_EMPTY,
+                        stored(bytes, 0));
+}
+
 static uint64_t value_size_of(const struct rk_request *request)
 {
     return padded(request->op == RK_OP_CACHE_ADD ? COUNTER_BYTES
@@ -194,9 +213,15 @@ static bool charge_locks(struct write *write, const struct rk_request *request)
     return true;
 }
 
+bool rk_ack_may_grow(const struct rk_request *request)
+{
+    return request->op == RK_OP_QUEUE_ACK && request->ids.count != 0 &&
+           (request->message_count != 0 || request->value.bytes.size > ITEM_BYTES);
+}
+
 /* Follow-up messages go into the outboxes of the acked message's topic. Other quotas are
  * charged when the relay delivers them. */
-bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes)
+bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes, bool is_member)
 {
     const struct rk_quotas_module *module = write->module;
     const struct rk_request *request = write->request;
@@ -207,9 +232,11 @@ bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes)
     for (int32_t rule = rule_of_topic(module, write->topic); rule != RK_QUOTA_NONE;
          rule = module->rules.items[rule].parent) {
         struct charge charge = {.quota = module->states[rule], .is_move = true};
+        if (is_member) charge.cost.bytes = request->ids.count * request->value.bytes.size;
         for (uint32_t i = 0; i < request->message_count; i++) {
             const struct rk_message_in *message = &request->messages[i];
-            bool stays = !has_subscribers && is_under(charge.quota, message->topic);
+            bool stays = message->jobset.size != 0 ||
+                         (!has_subscribers && is_under(charge.quota, message->topic));
             rk_amount_add(&charge.cost, copies_of(message_cost(message), stays, !stays));
         }
         rk_amount_subtract(&charge.cost, write->acked);
@@ -226,6 +253,7 @@ rk_write_charger *rk_write_charger_of(const struct rk_request *request)
                                                                          : charge_topic;
     case RK_OP_QUEUE_PUBLISH: return charge_topic;
     case RK_OP_QUEUE_REDRIVE: return charge_redrive;
+    case RK_OP_JOBSET_OPEN: return charge_jobset;
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD: return charge_entry;
     case RK_OP_LOCK_ACQUIRE: return charge_locks;

@@ -74,6 +74,23 @@ static void look_up_entry(struct write *write)
     start(write, &request, on_entry);
 }
 
+static void on_jobset(void *context, const struct rk_reply *info)
+{
+    struct write *write = ended(context);
+    if (info->status == RK_OK) set_cost(write, 0);
+}
+
+static void look_up_jobset(struct write *write)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_JOBSET_INFO);
+    request.topic = write->request->topic;
+    request.name = write->request->name;
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, NAME);
+    start(write, &request, on_jobset);
+}
+
 static bool comes_from_quota(const struct write *write)
 {
     return write->op == RK_OP_DELIVER &&
@@ -166,6 +183,10 @@ static void look_up(struct write *write)
         look_up_lock(write);
     } else if (write->area == RK_QUOTA_CACHES) {
         look_up_entry(write);
+    } else if (write->op == RK_OP_JOBSET_OPEN) {
+        look_up_jobset(write);
+    } else if (write->op == RK_OP_QUEUE_ACK && original->message_count == 0) {
+        write->lookup = LOOKUP_DONE;
     } else if (write->op == RK_OP_QUEUE_ACK) {
         ask_for_topic(write, original->messages[0].topic, on_next_stage);
     } else if (rk_broker_watch_init(&request, original)) {

@@ -59,7 +59,10 @@ typedef bool rk_write_charger(struct write *write, const struct rk_request *requ
 /* NULL: no quota applies to the request, or it is an ack. */
 rk_write_charger *rk_write_charger_of(const struct rk_request *request);
 /* The same for a held ack, whose message in write->topic counts `freed_bytes`. */
-bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes);
+bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes, bool is_member);
+/* Whether it is an ack with follow-ups, or with a result that can exceed its message. A job
+ * set keeps that result. */
+bool rk_ack_may_grow(const struct rk_request *request);
 /* Charges a held delivery for its first `count` messages only. */
 void rk_write_charge_first(struct write *write, uint32_t count);
 /* What a cache write adds if it replaces a value of this size. */

@@ -81,15 +81,23 @@ static enum rk_status version_raise(struct rk_machine *machine, uint32_t version
     return status;
 }
 
+static bool contains(struct rk_slice bytes, struct rk_slice name)
+{
+    return bytes.size != 0 && memmem(bytes.data, bytes.size, name.data, name.size) != NULL;
+}
+
 static uint32_t version_needed(const struct rk_content *content)
 {
     if (content->kind == RK_CONTENT_TOPIC && content->topic.settings.retry_jitter_ms != 0)
         return RK_LIFECYCLE_VERSION;
+    const struct rk_slice tagged = content->kind == RK_CONTENT_MESSAGE
+                                       ? content->message.headers
+                                   : content->kind == RK_CONTENT_OUTBOX ? content->value
+                                                                        : RK_SLICE_EMPTY;
+    if (content->kind == RK_CONTENT_JOBSET || contains(tagged, RK_HEADER_JOBSET))
+        return RK_JOBSETS_VERSION;
     if (content->kind != RK_CONTENT_MESSAGE) return RK_MACHINE_VERSION_FIRST;
-    const struct rk_slice headers = content->message.headers, name = RK_HEADER_ATTEMPTS;
-    if (headers.size != 0 &&
-        memmem(headers.data, headers.size, name.data, name.size) != NULL)
-        return RK_LIFECYCLE_VERSION;
+    if (contains(content->message.headers, RK_HEADER_ATTEMPTS)) return RK_LIFECYCLE_VERSION;
     return content->message.timeouts != 0 ? RK_WORKERS_VERSION : RK_MACHINE_VERSION_FIRST;
 }
 

@@ -42,6 +42,9 @@ enum rk_status rk_migrate_numbers_replace(struct rk_migrate_numbers *numbers,
         uint64_t known = rk_migrate_ids_find(&numbers->replaced, old);
         content->window.number = known != 0 ? known : take_next(numbers, old);
     }
+    /* No message gets this number. A row whose message still exists takes that one's. */
+    if (content->kind == RK_CONTENT_JOBSET_ROW && content->row.number >= REPLACED_MIN)
+        content->row.number = REPLACED_MIN;
     if (content->kind != RK_CONTENT_MESSAGE || content->message.number < REPLACED_MIN)
         return RK_OK;
     uint64_t old = content->message.number;

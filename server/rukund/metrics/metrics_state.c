@@ -86,6 +86,11 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
     static const char oldest[] = "rukun_topic_oldest_ready_seconds";
     static const char paused[] = "rukun_topic_paused";
     rk_metrics_print_one(out, "rukun_topics", figures->topics_all);
+    rk_metrics_head(out, "rukun_jobsets");
+    rk_buf_printf(out, "rukun_jobsets{state=\"open\"} %llu\n",
+                  (number)figures->topic_totals.jobsets_open);
+    rk_buf_printf(out, "rukun_jobsets{state=\"running\"} %llu\n",
+                  (number)figures->topic_totals.jobsets_running);
     for (size_t i = 0; i < sizeof(topic_rows) / sizeof(topic_rows[0]); i++)
         print_topic_row(out, figures, &topic_rows[i]);
     rk_metrics_head(out, oldest);

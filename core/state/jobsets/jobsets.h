@@ -1,0 +1,204 @@
+/* jobsets.h - inside core/state: job sets, since machine version 17.
+ *
+ * A set has one row for each member, in pages. Its counts are derived from the rows, so a
+ * job cannot count twice. The queues call this module through struct rk_set_hooks.
+ * docs/internals/job-sets.md has the rules. Every status can be RK_ENOMEM. */
+#ifndef RK_STATE_JOBSETS_H
+#define RK_STATE_JOBSETS_H
+
+#include "api/content.h"
+#include "state/queues/jobs.h"
+
+enum {
+    RK_SET_PAGE_ROWS = 256,
+    RK_ROW_INLINE_MAX = 8, /* a value of this size takes no memory beside its row */
+    RK_ROW_SMALL_MAX =
+        256, /* a larger one has its own record, which limits that of a page */
+
+    /* Logical bytes. */
+    RK_SET_BYTES = 448,
+    RK_SET_PAGE_BYTES = 192,
+    RK_ROW_BYTES = 24,
+    RK_SET_VALUE_BYTES = 176,
+};
+
+/* The start of a page and of a large value. */
+struct rk_set_part {
+    struct rk_object object; /* first */
+    struct rk_jobset *set;
+};
+
+struct rk_set_value {
+    struct rk_set_part part; /* first */
+    uint32_t ordinal;
+    uint8_t *blob; /* held */
+};
+
+struct rk_set_row {
+    uint64_t number; /* of its message */
+    union {          /* the result or the reason, depending on its size */
+        uint8_t bytes[RK_ROW_INLINE_MAX];
+        uint8_t *small; /* owned */
+        struct rk_set_value *large;
+    };
+    int32_t index; /* in the creator's list, or -1 */
+    unsigned size : 24;
+    unsigned encoding : 2;      /* enum rk_encoding */
+    unsigned ending : 2;        /* enum rk_ending */
+    unsigned has_timed_out : 1; /* the reason is RK_REASON_TIMEOUT */
+    unsigned is_taken : 1; /* its dead letter was delivered, so an ack is no late ack */
+};
+
+struct rk_set_page {
+    struct rk_set_part part; /* first */
+    struct rk_set_row *rows; /* owned; the capacity is a power of two */
+    uint32_t position;       /* in its set */
+    uint16_t count;
+    uint16_t counts[RK_ENDINGS]; /* derived */
+};
+
+struct rk_jobset {
+    struct rk_object object; /* first */
+    struct rk_name_node name_node;
+    struct rk_tree_node tie_node;
+    uint64_t topic_id; /* 0: it is deleted, and its pages are being freed */
+    uint64_t incarnation, fingerprint;
+    uint64_t added, checksum;
+    uint64_t ttl_ms, keep_ms;
+    uint64_t created_ms, ended_ms, expires_ms; /* group time; the last two may be 0 */
+    struct rk_slice steps[RK_JOBSET_STEPS]; /* held blobs; see struct rk_content_jobset */
+    uint8_t state;                          /* enum rk_jobset_state */
+
+    /* Derived. */
+    struct rk_set_page **pages; /* owned; the capacity is a power of two */
+    uint32_t total, counts[RK_ENDINGS];
+    uint64_t value_bytes; /* logical */
+    uint64_t topic_hash;
+    struct rk_slice topic, name; /* in the key */
+    uint8_t key[];
+};
+
+struct rk_jobsets {
+    struct rk_names names; /* by rk_jobset_key */
+    struct rk_tree ties;   /* by incarnation and topic_hash */
+};
+
+/* A row of a set. */
+struct rk_member_ref {
+    struct rk_jobset *set; /* NULL: none */
+    uint32_t ordinal;
+};
+
+static inline struct rk_set_page *rk_page_at(struct rk_member_ref at)
+{
+    return at.set->pages[at.ordinal / RK_SET_PAGE_ROWS];
+}
+
+static inline struct rk_set_row *rk_row_at(struct rk_member_ref at)
+{
+    return &rk_page_at(at)->rows[at.ordinal % RK_SET_PAGE_ROWS];
+}
+
+/* Whether it was cancelled or has expired. */
+static inline bool rk_jobset_is_stopped(const struct rk_jobset *set)
+{
+    return set->state >= RK_JOBSET_CANCELLED;
+}
+
+/* --- rows.c */
+
+/* Appends a pending row. */
+RK_MUST_CHECK enum rk_status rk_row_append(struct rk_machine *machine,
+                                           struct rk_jobset *set, uint64_t number,
+                                           int32_t index);
+/* Touches the page, and replaces the ending and the value of a row. */
+RK_MUST_CHECK enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
+                                        enum rk_ending ending, struct rk_value value);
+struct rk_value rk_row_value(const struct rk_set_row *row);
+/* The logical bytes that a value of this size adds. */
+uint32_t rk_row_value_bytes(size_t size);
+/* The first ordinal from `at` on whose ending has its bit in `endings`, or the total. */
+uint32_t rk_row_next(struct rk_member_ref at, unsigned endings);
+/* Removes the last page of a deleted set. */
+RK_MUST_CHECK enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set);
+/* The hook `usage`: a quota counts the bytes, but no object. */
+struct rk_account rk_jobset_usage(const struct rk_object *object);
+
+/* --- table.c: the indexes and the record of a set */
+
+/* Its topic. NULL: the set is deleted, or the topic was dropped after its creation. */
+struct rk_topic *rk_jobset_topic(const struct rk_machine *machine,
+                                 const struct rk_jobset *set);
+/* These return NULL if there is no such set. */
+struct rk_jobset *rk_jobset_find(const struct rk_machine *machine, struct rk_slice topic,
+                                 struct rk_slice name);
+struct rk_jobset *rk_jobset_find_incarnation(const struct rk_machine *machine,
+                                             struct rk_slice topic, uint64_t incarnation);
+/* Enters a set without rows. `content` has group times. RK_EPROTO: it is malformed, or the
+ * set exists. */
+RK_MUST_CHECK enum rk_status rk_jobset_enter(struct rk_jobset **out,
+                                             struct rk_machine *machine,
+                                             const struct rk_content *content,
+                                             struct rk_topic *topic, uint64_t id);
+/* The set as rk_jobset_enter takes it. */
+struct rk_content rk_jobset_content(const struct rk_jobset *set);
+/* The logical bytes of a next step. They cover what its publication adds, so that the end
+ * of a job needs no free memory. */
+uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size);
+/* These change a touched set. */
+void rk_jobset_set_state(struct rk_machine *machine, struct rk_jobset *set,
+                         enum rk_jobset_state state);
+void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
+                           enum rk_jobset_step step);
+void rk_jobset_unlink(struct rk_machine *machine, struct rk_jobset *set);
+void rk_jobset_free(struct rk_object *object);
+
+/* --- life.c: the states of a set, and its next steps */
+
+/* Brings the state and the timer in line with the counts, and publishes the steps that are
+ * due. */
+RK_MUST_CHECK enum rk_status
+rk_jobset_settle(struct rk_machine *machine, struct rk_apply *apply, struct rk_jobset *set);
+enum rk_status rk_jobset_due(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_object *object);
+/* The hook `sweep`. */
+enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_topic *topic, bool *has_more);
+/* The set that a publish or a seal expects. NULL: the request is rejected. */
+struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine,
+                                   struct rk_apply *apply);
+/* If the request's topic has subscriptions, this rejects the request. */
+bool rk_jobset_refuses_fanout(const struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- members.c */
+
+/* The row of a job, or none. */
+struct rk_member_ref rk_member_of(const struct rk_machine *machine, struct rk_job_ref job);
+/* The row that a message's header names, whichever message that row has; or none. */
+struct rk_member_ref rk_member_named(const struct rk_machine *machine,
+                                     struct rk_message *message);
+
+/* --- reads.c */
+
+RK_MUST_CHECK enum rk_status rk_jobset_show(struct rk_reply *out,
+                                            const struct rk_machine *machine,
+                                            const struct rk_jobset *set,
+                                            struct rk_arena *arena);
+
+/* --- transfer.c: see state/contents.h */
+
+RK_MUST_CHECK enum rk_status rk_jobset_give(const struct rk_machine *machine,
+                                            const struct rk_jobset *set,
+                                            rk_content_take *take, void *context);
+RK_MUST_CHECK enum rk_status rk_jobset_fill(struct rk_machine *machine,
+                                            const struct rk_content *content);
+RK_MUST_CHECK enum rk_status rk_jobset_fill_row(struct rk_machine *machine,
+                                                const struct rk_content *content);
+/* A message that was filled in takes the row that its header names. */
+RK_MUST_CHECK enum rk_status rk_jobset_claim_row(struct rk_machine *machine,
+                                                 struct rk_message *message);
+
+extern const struct rk_set_hooks rk_jobset_hooks;
+extern const struct rk_op_handler rk_jobset_handlers[], rk_jobset_read_handlers[];
+extern const struct rk_object_class rk_jobset_classes[], rk_set_row_classes[];
+#endif

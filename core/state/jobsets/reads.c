@@ -1,0 +1,135 @@
+/* jobset.info, jobset.list and jobset.results. */
+#include "state/jobsets/jobsets.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { CURSOR_DIGITS_MAX = 9 };
+
+static struct rk_jobset_line line_of(const struct rk_machine *machine,
+                                     const struct rk_jobset *set)
+{
+    return (struct rk_jobset_line){
+        .topic = set->topic,
+        .name = set->name,
+        .state = rk_jobset_state_text((enum rk_jobset_state)set->state),
+        .incarnation = set->incarnation,
+        .total = set->total,
+        .pending = set->counts[RK_ENDING_NONE],
+        .done = set->counts[RK_ENDING_DONE],
+        .dead = set->counts[RK_ENDING_DEAD],
+        .removed = set->counts[RK_ENDING_REMOVED],
+        .added = set->added,
+        .checksum = set->checksum,
+        .created_at = rk_calendar_timestamp(machine, set->created_ms),
+        .ended_at = rk_calendar_timestamp(machine, set->ended_ms),
+        .expires_at = set->expires_ms != 0 ? rk_calendar_time(machine, set->expires_ms) : 0,
+    };
+}
+
+enum rk_status rk_jobset_show(struct rk_reply *out, const struct rk_machine *machine,
+                              const struct rk_jobset *set, struct rk_arena *arena)
+{
+    struct rk_jobset_line *line = rk_arena_alloc(arena, sizeof(*line));
+    if (line == NULL) return RK_ENOMEM;
+    *line = line_of(machine, set);
+    out->jobset = line;
+    return RK_OK;
+}
+
+static enum rk_status info(struct rk_machine *machine, const struct rk_request *request,
+                           uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    const struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
+    if (set == NULL) return rk_refuse(reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
+    return rk_jobset_show(reply, machine, set, arena);
+}
+
+static enum rk_status list(struct rk_machine *machine, const struct rk_request *request,
+                           uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    uint8_t key[RK_JOBSET_KEY_MAX];
+    const struct rk_slice topic =
+        request->topic.size != 0 ? request->topic : request->prefix;
+    if (topic.size != 0 && memchr(topic.data, RK_JOBSET_SEPARATOR, topic.size) != NULL)
+        return RK_OK;
+    reply->jobsets =
+        rk_arena_calloc(arena, rk_list_limit(request), sizeof(*reply->jobsets));
+    if (reply->jobsets == NULL) return RK_ENOMEM;
+    struct rk_names_walk walk;
+    struct rk_slice last = RK_SLICE_EMPTY;
+    rk_names_walk_begin(
+        &walk, &machine->jobsets->names,
+        request->topic.size != 0 ? rk_jobset_key(key, topic, request->prefix) : topic,
+        request->after);
+    for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;) {
+        const struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, name_node);
+        if (rk_jobset_topic(machine, set) == NULL) continue;
+        if (reply->jobset_count == rk_list_limit(request)) {
+            reply->after = last;
+            break;
+        }
+        reply->jobsets[reply->jobset_count++] = line_of(machine, set);
+        last = node->name;
+    }
+    return RK_OK;
+}
+
+static bool cursor_parse(uint32_t *out, struct rk_slice text)
+{
+    *out = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (i == CURSOR_DIGITS_MAX || text.data[i] < '0' || text.data[i] > '9')
+            return false;
+        *out = *out * 10 + (uint32_t)(text.data[i] - '0');
+    }
+    return true;
+}
+
+static enum rk_status results(struct rk_machine *machine, const struct rk_request *request,
+                              uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    struct rk_member_ref at = {.set =
+                                   rk_jobset_find(machine, request->topic, request->name)};
+    if (at.set == NULL) return rk_refuse(reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
+    if (!cursor_parse(&at.ordinal, request->after))
+        return rk_refuse(reply, RK_ERROR(BAD_CURSOR));
+    reply->members =
+        rk_arena_calloc(arena, rk_list_limit(request), sizeof(*reply->members));
+    if (reply->members == NULL) return RK_ENOMEM;
+
+    const struct rk_topic *topic = rk_jobset_topic(machine, at.set);
+    unsigned endings =
+        request->ending != RK_ENDING_NONE ? 1u << request->ending : ~(1u << RK_ENDING_NONE);
+    for (size_t size = 0; (at.ordinal = rk_row_next(at, endings)) < at.set->total;
+         at.ordinal++) {
+        const struct rk_set_row *row = rk_row_at(at);
+        const struct rk_value value = rk_row_value(row);
+        size += value.bytes.size;
+        if (reply->member_count == rk_list_limit(request) ||
+            (reply->member_count != 0 && size > RK_JOBSET_RESULTS_SIZE)) {
+            char digits[CURSOR_DIGITS_MAX + 2];
+            (void)snprintf(digits, sizeof(digits), "%" PRIu32, at.ordinal);
+            reply->after = rk_arena_copy(arena, rk_slice_of_string(digits));
+            return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
+        }
+        struct rk_member_line *line = &reply->members[reply->member_count++];
+        line->id = rk_message_id_text(machine, topic, row->number, 0, arena);
+        line->index = row->index;
+        line->state = rk_ending_text((enum rk_ending)row->ending);
+        if (row->ending == RK_ENDING_DEAD) line->reason = value.bytes;
+        if (row->ending == RK_ENDING_DONE) line->result = value;
+        if (line->id.size == 0) return RK_ENOMEM;
+    }
+    return RK_OK;
+}
+
+const struct rk_op_handler rk_jobset_read_handlers[] = {
+    {RK_OP_JOBSET_INFO, NULL, info},
+    {RK_OP_JOBSET_LIST, NULL, list},
+    {RK_OP_JOBSET_RESULTS, NULL, results},
+    {RK_OP_NONE, NULL, NULL},
+};

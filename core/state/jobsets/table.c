@@ -1,0 +1,287 @@
+/* The indexes and the record of a job set. */
+#include "state/jobsets/jobsets.h"
+
+#include "api/outbox.h"
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "base/blob.h"
+#include "base/hash.h"
+#include "state/kernel/relocate.h"
+#include "state/outbox/outboxes.h"
+
+_Static_assert(sizeof(struct rk_jobset) <= RK_SET_BYTES, "logical bytes follow memory");
+
+static struct rk_tree_key tie_key(const struct rk_tree_node *node)
+{
+    const struct rk_jobset *set = RK_CONTAINER_CONST(node, struct rk_jobset, tie_node);
+    return (struct rk_tree_key){set->incarnation, set->topic_hash, set->object.id};
+}
+
+static struct rk_topic *topic_of(const struct rk_machine *machine,
+                                 const struct rk_jobset *set)
+{
+    return (void *)rk_object_find(machine, RK_OBJECT_TOPIC, set->topic_id);
+}
+
+struct rk_topic *rk_jobset_topic(const struct rk_machine *machine,
+                                 const struct rk_jobset *set)
+{
+    struct rk_topic *topic = topic_of(machine, set);
+    return topic != NULL && set->object.id > topic->dropped ? topic : NULL;
+}
+
+static bool is_in(const struct rk_machine *machine, const struct rk_jobset *set,
+                  struct rk_slice topic)
+{
+    return rk_slice_is_equal(set->topic, topic) && rk_jobset_topic(machine, set) != NULL;
+}
+
+struct rk_jobset *rk_jobset_find(const struct rk_machine *machine, struct rk_slice topic,
+                                 struct rk_slice name)
+{
+    uint8_t key[RK_JOBSET_KEY_MAX];
+    struct rk_name_node *node =
+        rk_names_find(&machine->jobsets->names, rk_jobset_key(key, topic, name));
+    if (node == NULL) return NULL;
+    struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, name_node);
+    return is_in(machine, set, topic) ? set : NULL;
+}
+
+struct rk_jobset *rk_jobset_find_incarnation(const struct rk_machine *machine,
+                                             struct rk_slice topic, uint64_t incarnation)
+{
+    const struct rk_tree *ties = &machine->jobsets->ties;
+    const struct rk_tree_key key = {incarnation, rk_hash(topic), 0};
+    for (struct rk_tree_node *node = rk_tree_seek(ties, key, tie_key); node != NULL;
+         node = rk_tree_next(ties, node, tie_key)) {
+        struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, tie_node);
+        if (set->incarnation != key.a || set->topic_hash != key.b) break;
+        if (is_in(machine, set, topic)) return set;
+    }
+    return NULL;
+}
+
+uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size)
+{
+    enum { HEADERS_SIZE = 256 }; /* that it gets, without the names of the set */
+    if (encoded_size == 0) return 0;
+    return (uint32_t)(RK_MESSAGE_BYTES + HEADERS_SIZE + RK_SOURCE_BYTES + RK_TOPIC_BYTES +
+                      encoded_size + 3 * key_size);
+}
+
+static void set_count(struct rk_machine *machine, struct rk_jobset *set)
+{
+    size_t key_size = set->name_node.name.size, bytes = RK_SET_BYTES + key_size;
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        bytes += rk_jobset_step_bytes(set->steps[step].size, key_size);
+    rk_object_count(machine, &set->object, (uint32_t)bytes);
+}
+
+/* sign is 1 to add the set to the counts of its topic, or UINT32_MAX. */
+static void topic_count(struct rk_machine *machine, const struct rk_jobset *set,
+                        uint32_t sign)
+{
+    struct rk_topic *topic = topic_of(machine, set);
+    RK_ASSERT(topic != NULL); /* a topic with sets is not removed */
+    rk_topic_uncount(machine, topic);
+    topic->jobsets.all += sign;
+    if (set->state == RK_JOBSET_OPEN) topic->jobsets.open += sign;
+    if (set->state == RK_JOBSET_RUNNING) topic->jobsets.running += sign;
+}
+
+void rk_jobset_set_state(struct rk_machine *machine, struct rk_jobset *set,
+                         enum rk_jobset_state state)
+{
+    topic_count(machine, set, UINT32_MAX);
+    set->state = (uint8_t)state;
+    topic_count(machine, set, 1);
+}
+
+void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
+                           enum rk_jobset_step step)
+{
+    rk_blob_drop(set->steps[step].data);
+    set->steps[step] = (struct rk_slice){NULL, 0};
+    set_count(machine, set);
+}
+
+void rk_jobset_unlink(struct rk_machine *machine, struct rk_jobset *set)
+{
+    topic_count(machine, set, UINT32_MAX);
+    rk_names_remove(&machine->jobsets->names, &set->name_node);
+    rk_tree_remove(&machine->jobsets->ties, &set->tie_node, tie_key);
+    set->topic_id = 0;
+}
+
+void rk_jobset_free(struct rk_object *object)
+{
+    struct rk_jobset *set = (void *)object;
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        rk_blob_drop(set->steps[step].data);
+    rk_free(set->pages);
+    rk_free(set);
+}
+
+static enum rk_status step_copy(struct rk_slice *out, struct rk_slice encoded)
+{
+    struct rk_message_in message;
+    struct rk_reader reader;
+    struct rk_arena arena;
+    if (encoded.size == 0) return RK_OK;
+    rk_arena_init(&arena);
+    rk_reader_init(&reader, encoded);
+    enum rk_status status = rk_message_decode(&message, &reader, &arena);
+    rk_arena_fini(&arena);
+    if (status != RK_OK) return status;
+    if (message.topic.size == 0 || message.topic.size > RK_NAME_MAX) return RK_EPROTO;
+    *out = rk_slice_of(rk_blob_new(encoded), encoded.size);
+    return out->data != NULL ? RK_OK : RK_ENOMEM;
+}
+
+/* NULL without memory. */
+static struct rk_jobset *set_new(const struct rk_content *content, struct rk_slice key)
+{
+    const struct rk_content_jobset *from = &content->jobset;
+    struct rk_jobset *set = rk_malloc(sizeof(*set) + key.size);
+    if (set == NULL) return NULL;
+    *set = (struct rk_jobset){
+        .name_node.name = {set->key, key.size},
+        .topic = {set->key, content->name.size},
+        .name = {set->key + content->name.size + 1, content->key.size},
+        .topic_hash = rk_hash(content->name),
+        .incarnation = from->incarnation,
+        .fingerprint = from->fingerprint,
+        .added = from->added,
+        .checksum = from->checksum,
+        .ttl_ms = from->ttl_ms,
+        .keep_ms = from->keep_ms,
+        .created_ms = from->created_at,
+        .ended_ms = from->ended_at,
+        .expires_ms = from->expires_at,
+        .state = from->state,
+    };
+    memcpy(set->key, key.data, key.size);
+    return set;
+}
+
+struct rk_content rk_jobset_content(const struct rk_jobset *set)
+{
+    return (struct rk_content){
+        .kind = RK_CONTENT_JOBSET,
+        .name = set->topic,
+        .key = set->name,
+        .jobset = {.incarnation = set->incarnation,
+                   .fingerprint = set->fingerprint,
+                   .added = set->added,
+                   .checksum = set->checksum,
+                   .ttl_ms = set->ttl_ms,
+                   .keep_ms = set->keep_ms,
+                   .created_at = set->created_ms,
+                   .ended_at = set->ended_ms,
+                   .expires_at = set->expires_ms,
+                   .steps = {set->steps[RK_ON_COMPLETE], set->steps[RK_ON_SUCCESS]},
+                   .state = set->state},
+    };
+}
+
+enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machine,
+                               const struct rk_content *content, struct rk_topic *topic,
+                               uint64_t id)
+{
+    uint8_t bytes[RK_JOBSET_KEY_MAX];
+    const struct rk_slice key = rk_jobset_key(bytes, content->name, content->key);
+    if (!rk_jobset_topic_is_valid(content->name) || content->key.size == 0 ||
+        content->key.size > RK_NAME_MAX || content->jobset.state > RK_JOBSET_EXPIRED ||
+        content->jobset.incarnation == 0 || content->jobset.added > RK_JOBSET_JOBS_MAX ||
+        (topic != NULL && rk_names_find(&machine->jobsets->names, key) != NULL))
+        return RK_EPROTO;
+    struct rk_jobset *set = set_new(content, key);
+    if (set == NULL) return RK_ENOMEM;
+    enum rk_status status = RK_OK;
+    for (int step = 0; status == RK_OK && step < RK_JOBSET_STEPS; step++)
+        status = step_copy(&set->steps[step], content->jobset.steps[step]);
+    if (status == RK_OK)
+        status = rk_object_enter(machine, &set->object, RK_OBJECT_JOBSET, id);
+    if (status != RK_OK) {
+        rk_jobset_free(&set->object);
+        return status;
+    }
+    set_count(machine, set);
+    *out = set;
+    if (topic == NULL) return RK_OK; /* the rest of a deleted one */
+    set->topic_id = topic->object.id;
+    rk_names_insert(&machine->jobsets->names, &set->name_node);
+    rk_tree_insert(&machine->jobsets->ties, &set->tie_node, tie_key);
+    topic_count(machine, set, 1);
+    return RK_OK;
+}
+
+/* --- the record */
+
+static void set_encode(const struct rk_machine *machine, const struct rk_object *object,
+                       struct rk_buf *out)
+{
+    (void)machine;
+    const struct rk_jobset *set = (const void *)object;
+    const uint64_t numbers[] = {
+        set->topic_id, set->incarnation, set->fingerprint, set->added,    set->checksum,
+        set->ttl_ms,   set->keep_ms,     set->created_ms,  set->ended_ms, set->expires_ms};
+    rk_buf_blob(out, set->topic);
+    rk_buf_blob(out, set->name);
+    rk_buf_u8(out, set->state);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        rk_buf_varint(out, numbers[i]);
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        rk_buf_blob(out, set->steps[step]);
+}
+
+static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *body,
+                                  uint64_t id, struct rk_object **out)
+{
+    struct rk_content content = {.kind = RK_CONTENT_JOBSET};
+    struct rk_content_jobset *to = &content.jobset;
+    uint64_t topic_id = 0;
+    uint64_t *const numbers[] = {
+        &topic_id,   &to->incarnation, &to->fingerprint, &to->added,    &to->checksum,
+        &to->ttl_ms, &to->keep_ms,     &to->created_at,  &to->ended_at, &to->expires_at};
+    content.name = rk_read_blob(body);
+    content.key = rk_read_blob(body);
+    to->state = rk_read_u8(body);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        *numbers[i] = rk_read_varint(body);
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        to->steps[step] = rk_read_blob(body);
+    struct rk_topic *topic = topic_id != 0 ? rk_topic_find(machine, content.name) : NULL;
+    if (body->is_failed || topic_id != (topic != NULL ? topic->object.id : 0))
+        return RK_EPROTO;
+    struct rk_jobset *set;
+    enum rk_status status = rk_jobset_enter(&set, machine, &content, topic, id);
+    if (status == RK_OK) *out = &set->object;
+    return status;
+}
+
+static void set_relocate(struct rk_relocation *move, struct rk_object *object)
+{
+    struct rk_jobset *from = (void *)object;
+    from->pages = rk_relocate_bytes(move, from->pages);
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        from->steps[step].data =
+            rk_relocate_blob(move, (void *)(uintptr_t)from->steps[step].data);
+    if (from->topic_id == 0 || from->total > RK_RELOCATE_REFERRERS_MAX) return;
+    struct rk_jobset *to = rk_relocate_object(move, object);
+    if (to == NULL) return;
+    to->topic.data = to->key;
+    to->name.data = rk_rebase(to, from, from->name.data);
+    rk_relink_names(&move->machine->jobsets->names, &to->name_node, &from->name_node);
+    rk_relink_tree(&move->machine->jobsets->ties, &to->tie_node, &from->tie_node, tie_key);
+    for (struct rk_member_ref at = {to, 0}; at.ordinal < to->total; at.ordinal++) {
+        rk_page_at(at)->part.set = to;
+        if (rk_row_at(at)->size > RK_ROW_SMALL_MAX) rk_row_at(at)->large->part.set = to;
+    }
+}
+
+const struct rk_object_class rk_jobset_classes[] = {
+    {RK_OBJECT_JOBSET, "job set", set_encode, set_restore, .due = rk_jobset_due,
+     .free = rk_jobset_free, .usage = rk_jobset_usage, .relocate = set_relocate},
+    {0},
+};
