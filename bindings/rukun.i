@@ -24,6 +24,9 @@
 #if defined(SWIGPYTHON)
 /* A name that is misspelt is an error, not a new attribute. */
 %pythonnondynamic;
+/* Releasing the GIL here would cost a worker a thread switch per job. */
+%nothread rukun_keepalive::~rukun_keepalive;
+%nothread rukun_deliveries::~rukun_deliveries;
 #endif
 %nodefaultctor;
 

@@ -25,6 +25,7 @@ OUT(rukun_completions)
 %nothread rukun_queue_publish_many_start;
 %nothread rukun_queue_consume_start;
 %nothread rukun_queue_ack_start;
+%nothread rukun_queue_ack_batched_start;
 %nothread rukun_queue_ack_publish_start;
 %nothread rukun_queue_nack_start;
 %nothread rukun_queue_fail_start;

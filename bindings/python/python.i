@@ -265,6 +265,9 @@ OUT(rukun_near)
 %nothread rukun_delivery_alone;
 %nothread rukun_delivery_last_attempt;
 %nothread rukun_keepalive_check;
+%nothread rukun_keepalive_stop_after;
+%nothread rukun_deadline_use;
+%nothread rukun_retry_use;
 %nothread rukun_value_data;
 %nothread rukun_value_encoding;
 %nothread rukun_value_version;
@@ -281,6 +284,8 @@ OUT(rukun_near)
 %nothread losses_wake;
 %nothread cancel_use;
 %nothread signal_is_default;
+%nothread cancel::cancel;
+%nothread cancel::~cancel;
 %nothread cancel::set;
 
 struct cancel {};

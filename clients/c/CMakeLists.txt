@@ -16,8 +16,8 @@ set(client_sources
     src/call/by_id.c src/call/call.c src/call/drive.c src/call/hook.c src/call/loop.c
     src/call/route.c src/call/send.c
     src/session/session.c
-    src/queue/failure.c src/queue/keepalive.c src/queue/queue.c src/queue/settle.c
-    src/queue/unreceived.c
+    src/queue/acks.c src/queue/failure.c src/queue/keepalive.c src/queue/queue.c
+    src/queue/settle.c src/queue/unreceived.c
     src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
     src/cache/near_table.c
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c

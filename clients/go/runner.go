@@ -25,23 +25,27 @@ type runner struct {
 	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
 	isolation isolationBudget
 	stopping  <-chan struct{}
-	busy      atomic.Int64  // The started jobs. Only the polling goroutine adds to it.
+	starting sync.WaitGroup // The started jobs whose goroutines have yet to run.
 	freed     chan struct{} // Signals that a slot or a topic may have become free.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
 	mu sync.Mutex
+	// busy counts the started jobs. Only the polling goroutine adds to it.
+	busy int
 	// running has the jobs whose handlers have not returned. Whoever removes a job settles it.
 	running map[*Job]struct{}
-	// heldBack has those of them that wait for an ack. See watchAck.
+	// heldBack has the jobs that wait for an ack. See watchAck.
 	heldBack map[*Job]struct{}
 	gate     gate
+	acks ackBatcher
 	// See isWaitFutile.
 	stalledSince, rejectedAt time.Time
 }
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
 	return &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
+acks: ackBatcher{held: map[string]*ackBatch{}, sent: map[*Job]struct{}{}},
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
 
@@ -139,7 +143,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 	if r.probe != nil {
 		r.probe, _, _ = r.unthrottled(r.unsaturated(r.probe))
 	}
-	free := r.options.Concurrency - r.slotsInUse()
+	free := r.freeSlots()
 	consumer, most, wait := r.unthrottled(r.unsaturated(r.consumer))
 	if free <= 0 {
 		return r.awaitChange(ctx)
@@ -174,7 +178,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 		return nil
 	}
 	r.probe = nil
-	r.start(ctx, detached, jobs...)
+	r.startTogether(ctx, detached, jobs)
 	return nil
 }
 
@@ -206,8 +210,9 @@ func (r *runner) start(ctx, detached context.Context, jobs ...*Job) {
 	for _, job := range jobs {
 		r.mu.Lock()
 		r.running[job] = struct{}{}
-		r.mu.Unlock()
-		r.busy.Add(1)
+r.busy++
+r.mu.Unlock()
+r.starting.Add(1)
 		r.active.Add(1)
 		route := r.routeOf(job.Topic)
 		if route.pace != nil {
@@ -220,12 +225,16 @@ func (r *runner) start(ctx, detached context.Context, jobs ...*Job) {
 func (r *runner) process(ctx, detached context.Context, job *Job, route *route) {
 	defer func() {
 		job.keepalive.cancel()
-		r.busy.Add(-1)
+r.mu.Lock()
+r.busy--
+delete(r.acks.sent, job)
+r.mu.Unlock()
 		job.processed.Store(true)
 		r.wake()
 		r.active.Done()
 	}()
 	defer time.AfterFunc(watchAfter, job.watch).Stop()
+r.starting.Done()
 	var result error
 	isAdmitted := r.enter(ctx, detached, job)
 	if isAdmitted && route.limiter != nil && !r.admit(ctx, detached, job, route) {
@@ -286,7 +295,7 @@ func finish(ctx context.Context, job *Job, snooze *snoozeError) error {
 			return fmt.Errorf("cannot snooze: %w", err)
 		}
 	default:
-		if err := job.Ack(ctx); err != nil {
+		if err := job.runner.ack(ctx, job); err != nil {
 			return fmt.Errorf("cannot ack: %w", err)
 		}
 	}

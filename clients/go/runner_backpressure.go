@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// holdBackAfter is the time after which an ack with follow-ups counts as held back. A call
+	// holdBackAfter is the time after which an ack counts as held back. A call
 	// retries ErrBusy by itself, so the rejection would be known only at the deadline.
 	holdBackAfter = time.Second
 	// partialPollWait replaces pollWait while topics are skipped, so that they are resumed soon.
@@ -66,14 +66,17 @@ func (r *runner) resumeAck(job *Job, result error) error {
 	return job.ack(job.Context(), pending.request, false)
 }
 
-// watchAck frees the job's slot while its ack with follow-ups is held back, because this worker may
-// be the only one that can drain their topic. The caller calls end after the ack.
+// watchAck frees the job's slot while its ack is held back. Only its topic may have an outage, or
+// this worker may be the only one that can drain the topic of its follow-ups.
+// The caller calls end after the ack.
 func (r *runner) watchAck(job *Job) (end func()) {
 	hasEnded := false // Guarded by r.mu.
 	timer := time.AfterFunc(holdBackAfter, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if _, isRunning := r.running[job]; isRunning && !hasEnded {
+_, isBatched := r.acks.sent[job]
+if _, isRunning := r.running[job]; (isRunning || isBatched) && !hasEnded {
+delete(r.acks.sent, job)
 			r.heldBack[job] = struct{}{}
 			r.gate.notify()
 			r.wake()
@@ -93,7 +96,7 @@ func (r *runner) watchAck(job *Job) (end func()) {
 func (r *runner) slotsInUse() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int(r.busy.Load()) - len(r.heldBack)
+	return r.busy - len(r.heldBack)
 }
 
 // hasSlot reports whether a started job is neither finished nor held back.
@@ -105,7 +108,7 @@ func (r *runner) hasSlot(job *Job) bool {
 }
 
 // unsaturated returns the consumer without the topics that have more than Concurrency held-back
-// acks and abandoned handlers, or nil if none is left. That limits a topic's jobs in this worker to
+// acks and abandoned handlers, or nil if none is left. That limits a topic's live handlers to
 // twice Concurrency.
 func (r *runner) unsaturated(consumer *Consumer) *Consumer {
 	r.mu.Lock()

@@ -80,7 +80,7 @@ def test_abandoned_handlers_and_held_back_acks_pause_their_topic() -> None:
     worker.time_out(hung)
     assert worker.go().skipped == set()
     worker.go([acking])
-    acking._publishing_since, worker.now = 0, 1
+    acking._acking_since, worker.now = 0, 1
     worker.scheduler.tick()
     assert worker.go() == Fetch({"a"}, 1, 1)
     worker.scheduler.leave(hung)

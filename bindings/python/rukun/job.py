@@ -87,6 +87,7 @@ class BaseJob:
     #: How many earlier deliveries have failed or timed out. Unlike `attempt`, it ignores snoozes.
     failures = 0
     _group: str | None = None
+    _is_batched = False  # the worker acks it after its `with` block
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
@@ -107,7 +108,7 @@ class BaseJob:
         self._settler: Settler | None = None  # of the worker that runs the job
         self._may_ack = True  # False once the application has tried anything but a plain ack
         self._is_settling = False
-        self._publishing_since = math.inf  # while an ack with follow-ups is in flight
+        self._acking_since = math.inf  # while a batched ack or one with follow-ups is in flight
         self._pending_ack: _PendingAck | None = None
         self._full_at = -math.inf  # when an ack last raised Full in the handler
         self._settling_error = SETTLING_FAILED
@@ -245,7 +246,7 @@ class BaseJob:
         is_progress = _has_follow_ups(request) or (_is_ack(request) and self._pending_ack is None)
         self._pending_ack = None
         if _has_follow_ups(request):
-            self._publishing_since = time.monotonic()
+            self._acking_since = time.monotonic()
         try:
             yield
             self.is_settled = True
@@ -258,7 +259,7 @@ class BaseJob:
             raise
         finally:
             self._is_settling = False
-            self._publishing_since = math.inf
+            self._acking_since = math.inf
 
     def _space_wait(self, request: Request) -> SpaceWait | None:
         if self._settler is None or not _has_follow_ups(request) or not self._settler.may_wait():
@@ -295,13 +296,18 @@ class BaseJob:
 
     def _at_exit(self, error: BaseException | None) -> Literal["ack", "nack", "release", None]:
         """How the end of a `with` block settles the job, after any snooze."""
-        if not self._is_open or self._keeps_ack(error):
+        if self._is_batched or not self._is_open or self._keeps_ack(error):
             return None
         if self._is_cut_short:
             return "release"
         if error is None:
             return "ack" if self._may_ack else "nack"
         return "nack" if isinstance(error, Exception) else "release"
+
+    def _may_batch(self) -> bool:
+        """Whether a handler that has returned leaves only a plain ack to a running worker."""
+        return self._settler is not None and self._at_exit(None) == "ack" and \
+            self not in self._settler.late_reports
 
     @property
     def _is_open(self) -> bool:

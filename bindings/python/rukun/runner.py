@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _rukun, errors, notices, termination, values
 from .handling import follow_ups, waits
+from .handling.acks import Acks
 from .handling.limits import Limits
 from .handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Steps, TakeToken, Wait
 from .job import BaseJob, Job
@@ -76,7 +77,8 @@ class Runner:
         self._is_terminated = False
         self._cancel = _rukun.cancel()
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
-        self._changed = threading.Condition()  # guards the next two
+        self._mutex = threading.RLock()  # guards the scheduler and the threads
+        self._changed = threading.Condition(self._mutex)
         self._scheduler = Scheduler(limits, concurrency, self._changed.notify_all)
         self._threads: set[threading.Thread] = set()  # without the abandoned ones
 
@@ -86,6 +88,7 @@ class Runner:
                 # An error, such as a missing permission, reaches the caller.
                 with errors.ignoring_outage():
                     self._source._visibility()
+            self._acks = Acks(self._settler, self._end_acks)
             poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
             try:
                 poller.start()
@@ -93,13 +96,17 @@ class Runner:
                         not self._stop.wait(self._scheduler.tick_seconds):
                     self._tick()
             finally:
-                self._finish(poller)
+                try:
+                    self._finish(poller)
+                finally:
+                    self._acks.close()
+                    self._settler.close()
         if self._failure is not None:
             raise self._failure
 
     def unfinished(self) -> list[Job]:
         """After `run`: the jobs whose handlers are still running."""
-        with self._changed:
+        with self._mutex:
             return list(self._scheduler.jobs)
 
     def _terminate(self) -> None:
@@ -107,7 +114,7 @@ class Runner:
         self._is_terminated = self._scheduler.is_stopping = True
 
     def _tick(self) -> None:
-        with self._changed:
+        with self._mutex:
             for interrupt in self._scheduler.tick():
                 interrupt()
 
@@ -115,7 +122,7 @@ class Runner:
         until = time.monotonic() + self._grace
         if self._is_terminated:
             self._stop.set()
-        with self._changed:
+        with self._mutex:
             self._scheduler.stop()
         self._cancel.set()
         self._settler.stop()
@@ -127,14 +134,13 @@ class Runner:
         def left() -> float:
             return min(max(until - time.monotonic(), 0), threading.TIMEOUT_MAX)
 
-        with self._changed:
+        with self._mutex:
             while self._scheduler.jobs and left() > 0:
                 self._changed.wait(min(left(), self._scheduler.tick_seconds))
                 self._tick()
             threads = list(self._threads)
         for thread in threads:
             thread.join(left())
-        self._settler.close()
 
     def _poll(self) -> None:
         try:
@@ -150,7 +156,7 @@ class Runner:
     def _drive(self, steps: Steps[T]) -> T:
         outcome = None
         while True:
-            with self._changed:
+            with self._mutex:
                 try:
                     step = steps.send(outcome)
                     while isinstance(step, Wait):
@@ -194,8 +200,9 @@ class Runner:
         return jobs
 
     def _start(self, jobs: list[Job]) -> None:
-        with self._changed:
-            while len(self._threads) < len(self._scheduler.jobs):
+        with self._mutex:
+            unfinished = sum(not job._is_batched for job in self._scheduler.jobs)
+            while len(self._threads) < unfinished:
                 thread = threading.Thread(target=self._work, daemon=True,
                                           name=f"rukun-{self._source._label}-{len(self._threads)}")
                 try:
@@ -221,11 +228,14 @@ class Runner:
                 is_interrupted = True
             if job._is_inherited or job._timeout is not None:
                 return  # this is a forked child of the handler, or an abandoned thread
-            with self._changed:
+            with self._mutex:
                 if is_interrupted:  # as in 0.1.0, the other handlers continue
                     self._scheduler.concurrency -= 1
                     self._scheduler.is_stopping |= self._scheduler.concurrency == 0
-                self._scheduler.finish(job)
+                if job._is_batched:
+                    self._scheduler.note_ack(job)
+                else:
+                    self._scheduler.finish(job)
 
     def _process(self, job: Job) -> None:
         job._settler = self._settler
@@ -233,8 +243,23 @@ class Runner:
             if self._drive(self._scheduler.admit(job)):
                 with job:
                     self._handle_and_publish(job, self._scheduler.limits[job.topic].timeout)
+                    job._is_batched = not self._stop.is_set() and self._scheduler.may_batch(job)
+                if job._is_batched:
+                    self._acks.start(job)
         except Exception as error:
+            job._is_batched = False
             log_failure(job, error)
+
+    def _end_acks(self, outcomes: list[tuple[BaseJob, Any]]) -> None:
+        for job, outcome in outcomes:
+            if isinstance(outcome, errors.Error):
+                log_failure(job, outcome)
+            else:
+                job.is_settled = True
+                self._settler.note_progress()
+        with self._mutex:
+            for job, _ in outcomes:
+                self._scheduler.finish(job)
 
     def _handle_and_publish(self, job: Job, timeout: float | None) -> None:
         try:
@@ -267,7 +292,7 @@ class Runner:
     def _abandon(self, job: Job, timeout: float, thread: threading.Thread,
                  scope: waits.Scope) -> None:
         """A thread cannot be cancelled, so another one takes its place."""
-        with self._changed:
+        with self._mutex:
             while self._scheduler.is_running(job) and job._defers_timeout(timeout):
                 self._changed.wait(SETTLING_CHECK_SECONDS)
             if not self._scheduler.is_running(job):
@@ -279,7 +304,7 @@ class Runner:
             with job._requeueing():
                 job._send(nack)
         scope.end(job._timeout)  # after the nack, whose effect the handler may be waiting for
-        with self._changed:
+        with self._mutex:
             self._scheduler.finish(job)
 
     def _call_handler(self, job: Job) -> list[Any]:
@@ -287,7 +312,7 @@ class Runner:
             return self._follow_ups_of(job)
         finally:
             if not job._is_inherited:
-                with self._changed:
+                with self._mutex:
                     self._scheduler.leave(job)
 
     def _follow_ups_of(self, job: Job) -> list[Any]:

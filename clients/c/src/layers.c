@@ -8,6 +8,7 @@
 #include "call/drive.h"
 #include "lock/locks.h"
 #include "pem/trust.h"
+#include "queue/acks.h"
 #include "queue/keepalive.h"
 #include "queue/queue.h"
 #include "queue/unreceived.h"
@@ -90,9 +91,22 @@ static void cluster_switched(struct rukun_client *client)
 
 /* --- what sessions, locks, queues and caches add to calls */
 
+static void call_created(const struct rk_call *call, const struct rk_request *request)
+{
+    rk_keepalive_call_begin(call, request);
+    rk_acks_call_begin(call);
+}
+
 static bool call_prepare(struct rk_call *call)
 {
     return call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
+}
+
+static enum rk_status call_responded(struct rk_call *call)
+{
+    enum rk_status status = rk_keepalive_start(call);
+    rk_acks_responded(call);
+    return status;
 }
 
 static void call_decoded(struct rk_call *call, const struct rk_reply *reply)
@@ -132,6 +146,7 @@ static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 {
     rk_session_tick(client, now);
     rk_keepalive_tick(client, now);
+    rk_acks_tick(client, now);
     rk_unreceived_tick(client);
     rk_near_tick(client, now);
     rk_told_tick(client, now);
@@ -140,15 +155,16 @@ static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 
 static uint64_t next_tick(struct rukun_client *client)
 {
-    return rk_sooner(rk_sooner(rk_session_next(client), rk_keepalive_next(client)),
+    uint64_t jobs_ms = rk_sooner(rk_keepalive_next(client), rk_acks_next(client));
+    return rk_sooner(rk_sooner(rk_session_next(client), jobs_ms),
                      rk_sooner(rk_near_next(client), rk_told_next(client)));
 }
 
 static const struct rk_features features = {
-    .created = rk_keepalive_call_begin,
+    .created = call_created,
     .repeated = rk_lease_call_repeated,
     .prepare = call_prepare,
-    .responded = rk_keepalive_start,
+    .responded = call_responded,
     .decoded = call_decoded,
     .abandoned = call_abandoned,
     .failed = rk_unreceived_adopt,

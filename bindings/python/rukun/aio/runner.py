@@ -188,6 +188,10 @@ class Runner:
             if await self._drive(self._scheduler.admit(job)):
                 async with job:
                     await self._handle_and_publish(job, self._scheduler.limits[job.topic].timeout)
+                    job._is_batched = not self._stop.is_set() and self._scheduler.may_batch(job)
+                if job._is_batched:
+                    self._scheduler.note_ack(job)
+                    await job._settle(job._calls.finish, ("queue_ack_batched", (job.id,)))
         except asyncio.CancelledError:
             await self._queue._give_back([job])
             raise

@@ -67,7 +67,7 @@ class LiveHandlers:
 
     def suspect(self) -> Handler | None:
         """A running suspect. One whose follow-ups wait for space may need the others to run."""
-        return next((it for it in self._suspects if it.job._publishing_since == math.inf), None)
+        return next((it for it in self._suspects if it.job._acking_since == math.inf), None)
 
     def blocker(self, job: BaseJob) -> tuple[Handler, str] | None:
         """The handler that keeps the job from starting, and the reason."""

@@ -78,9 +78,10 @@ Steps = Generator[Step, Any, T]
 
 class Scheduler:
     """A job has a slot from its `Start` until `finish`, with two exceptions. Its handler may be
-    abandoned after a timeout. Or backpressure may hold back its ack, while this worker is the only
-    one that can drain the topic of the follow-ups. A topic with more such jobs than the concurrency
-    is skipped, so it has at most twice that many jobs in the worker.
+    abandoned after a timeout. Or its ack may be held back, by an outage of its topic or by
+    backpressure on its follow-ups. A topic with more such jobs than the concurrency is skipped.
+
+    Up to `concurrency` jobs whose batched acks are in flight lend their slots to the next fetch.
 
     limits: of each topic's handler.
     wake: ends every `Wait`."""
@@ -101,6 +102,8 @@ class Scheduler:
         self._live = live.LiveHandlers()
         self._held_back: set[BaseJob] = set()  # at the last tick
         self._cancellable: set[BaseJob] = set()
+        self._starting: set[BaseJob] = set()  # from `Start` until `admit`
+        self._acking: set[BaseJob] = set()  # without those that are held back
         self._budget = crashes.Budget()
 
     def stop(self) -> None:
@@ -111,9 +114,10 @@ class Scheduler:
         """Call this every `tick_seconds`. Returns the functions that cancel the handlers whose jobs
         were cancelled."""
         before = self._clock() - _HOLD_BACK_SECONDS
-        held = {job for job in self.jobs if job._publishing_since <= before}
+        held = {job for job in self.jobs if job._acking_since <= before}
         if held != self._held_back:
             self._held_back = held
+            self._acking -= held
             self._wake()
         cancelled = {job: interrupt for job in self._cancellable
                      if (interrupt := job._interrupt) is not None and job.is_cancelled}
@@ -139,13 +143,29 @@ class Scheduler:
         if job not in self.jobs:  # otherwise `finish` follows
             self._wake()
 
+    def may_batch(self, job: BaseJob) -> bool:
+        """Whether the ack of a successful handler can leave with the next fetch."""
+        return not (self.is_stopping or job.alone or job.topic in self._paces) and job._may_batch()
+
+    def note_ack(self, job: BaseJob) -> None:
+        """The job's batched ack has started, and may have ended already."""
+        if job in self.jobs:
+            job._acking_since = self._clock()
+            self._acking.add(job)
+            if not self._starting:
+                self._wake()
+
     def finish(self, job: BaseJob) -> None:
         """The worker has settled the job, or has given up on that."""
         if (handler := self._live.of(job)) is not None and not handler.is_abandoned:
             self.leave(job)
         self.jobs.remove(job)
         self._held_back.discard(job)
-        self._wake()
+        self._starting.discard(job)
+        is_slot_lent = job in self._acking and len(self._acking) <= self.concurrency
+        self._acking.discard(job)
+        if not (is_slot_lent and self._acking):
+            self._wake()
 
     def dispatch(self) -> Steps[None]:
         """Fetches and starts jobs until the worker stops."""
@@ -172,13 +192,15 @@ class Scheduler:
                 probed = suspect.topic
 
     def _held_back_now(self) -> list[BaseJob]:
-        return [job for job in self._held_back if job._publishing_since < math.inf]
+        return [job for job in self._held_back if job._acking_since < math.inf]
 
     def _slots_in_use(self) -> int:
         return len(self.jobs) - len(self._held_back_now())
 
     def _plan(self) -> Fetch | Wait:
-        if (free := self.concurrency - self._slots_in_use()) <= 0:
+        free = self.concurrency - self._slots_in_use() + min(len(self._acking), self.concurrency)
+        # Handlers that return at once then share their ack and the next fetch.
+        if free <= 0 or self._starting:
             return Wait(None)
         throttled = {topic: seconds for topic, pace in self._paces.items()
                      if (seconds := pace.seconds_until(1)) > 0}
@@ -205,6 +227,7 @@ class Scheduler:
             if job.topic in self._paces:
                 self._paces[job.topic].reserve()
         self.jobs.update(jobs)
+        self._starting.update(jobs)
         yield Start(jobs)
 
     def _isolate(self, suspect: BaseJob, jobs: list[BaseJob], is_probe: bool) -> Steps[bool]:
@@ -232,6 +255,9 @@ class Scheduler:
 
     def admit(self, job: BaseJob) -> Steps[bool]:
         """Returns whether the job's handler starts. Otherwise the job is settled or lost."""
+        self._starting.discard(job)
+        if not self._starting:
+            self._wake()
         if not ((yield from self._pass_gate(job)) and (yield from self._take_token(job))):
             return False
         if self.limits[job.topic].cancel_with_job:

@@ -1,5 +1,6 @@
 /* async.c - the functions that start a call and return at once. */
 #include "async/completions.h"
+#include "queue/acks.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -191,6 +192,15 @@ rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
         rk_settle_call(&begin.call, client, RK_OP_QUEUE_ACK, id, 0, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+}
+
+rukun_status rukun_queue_ack_batched_start(rukun_pending **out, rukun_client *client,
+                                           const char *id, rukun_completions *to,
+                                           void *context, rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_ack_batched_call(&begin.call, client, id, err);
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 

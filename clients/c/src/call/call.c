@@ -204,9 +204,11 @@ bool rk_call_try_submit(struct rk_call *call)
         pthread_mutex_unlock(&client->lock);
         return false;
     }
-    bool is_first =
-        rk_list_is_empty(&client->calls->submitted) && !client->drive.is_starting;
-    rk_list_push_back(&client->calls->submitted, &call->submit);
+    struct rk_calls *calls = client->calls;
+    struct rk_list *list = call->is_batched ? &calls->batched.calls : &calls->submitted;
+    bool is_held = call->is_batched && calls->batched.held_until_ms != 0;
+    bool is_first = rk_list_is_empty(list) && !is_held && !client->drive.is_starting;
+    rk_list_push_back(list, &call->submit);
     pthread_mutex_unlock(&client->lock);
     if (is_first) rk_client_wake(client);
     return true;

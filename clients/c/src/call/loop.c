@@ -22,6 +22,7 @@ void rk_calls_init(struct rk_calls *calls, const struct rk_features *features)
     calls->features = features;
     calls->next_seq = 1;
     rk_list_init(&calls->submitted);
+    rk_list_init(&calls->batched.calls);
     rk_list_init(&calls->abandoned);
     rk_list_init(&calls->unanswered);
     rk_list_init(&calls->queued);
@@ -113,6 +114,8 @@ static void take_submitted(struct rukun_client *client)
     struct rk_list taken;
     rk_list_init(&taken);
     pthread_mutex_lock(&client->lock);
+    if (client->is_closing || client->is_closed)
+        rk_list_splice_back(&taken, &client->calls->batched.calls);
     while (!rk_list_is_empty(&client->calls->submitted)) {
         struct rk_list *link = client->calls->submitted.next;
         rk_list_remove(link);

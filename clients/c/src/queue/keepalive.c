@@ -214,9 +214,11 @@ void rk_keepalive_call_begin(const struct rk_call *call, const struct rk_request
     for (uint32_t i = 0; i < request->ids.count && client->keepalives->by_id.count > 0;
          i++) {
         rukun_keepalive *keepalive = find(client, request->ids.items[i]);
+        /* Each ack of a merged request has its own call, which stops the keepalive. */
+        if (keepalive == NULL || (keepalive->is_settling && request->is_bulk)) continue;
         if (call->retry != RUKUN_RETRY_UNTIL_SETTLED || request->ids.count != 1)
             stop(keepalive);
-        else if (keepalive != NULL)
+        else
             keepalive->is_settling = true;
     }
 }

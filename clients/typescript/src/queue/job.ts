@@ -75,6 +75,8 @@ export class Job<T = unknown> {
   keepalive: Keepalive | undefined;
   /** @internal Set if a worker runs the job. */
   worker: Settler | undefined = undefined;
+  /** @internal Set once the handler has returned, if its ack can leave with the next consume. */
+  mayBatch = false;
   /** @internal Whether the job may have killed earlier workers. */
   readonly mustRunAlone: boolean;
   /** @internal Set only with `mustRunAlone`. */
@@ -272,7 +274,7 @@ export class Job<T = unknown> {
       throw error;
     }
     try {
-      if (this.isOpen) await this.ack();
+      if (this.isOpen) await (this.worker && this.mayBatch ? this.batch(this.worker) : this.ack());
     } catch (error) {
       if (this.worker && isRejection(error)) await this.fail(error);
       throw error;
@@ -406,6 +408,15 @@ export class Job<T = unknown> {
     if (hasGivenUp && isOutage(error)) return;
     const hasFailed = !hasGivenUp && !this.isStopError(error);
     await this.giveUp(hasFailed ? { reason: reasonText(error) } : undefined);
+  }
+
+  private async batch(worker: Settler): Promise<void> {
+    let attempts = 0;
+    const request = async (attempt: SendOptions): Promise<unknown> =>
+      (attempts++ === 0 && await worker.batchAck(this)) ||
+      await this.core.request("queue.ack", { id: this.id }, attempt);
+    await this.settle(() => worker.watchAck(this, this.send("queue.ack", {}, request)));
+    worker.noteProgress();
   }
 
   private sendAck(fields: QueueAckRequest, options: SendOptions, isProgress: boolean,

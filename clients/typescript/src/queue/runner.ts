@@ -7,6 +7,7 @@ import { isLateToken, isOutage } from "../core/outage";
 import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
 import { recoveryOf } from "../core/unreceived";
 import { isRukunError, RukunError } from "../errors";
+import { AckBatcher } from "./acks";
 import { Gate } from "./gate";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
@@ -19,7 +20,7 @@ const POLL_MS = 20_000;
 /** While topics are skipped, so that they are resumed soon. */
 const PARTIAL_POLL_MS = 1000;
 /**
- * The time after which an ack with follow-ups counts as held back. A call retries `busy` by itself,
+ * The time after which an ack counts as held back. A call retries `busy` by itself,
  * so the rejection would be known only at the deadline.
  */
 const HOLD_BACK_MS = 1000;
@@ -51,6 +52,9 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private readonly running = new Set<Job<T>>();
   /** The running jobs that take no slot. See `watchAck`. */
   private readonly heldBack = new Set<Job<T>>();
+  /** Those whose batched acks are in flight. Up to `concurrency` lend their slots to the poll. */
+  private readonly acking = new Set<Job<T>>();
+  private readonly acks: AckBatcher<Job<T>>;
   private readonly stopping = new AbortController();
   readonly stopSignal = this.stopping.signal;
   private readonly gate = new Gate<T>(this.heldBack, this.stopSignal);
@@ -66,7 +70,12 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private isFinished = false;
   private failure: { error: unknown } | undefined;
 
-  constructor(private readonly source: Source<T>, private readonly settings: RunnerSettings<T>) {}
+  constructor(private readonly source: Source<T>, private readonly settings: RunnerSettings<T>) {
+    this.acks = new AckBatcher(source.core, (job) => {
+      if (!this.heldBack.has(job)) this.acking.add(job);
+      this.wake();
+    });
+  }
 
   /** Returns the number of jobs that were requeued at the shutdown timeout. */
   async run(): Promise<number> {
@@ -87,12 +96,13 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   }
 
   /**
-   * Frees the job's slot while its ack is held back, because this worker may be the only one that
-   * can drain the topic of the follow-ups.
+   * Frees the job's slot while its ack is held back. Only its topic may have an outage, or this
+   * worker may be the only one that can drain the topic of the follow-ups.
    */
   watchAck(job: Job<T>, ack: Promise<unknown>): Promise<unknown> {
     const timer = setTimeout(() => {
       if (this.running.has(job)) this.heldBack.add(job);
+      this.acking.delete(job);
       this.gate.notify();
       this.wake();
     }, HOLD_BACK_MS);
@@ -100,6 +110,10 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
       clearTimeout(timer);
       if (this.heldBack.delete(job)) this.wake();
     });
+  }
+
+  batchAck(job: Job<T>): Promise<boolean> {
+    return this.acks.add(job);
   }
 
   /** The follow-ups can never fit, or rejections have continued for a deadline without progress. */
@@ -138,7 +152,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
 
   /**
    * Leaves out the topics that have more than `concurrency` held-back acks and abandoned handlers.
-   * That limits a topic's jobs in this worker to twice the concurrency.
+   * That limits a topic's live handlers to twice the concurrency.
    */
   private unsaturated(source: Source<T>): Source<T> | undefined {
     const held = [...this.heldBack];
@@ -241,7 +255,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     const { hasToken, tokens, resumeMs } = this.throttle();
     const probe = this.probe && this.unsaturated(this.probe)?.filter(hasToken);
     const source = probe ?? this.unsaturated(this.source)?.filter(hasToken);
-    const free = concurrency - this.slotsInUse;
+    const free = concurrency - this.slotsInUse + Math.min(this.acking.size, concurrency);
     if (free <= 0) return this.changed();
     if (!source) {
       const timer = setTimeout(() => this.wake(), resumeMs);
@@ -256,7 +270,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     for (const job of jobs) job.worker = this;
     const suspect = jobs.find((job) => this.gate.mayIsolate(job));
     this.probe = undefined;
-    await (suspect ? this.isolate(suspect, jobs, probe !== undefined) : this.start(jobs));
+    if (suspect) await this.isolate(suspect, jobs, probe !== undefined);
+    else await this.acks.whileStarting(() => this.start(jobs));
   }
 
   /**
@@ -283,22 +298,23 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     const finished = (): Promise<void> => this.waitWhile(end,
       () => held.some((job) => this.running.has(job) && !this.heldBack.has(job)));
     await this.start(held, () => finished().then(nextIteration));
-    await finished();
     const leftMs = Math.max(end - now(), 0);
     this.isolationFullAt = now() + (ISOLATION_MAX_MS - leftMs) * ISOLATION_REFILL;
     if (leftMs > 0 || !mayHold) this.probe = this.source.filter((topic) => topic === suspect.topic);
   }
 
   /**
-   * Starts the jobs with a pause between them, or requeues them if the worker stops. Without a
+   * Starts the jobs with a pause after each, or requeues them if the worker stops. Without a
    * pause, handlers that block the event loop would hold back all acks and extensions until the
    * last of them has finished.
    */
   private async start(jobs: Job<T>[], pause: () => Promise<void> = nextIteration): Promise<void> {
     for (const [at, job] of jobs.entries()) {
-      if (at > 0) await pause();
       if (this.stopping.signal.aborted) return void await this.source.requeue(jobs.slice(at));
+      const startedAt = now();
       if (!job.isLost) void this.process(job);
+      await pause();
+      this.acks.noteStart(now() - startedAt);
     }
   }
 
@@ -326,6 +342,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
             Keepalives.of(this.source.core).catchUp();
           }
           await job.resumeAck(report);
+          // No consume follows a suspect, and perhaps none follows a job with a rate limit.
+          job.mayBatch = !job.mustRunAlone && !route.admission;
         });
       }
     } catch (error) {
@@ -334,6 +352,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     if (!hasStarted) this.gate.leave(job);
     job.detach();
     this.running.delete(job);
+    this.acking.delete(job);
     this.heldBack.delete(job);
     this.wake();
   }

@@ -17,8 +17,10 @@ export interface Settler {
   /** When the worker began to stop. Infinity while it runs. */
   readonly stoppedAt: number;
   readonly stopSignal: AbortSignal;
-  /** Passes on the outcome of the job's ack with follow-ups. */
+  /** Passes on the outcome of the job's ack that is batched or has follow-ups. */
   watchAck(job: { readonly topic: string }, ack: Promise<unknown>): Promise<unknown>;
+  /** Sends the first attempt of a plain ack. Resolves with false if the job must send it itself. */
+  batchAck(job: { readonly topic: string }): Promise<boolean>;
   /** Records a rejection of follow-ups, and returns whether waiting for space cannot help. */
   isWaitFutile(rejection: RukunError): boolean;
   noteProgress(): void;
