@@ -1,5 +1,5 @@
 /* redis.c - Redis as it is used for locks (SET NX with a token, compare and delete), queues
- * (a stream with a group; a list where only publishes count) and caches.
+ * (a stream with a group) and caches.
  *
  * `redis-wait` pipelines a WAIT for one replica behind each step. With the master, that is
  * a majority of three servers. */
@@ -109,7 +109,9 @@ static void redis_begin(struct rival_connection *connection)
         COMMAND(connection, "XADD", "jobs", "*", "data", rival_value);
         end_step(connection);
         return;
-    case RIVAL_PUBLISH: COMMAND(connection, "RPUSH", "jobs", rival_value); return;
+    case RIVAL_PUBLISH:
+        COMMAND(connection, "XADD", "jobs", "*", "data", rival_value);
+        return;
     case RIVAL_FILL:
     case RIVAL_DRAIN: rival_die("redis", "has no backlog workloads");
     case RIVAL_CACHE:
