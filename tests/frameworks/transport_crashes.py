@@ -128,3 +128,21 @@ def test_a_suspect_stays_away_longer_after_each_crash(place):
     Inbox(place.connect(visibility=1000), [kombu.Queue("jobs")]).bodies(1)
     [line] = place.client.queue(place.prefix + "jobs").peek()
     assert 4000 <= (line["due_at"] - line["published_at"]) / 1000 < 5000
+
+
+@pytest.mark.parametrize("pool, is_late", [("prefork", False), ("threads", True)])
+def test_a_task_that_has_timed_out_is_not_prefetched_again(place, tmp_path, pool, is_late):
+    shop = Shop(place, tmp_path, task_acks_late=is_late)
+    shop.send("running", {"until_file": "go"})
+    shop.send("later", countdown=3600)
+    for text in "ab":
+        shop.send(text)
+    time_out(place, "celery", 4, times=1)
+    shop.send("fresh")
+    worker = shop.start("w", "-P", pool, "-c", "1", *QUIET)
+    assert shop.notes(1) == ["running"]
+    shop.ping("w")
+    assert worker.log().count(" received") == 1
+    until(lambda: (place.count("celery"), place.count("celery", "delayed")) == (3, 1))
+    (tmp_path / "go").touch()
+    assert shop.notes(4) == ["running", "a", "b", "fresh"]

@@ -24,8 +24,8 @@ _DELIVERY_SECONDS = 0.005
 #: Lets a caller with a timeout of zero start a fetch for its next call.
 _WAIT_SECONDS_MIN = 0.05
 _OVERLOAD_SECONDS = 0.25
-#: Between checks whether a task that must run alone can start.
-_ISOLATION_SECONDS = 0.25
+#: Between checks whether a task that has timed out before can start.
+_ISOLATION_SECONDS = 0.02
 
 #: For each cluster, the settlements that wait for the end of an outage.
 _unsent: process.Local[collections.defaultdict[object, dict[str, str]]] = process.Local(
@@ -169,7 +169,7 @@ class Broker:
         self.receiver.wanted_until = max(deadline, now + _WAIT_SECONDS_MIN)
         try:
             self.receiver.fetch()
-            limit = _ISOLATION_SECONDS if self.receiver.is_isolating else POLL_SECONDS
+            limit = _ISOLATION_SECONDS if self.receiver.needs_polling else POLL_SECONDS
             calls.wait_readable(self.receiver.descriptors, min(max(deadline - now, 0), limit))
         finally:
             self.receiver.wanted_until = 0.0
@@ -219,7 +219,7 @@ class Broker:
         self._deliver(is_single=False)
         if not self._is_closed:
             self._maintain()
-        if self.receiver.is_isolating and self._loop is not None and not self._has_timer:
+        if self.receiver.needs_polling and self._loop is not None and not self._has_timer:
             self._has_timer = True
             self._loop.call_later(_ISOLATION_SECONDS, self._on_timer)
 

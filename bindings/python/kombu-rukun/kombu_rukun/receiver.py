@@ -2,7 +2,11 @@
 
 A channel with several queues and a prefetch limit asks its queues in turn, and reserves free
 slots only for the round trip of such a request. Empty queues are long-polled without a
-reservation. When the slots are full, the long polls are cancelled and any surplus is requeued."""
+reservation. When the slots are full, the long polls are cancelled and any surplus is requeued.
+
+A task that has timed out once is not prefetched again, because a second crash would make it a
+suspect although it never started. While a queue delivers such tasks, a Celery worker fetches only
+for the free slots of its pool."""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from typing import Any
 import rukun
 from rukun.handling import crashes
 
-from . import calls, isolation
+from . import calls, isolation, worker
 from .link import CONNECTION_ERRORS, Link, log
 
 ACK = "queue.ack"
@@ -62,6 +66,8 @@ class Consumer:
     empty_until: float = 0.0
     is_cancelling: bool = False
     is_active: bool = True
+    #: Whether its last fetch had a task that has timed out before.
+    is_recovering: bool = False
 
 
 class Receiver:
@@ -204,22 +210,32 @@ class Receiver:
                 self.wanted_until - time.monotonic(), POLL_SECONDS)
             self._continue_isolation(may_fetch=wait > 0)
             for consumer in self._consumers:
-                if wait > 0 and (consumer.no_ack or not (consumer.window.limit or self._isolation)):
+                is_unlimited = self._isolation is None and self._free(consumer.window) is None
+                if wait > 0 and (consumer.no_ack or is_unlimited):
                     self._start(consumer, _BATCH_MAX, wait)
             if self._isolation is not None:
                 return
             for window in {consumer.window for consumer in self._consumers}:
-                if 0 < window.limit <= len(window.jobs):
+                if (free := self._free(window)) == 0:
                     for consumer in window.consumers:
                         if not consumer.reserved:
                             self._cancel(consumer)
-                elif window.limit and wait > 0:
-                    self._share(window, wait)
+                elif free and wait > 0 and window.consumers:
+                    self._share(window, free, wait)
+
+    def _free(self, window: Window) -> int | None:
+        """How many more messages the channel takes. None: any number."""
+        limits = [window.limit - len(window.jobs)] if window.limit else []
+        if any(consumer.is_recovering for consumer in window.consumers) and \
+                (slots := worker.free_slots(self._link)) is not None:
+            limits.append(slots - len(self._buffers[False]))
+        return max(min(limits), 0) if limits else None
 
     @property
-    def is_isolating(self) -> bool:
+    def needs_polling(self) -> bool:
         """While this is true, `next` can have work although no descriptor is readable."""
-        return self._isolation is not None
+        return self._isolation is not None or any(
+            consumer.is_recovering for consumer in self._consumers)
 
     def _unsettled(self) -> set[str]:
         return {id for consumer in self._consumers for id in consumer.window.jobs}
@@ -278,9 +294,9 @@ class Receiver:
             self._budget.end_pause(time.monotonic(), self._isolation.ends_at)
         self._isolation = self._isolated = None
 
-    def _share(self, window: Window, wait: float) -> None:
+    def _share(self, window: Window, free: int, wait: float) -> None:
         consumers = window.consumers
-        free = window.limit - len(window.jobs) - sum(other.reserved for other in consumers)
+        free -= sum(other.reserved for other in consumers)
         now = time.monotonic()
         due = [consumer for consumer in consumers if len(consumers) > 1
                and consumer.request is None and not consumer.buffered
@@ -319,15 +335,18 @@ class Receiver:
             return
         self._link.observe(outcome)
         jobs = calls.jobs(self._link.client, self._link.prefix + consumer.queue, outcome)
-        window, accepted = consumer.window, len(jobs)
+        accepted = len(jobs)
         if is_surplus:
             accepted = 0
-        elif window.limit and not consumer.no_ack:
-            accepted = max(window.limit - len(window.jobs), 0)
+        elif not consumer.no_ack:
+            # Suspects wait for their turn in `_isolate`.
+            consumer.is_recovering = any(job.failures for job in jobs) and \
+                not any(job.alone for job in jobs) and worker.state_of(self._link) is not None
+            accepted = len(jobs) if (free := self._free(consumer.window)) is None else free
         is_empty = len(jobs) < count and len(jobs) <= accepted
         consumer.empty_until = time.monotonic() + _EMPTY_SECONDS if is_empty else 0.0
         if not (is_surplus or consumer.no_ack):
-            jobs = [job for job in jobs if not (job.alone and self._postpone(job))]
+            jobs = [job for job in jobs if not self._postpone(job)]
             suspect = next((job for job in jobs if job.alone), None)
             if accepted and suspect is not None:
                 self._isolate(consumer, suspect, [job for job in jobs if job is not suspect])
@@ -347,9 +366,11 @@ class Receiver:
         return not is_probe
 
     def _postpone(self, job: rukun.Job) -> bool:
-        """Requeues a suspect that cannot start soon, because of its ETA or another suspect."""
+        """Requeues a task that has timed out before and must wait for its ETA or a suspect."""
+        if not (job.alone or job.failures):
+            return False
         seconds, other = isolation.seconds_until_eta(self._link, job), self._suspect
-        if seconds <= 0 and other is not None and other.is_running(self._unsettled()):
+        if seconds <= 0 and job.alone and other is not None and other.is_running(self._unsettled()):
             seconds = crashes.postponement(time.monotonic() - other.started_at)
             if not other.has_postponed_a_task:
                 other.has_postponed_a_task = True

@@ -51,13 +51,27 @@ def is_ready() -> bool:
     return bool(_consumers)
 
 
-def state_of(link: Link) -> Any:
-    """Celery's `worker.state` if a worker gets its tasks through this link, otherwise None."""
+def _consumer_of(link: Link) -> Any:
     for consumer in list(_consumers):
         transport = getattr(consumer.connection, "transport", None)
         if getattr(getattr(transport, "existing_broker", None), "link", None) is link:
-            return consumer.controller.state
+            return consumer
     return None
+
+
+def state_of(link: Link) -> Any:
+    """Celery's `worker.state` if a worker gets its tasks through this link, otherwise None."""
+    consumer = _consumer_of(link)
+    return None if consumer is None else consumer.controller.state
+
+
+def free_slots(link: Link) -> int | None:
+    """How many more tasks that worker can start now. Negative if some are waiting."""
+    if (consumer := _consumer_of(link)) is None:
+        return None
+    controller = consumer.controller
+    size = getattr(controller, "max_concurrency", None) or consumer.pool.limit
+    return int(size) - len(controller.state.reserved_requests)
 
 
 def continuing_deliveries() -> set[str]:
