@@ -13,6 +13,8 @@ local NAMES_MAX = 10000 -- whose group is remembered
 local DOWN_SECONDS = 2 -- for which a node that did not answer is left out
 local CONNECT_MS = 1000
 local DEADLINE_MAX_MS = 600000 -- nodes reject a longer one
+local RECOVERY_SECONDS = 1 -- between the attempts to recover unreceived deliveries
+local UNRECEIVED_MAX = 1000 -- consumes that one worker process has yet to recover
 local MARGIN_MS = 500 -- the node gives up first, and says why
 local ABANDONED_SECONDS = 60 -- after its deadline, a call that never returned counts as over
 
@@ -182,7 +184,7 @@ local function identity_of(self)
     local pid = process_id()
     if self.identity and self.identity.pid == pid then return self.identity end
     local identity = { pid = pid, id = "resty-" .. random_text(), owners = 0,
-                       last = 0, first = 1, unanswered = {} }
+                       last = 0, first = 1, unanswered = {}, unreceived = {} }
     if ngx.get_phase() ~= "init" then self.identity = identity end
     return identity
 end
@@ -245,7 +247,7 @@ for operation in ([[
     lock.check lock.graph lock.info lock.list lock.top queue.consumers queue.find queue.history
     queue.info queue.job queue.list queue.outbox queue.peek queue.stats queue.subscriptions
     queue.table queue.tenants queue.top queue.watch quota.list role.list schedule.list session.list
-    token.access_key token.list
+    token.access_key token.list jobset.info jobset.list jobset.results
 ]]):gmatch("%S+") do reads[operation] = true end
 
 local function failure(message, code, details)
@@ -332,6 +334,49 @@ local function is_broken_wait(operation, code)
     return code == "cancelled" and (operation == "lock.acquire" or operation == "queue.consume")
 end
 
+-- Sends a request for one deadline. Returns whether the cluster has decided, and any response.
+local function insist(self, operation, request)
+    local body = json.encode(request)
+    local answer, _, code = travel(self, operation, false, function() return body end,
+                                   now() + self.deadline_ms / 1000)
+    return code ~= "unknown_outcome" and code ~= "connect", answer
+end
+
+-- Repeats a consume under its number, and requeues what it has delivered. False: try again later.
+local function requeue_unreceived(self, request)
+    local is_decided, answer = insist(self, "queue.consume", request)
+    local ids = {}
+    for _, delivery in ipairs(answer and (answer.messages or { answer }) or {}) do
+        ids[#ids + 1] = delivery.id
+    end
+    return is_decided and (#ids == 0 or insist(self, "queue.return", { ids = ids }))
+end
+
+local recover_later
+
+local function recover(is_exiting, self, identity)
+    local requests = identity.unreceived
+    for _ = 1, #requests do
+        if is_exiting or ngx.worker.exiting() then return end
+        local request = table.remove(requests, 1)
+        if requeue_unreceived(self, request) then
+            settle(identity, request.seq)
+        else
+            requests[#requests + 1] = request
+        end
+    end
+    identity.has_timer = false
+    if #requests > 0 then recover_later(self, identity, RECOVERY_SECONDS) end
+end
+
+-- nginx limits its timers, so a client uses one. Without it, the visibility timeout requeues.
+function recover_later(self, identity, seconds)
+    identity.has_timer = identity.has_timer or ngx.timer.at(seconds, recover, self, identity)
+    while not identity.has_timer and #identity.unreceived > 0 do
+        settle(identity, table.remove(identity.unreceived).seq)
+    end
+end
+
 --- Like call, and returns as a fifth value the request's change: see rukun.resty_leases.
 --- ends_at: the deadline, if this request continues an earlier one.
 function Calls:change(operation, name, fields, wait_ms, ends_at)
@@ -354,7 +399,14 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
         return request.wait_ms == fields.wait_ms and body or json.encode(request)
     end
     local answer, message, code, details = travel(self, operation, name, next_body, ends)
-    settle(identity, seq)
+    if operation == "queue.consume" and code == "unknown_outcome" and
+        #identity.unreceived < UNRECEIVED_MAX then
+        identity.unanswered[seq], request.wait_ms = math.huge, nil
+        table.insert(identity.unreceived, request)
+        recover_later(self, identity, 0)
+    else
+        settle(identity, seq)
+    end
     if waits and is_broken_wait(operation, code) then
         if change then leases.resolve(change) end
         request.wait_ms = wait_left_ms(fields.wait_ms, started)
