@@ -92,6 +92,7 @@ static const struct option publish_options[] = {
     OPTION(rukun_publish_opts, fence, UINT64),
     OPTION(rukun_publish_opts, fence_name, TEXT),
     OPTION(rukun_publish_opts, tenant, TEXT),
+    OPTION(rukun_publish_opts, jobset, TEXT),
     OPTION_END,
 };
 

@@ -258,6 +258,7 @@ OUT(rukun_near)
 %nothread rukun_delivery_data;
 %nothread rukun_delivery_topic;
 %nothread rukun_delivery_tenant;
+%nothread rukun_delivery_jobset;
 %nothread rukun_delivery_header_name;
 %nothread rukun_delivery_header_value;
 %nothread rukun_delivery_encoding;

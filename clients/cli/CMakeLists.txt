@@ -11,7 +11,7 @@ add_executable(rukun
     view_failures.c view_generic.c worker.c
     jobs/control.c
     jobs/diagnosis_backlog.c jobs/diagnosis_jobs.c jobs/diagnosis_stuck.c jobs/diagnosis_times.c
-    jobs/failures.c jobs/matches.c
+    jobs/failures.c jobs/jobset.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c
     jobs/schedule.c
     jobs/topic.c

@@ -106,8 +106,6 @@ int cli_run_holding(const struct cli *cli, rukun_lock *lock);
 int cli_lock_once(struct cli *cli);
 int cli_queue_run(struct cli *cli);
 int cli_queue_snooze(struct cli *cli);
-/* In a command of `queue run`, tells the worker that the command acks its own delivery. */
-void cli_announce_own_ack(const struct cli *cli);
 int cli_queue_cancel(struct cli *cli);
 int cli_queue_job(struct cli *cli);
 

@@ -42,6 +42,7 @@ static const char *group_title(const char *area)
     static const char *const titles[][2] = {
         {"lock", "locks"},
         {"queue", "queues and jobs"},
+        {"jobset", "job sets"},
         {"schedule", "schedules"},
         {"limit", "rate limits and quotas"},
         {"cache", "caches"},

@@ -57,10 +57,11 @@ const struct cli_command cli_other_commands[] = {
 const struct cli_command *cli_command_next(const struct cli_command *command)
 {
     static const struct cli_command *const tables[] = {
-        cli_lock_commands,    cli_queue_commands,    cli_schedule_commands,
-        cli_limit_commands,   cli_quota_commands,    cli_cache_commands,
-        cli_cluster_commands, cli_snapshot_commands, cli_certs_commands,
-        cli_token_commands,   cli_role_commands,     cli_other_commands,
+        cli_lock_commands,     cli_queue_commands,   cli_jobset_commands,
+        cli_schedule_commands, cli_limit_commands,   cli_quota_commands,
+        cli_cache_commands,    cli_cluster_commands, cli_snapshot_commands,
+        cli_certs_commands,    cli_token_commands,   cli_role_commands,
+        cli_other_commands,
     };
     enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
     if (command == NULL) return tables[0];

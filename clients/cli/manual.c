@@ -27,7 +27,8 @@ const struct manual_entry manual_exit_codes[] = {
      "The request was rejected, a cache key was not found, a `queue run` command failed, "
      "`doctor` found an error, or the output could not be written."},
     {"2", "`migrate` was given invalid arguments."},
-    {"3", "The job of `queue job --wait` is a dead letter or was removed."},
+    {"3", "The job of `queue job --wait` is a dead letter or was removed, or the set of "
+          "`jobset info --wait` did not succeed."},
     {"64", "Invalid command line, setting or value."},
     {"69", "No node could be reached, or the cluster is unavailable."},
     {"75", "The lock is held, no message was available, `limit take` was denied, a node "
@@ -70,7 +71,6 @@ const struct manual_entry manual_command_variables[] = {
     {"RUKUN_DELIVERY", "Delivery ID (`queue run`)."},
     {"RUKUN_ATTEMPT", "Number of this delivery attempt, starting at 1 (`queue run`)."},
     {"RUKUN_FAILURES", "Number of earlier attempts that failed (`queue run`)."},
-    {"RUKUN_WORKER_PID", "Process ID of the worker (`queue run`)."},
     {"RUKUN_TOPIC", "Topic of the message (`queue run`)."},
     {"RUKUN_TENANT", "Tenant of the message, or empty (`queue run`)."},
     {NULL, NULL},
@@ -205,6 +205,7 @@ static const struct manual_entry examples[] = {
      "rukun queue subscribe orders audit --filter '{\"type\":{\"prefix\":\"refund.\"}}'\n"},
     {"queue redrive", "rukun queue redrive mail --to retries --limit 100\n"
                       "rukun queue redrive mail --search 'SMTP timeout'\n"},
+    {"jobset info", "rukun jobset info parts import-42 --wait 1h && echo imported\n"},
     {"schedule set", "rukun schedule set nightly reports daily --cron '30 2 * * *' "
                      "--timezone Asia/Jakarta\n"
                      "rukun schedule set sweep cleanup --every 5m --no-overlap\n"},
@@ -306,6 +307,12 @@ static const struct {
      "Copy only messages with this header. Repeat a NAME to accept several values."},
     {"queue subscriptions", CLI_LIMIT,
      "Maximum number of results, up to 1000. Default: 1000."},
+    {"jobset list", CLI_PREFIX,
+     "List only topics that start with TEXT. With TOPIC, it applies to the sets' names."},
+    {"jobset info", CLI_WAIT,
+     "Wait for the end. Exit with 0 if every job is done, 3 if not, and 75 at the "
+     "timeout."},
+    {"jobset results", CLI_DEAD, "List only the jobs that have failed."},
     {"schedule set", CLI_EVERY, "Fire at this interval, instead of --cron."},
     {"limit take", CLI_WAIT, "Wait up to this long for the tokens. Default: 0."},
     {"limit take", CLI_QUIET,

@@ -93,6 +93,7 @@ static inline bool cli_has_option(cli_option_set options, int id)
 /* Each table ends with a row of zeros. */
 extern const struct cli_command cli_lock_commands[];
 extern const struct cli_command cli_queue_commands[];
+extern const struct cli_command cli_jobset_commands[];
 extern const struct cli_command cli_schedule_commands[];
 extern const struct cli_command cli_limit_commands[];
 extern const struct cli_command cli_quota_commands[];

@@ -193,7 +193,6 @@ static int queue_settle(struct cli *cli, bool is_ack)
 
 static int queue_ack(struct cli *cli)
 {
-    cli_announce_own_ack(cli);
     return CLI_HAS(cli, PUBLISH) ? cli_queue_ack_publish(cli) : queue_settle(cli, true);
 }
 

@@ -41,6 +41,13 @@ struct view {
     struct view_table tables[TABLES_MAX];
 };
 
+static const struct view_field jobset_fields[] = {
+    SAME("topic", TEXT),      SAME("name", TEXT),     SAME("state", TEXT),
+    SAME("progress", TEXT),   SAME("total", COUNT),   SAME("pending", COUNT),
+    SAME("done", COUNT),      SAME("dead", COUNT),    SAME("removed", COUNT),
+    SAME("created_at", TIME), SAME("ended_at", TIME), SAME("expires_at", TIME),
+    {NULL, NULL, CELL_TEXT}};
+
 static const struct view views[] = {
     {"lock.list",
      .tables = {{"locks", NULL, "No locks.",
@@ -140,6 +147,21 @@ static const struct view views[] = {
                  FIELDS(AS("consumer", "CONSUMER", TEXT), AS("address", "ADDRESS", TEXT),
                         AS("waiting", "WAITING", COUNT),
                         AS("last_seen_at", "LAST SEEN", NEAR))}}},
+    {"jobset.list",
+     .tables = {{"jobsets", NULL, "No job sets.",
+                 FIELDS(AS("topic", "TOPIC", TEXT), AS("name", "NAME", TEXT),
+                        AS("state", "STATE", TEXT), AS("progress", "PROGRESS", TEXT),
+                        AS("total", "TOTAL", COUNT), AS("done", "DONE", COUNT),
+                        AS("dead", "DEAD", COUNT))}}},
+    {"jobset.info", .fields = jobset_fields},
+    {"jobset.cancel", .fields = jobset_fields},
+    {"jobset.results",
+     .tables = {{"results", NULL, "No such jobs.",
+                 FIELDS(AS("index", "INDEX", COUNT), AS("id", "MESSAGE ID", TEXT),
+                        AS("state", "STATE", TEXT),
+                        AS("result", "RESULT OR REASON", PREVIEW))}}},
+    {"jobset.redrive", .sentence = "Requeued # dead job(|s) of job set @.",
+     .count = "count"},
     {"schedule.set", .sentence = "Saved schedule $.",
      .fields = FIELDS(SAME("next_at", TIME))},
     {"schedule.list",
@@ -301,12 +323,12 @@ static void print_sentence(const struct view *view, char *const *arguments,
 static void print_next_page(const char *after)
 {
     /* Shells read escapes within $'...'. */
-    bool has_break = strpbrk(after, "\r\n") != NULL;
+    bool has_break = strpbrk(after, "\r\n\037") != NULL;
     (void)fflush(stdout);
     fprintf(rk_stderr(), "rukun: there may be more results; continue with --after %s'",
             has_break ? "$" : "");
     while (*after != '\0') {
-        int size = (int)strcspn(after, has_break ? "'\\\r\n" : "'");
+        int size = (int)strcspn(after, has_break ? "'\\\r\n\037" : "'");
         fprintf(rk_stderr(), "%.*s", size, after);
         after += size;
         if (*after == '\0') break;
@@ -354,6 +376,8 @@ void view_print(const struct cli *cli, const char *operation, json_t *response)
         view_print_cluster(response);
         return;
     }
+    if (strncmp(operation, "jobset.", strlen("jobset.")) == 0)
+        view_prepare_jobsets(response);
     for (size_t i = 0; i < sizeof(views) / sizeof(views[0]); i++) {
         if (strcmp(views[i].operation, operation) != 0) continue;
         print_view(cli, &views[i], response);

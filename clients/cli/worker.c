@@ -2,11 +2,9 @@
 #include "cli.h"
 
 #include <jansson.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
@@ -43,24 +41,6 @@ struct verdict {
     uint64_t delay_ms;
     char reason[REASON_SIZE];
 };
-
-/* The cluster reports an acked message as gone, just like a cancelled one. A command that
- * acks therefore sends SIGURG first, which any other process with that PID would ignore. */
-static volatile sig_atomic_t has_own_ack;
-
-static void on_own_ack(int number)
-{
-    (void)number;
-    has_own_ack = 1;
-}
-
-void cli_announce_own_ack(const struct cli *cli)
-{
-    const char *delivery = getenv("RUKUN_DELIVERY"), *worker = getenv("RUKUN_WORKER_PID");
-    pid_t pid = delivery != NULL && worker != NULL ? (pid_t)strtol(worker, NULL, 10) : 0;
-    for (int i = 0; pid > 0 && i < cli->argument_count; i++)
-        if (strcmp(cli->arguments[i], delivery) == 0) (void)kill(pid, SIGURG);
-}
 
 /* The topic's own, unless --visibility says another: a job is kept by the same measure by
  * which it was handed out. */
@@ -122,8 +102,7 @@ static uint64_t check_delivery(void *context)
 {
     struct worker *worker = context;
     rukun_status status = rukun_keepalive_check(worker->keepalive, NULL);
-    if (status == RUKUN_ESTALE || (status == RUKUN_EGONE && !has_own_ack))
-        worker->loss = status;
+    if (status == RUKUN_ESTALE || status == RUKUN_EGONE) worker->loss = status;
     uint64_t timeout_ms = worker->cli->timeout_ms;
     worker->is_timed_out =
         timeout_ms != 0 && spawn_now_ms() - worker->started_ms >= timeout_ms;
@@ -158,7 +137,6 @@ static void export_delivery(const rukun_deliveries *deliveries)
     setenv("RUKUN_MESSAGE", rukun_delivery_message_id(deliveries, 0), 1);
     export_number("RUKUN_ATTEMPT", rukun_delivery_attempt(deliveries, 0));
     export_number("RUKUN_FAILURES", rukun_delivery_failures(deliveries, 0));
-    export_number("RUKUN_WORKER_PID", (uint32_t)getpid());
     const char *tenant = rukun_delivery_tenant(deliveries, 0);
     setenv("RUKUN_TOPIC", rukun_delivery_topic(deliveries, 0), 1);
     setenv("RUKUN_TENANT", tenant != NULL ? tenant : "", 1);
@@ -253,7 +231,6 @@ static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_st
     worker->keepalive = rukun_delivery_keepalive(deliveries, 0);
     worker->loss = RUKUN_OK;
     worker->is_timed_out = false;
-    has_own_ack = 0;
     if (rukun_delivery_alone(deliveries, 0))
         fprintf(rk_stderr(), "rukun: %s: job %s may have crashed earlier workers\n",
                 rukun_delivery_topic(deliveries, 0),
@@ -276,8 +253,6 @@ int cli_queue_run(struct cli *cli)
     struct worker worker = {.cli = cli};
     int code = EXIT_DONE;
     spawn_catch();
-    struct sigaction action = {.sa_handler = on_own_ack, .sa_flags = SA_RESTART};
-    (void)sigaction(SIGURG, &action, NULL);
     spawn_wait_begin();
     worker.client = cli_client(cli, &code);
     spawn_wait_end();

@@ -34,6 +34,8 @@ type Job struct {
 	Group    string
 	Tenant   string
 	Priority int
+	// JobSet is the name of its job set, if it has one.
+	JobSet string
 
 	client      *Client
 	ctx         context.Context
@@ -57,7 +59,7 @@ func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job 
 	}
 	return &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
 		Topic: topic, Headers: d.Headers, Group: d.Group, Tenant: d.Tenant, Priority: int(d.Priority),
-		Failures: int(d.Failures), client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
+		Failures: int(d.Failures), JobSet: d.Jobset, client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
 }
 
 // String identifies the job in logs.

@@ -283,8 +283,11 @@ func (j *Job) watch() {
 	for pause := pollRetryFirst; !j.settled.Load(); {
 		var response api.QueueWatchResponse
 		if c.cluster.HasVersion(jobControlVersion) && c.send(j.ctx, &request, &response, callOptions{}) == nil {
-			if response.Gone {
+			// A handler that has acked through another client is not cancelled.
+			if response.State == "removed" {
 				c.keepalives.noteGone(j.keepalive)
+			}
+			if response.Gone {
 				return
 			}
 			pause = pollRetryFirst

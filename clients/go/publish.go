@@ -49,6 +49,8 @@ type PublishOptions struct {
 	// seen a higher one under the same FenceName.
 	Fence     int64
 	FenceName string
+	// JobSet names an open job set of the topic, which the message joins.
+	JobSet string
 }
 
 // Message is a message with its own options, for Queue.PublishMessages and AckOptions.
@@ -102,7 +104,7 @@ func (q *Queue) publish(ctx context.Context, data any, options []PublishOptions,
 		Topic: q.topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique, DelayMs: m.DelayMs,
 		DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group, TTLMs: m.TTLMs,
 		Headers: m.Headers, Tenant: m.Tenant, Fence: o.Fence, FenceName: o.FenceName,
-		ReportDuplicates: isDetailed,
+		ReportDuplicates: isDetailed, Jobset: o.JobSet,
 	}, &response)
 	return Published{response.ID, response.Duplicate}, err
 }
@@ -132,23 +134,23 @@ func (q *Queue) PublishMany(ctx context.Context, data []any, options ...PublishO
 	return q.PublishMessages(ctx, messages)
 }
 
-// PublishMessages is PublishMany with separate options for each message. A fencing token covers
-// the whole batch, so all messages must have the same one.
+// PublishMessages is PublishMany with separate options for each message. A fencing token or a job
+// set covers the whole batch, so all messages must have the same one.
 func (q *Queue) PublishMessages(ctx context.Context, messages []Message) ([]string, error) {
 	if err := checkBatch(len(messages)); err != nil {
 		return nil, err
 	}
 	first := messages[0].Options
-	request := api.QueuePublishRequest{Topic: q.topic, Fence: first.Fence, FenceName: first.FenceName}
+	request := api.QueuePublishRequest{Topic: q.topic, Fence: first.Fence, FenceName: first.FenceName, Jobset: first.JobSet}
 	for i, message := range messages {
 		name := fmt.Sprintf("messages[%d]", i)
 		if message.Topic != "" && message.Topic != q.topic {
 			return nil, newError(ErrInvalid, "%s: topic %q differs from the queue's topic %q; "+
 				"publish it separately", name, message.Topic, q.topic)
 		}
-		if message.Options.Fence != first.Fence || message.Options.FenceName != first.FenceName {
-			return nil, newError(ErrInvalid, "%s: all messages of a batch need the same Fence and "+
-				"FenceName", name)
+		if o := message.Options; o.Fence != first.Fence || o.FenceName != first.FenceName || o.JobSet != first.JobSet {
+			return nil, newError(ErrInvalid, "%s: all messages of a batch need the same Fence, "+
+				"FenceName and JobSet", name)
 		}
 		m, err := q.client.newMessage(ctx, name, message.Data, message.Options)
 		if err != nil {
@@ -210,7 +212,7 @@ func (c *Client) newFollowUps(ctx context.Context, messages []Message) ([]api.Fo
 		followUps = append(followUps, api.FollowUp{
 			Topic: message.Topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique,
 			DelayMs: m.DelayMs, DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group,
-			TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant,
+			TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant, Jobset: message.Options.JobSet,
 		})
 	}
 	return followUps, nil

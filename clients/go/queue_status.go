@@ -8,7 +8,7 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
-// awaitedJobs has the message IDs for which this process is in Queue.Wait.
+// awaitedJobs has the message IDs and job sets for which this process is in Wait.
 var awaitedJobs = multiset{counts: map[string]int{}}
 
 type multiset struct {
@@ -45,13 +45,24 @@ func (q *Queue) Job(ctx context.Context, id string) (api.QueueJobResponse, error
 // current status after the timeout, which can be Forever. A job that is acked or removed is
 // ErrNotFound, unless the topic has KeepMs set and the job was delivered. The wait outlasts an outage.
 func (q *Queue) Wait(ctx context.Context, id string, timeout time.Duration) (status api.QueueJobResponse, err error) {
-	request, budget := api.QueueJobRequest{ID: id}, q.client.newWaitBudget(timeout)
-	defer q.client.reportCall(ctx, request.Method(), budget.started, &err)
 	awaitedJobs.add(id, 1)
 	defer awaitedJobs.add(id, -1)
+	hasEnded := func(job api.QueueJobResponse) bool {
+		return job.State == "done" || job.State == "dead" || job.State == "removed"
+	}
+	return awaitEnd(ctx, q.client, timeout, hasEnded, func(waitMs int64) api.Request {
+		return &api.QueueJobRequest{ID: id, WaitMs: nonZero(waitMs)}
+	})
+}
+
+// awaitEnd repeats a long poll until its subject has ended or the timeout has passed.
+func awaitEnd[Status any](ctx context.Context, c *Client, timeout time.Duration, hasEnded func(Status) bool,
+	request func(waitMs int64) api.Request) (_ Status, err error) {
+	budget := c.newWaitBudget(timeout)
+	defer c.reportCall(ctx, request(0).Method(), budget.started, &err)
 	for {
-		request.WaitMs, status = nonZero(budget.next()), api.QueueJobResponse{}
-		k, err := q.client.newCall(ctx, &request, callOptions{})
+		var status Status
+		k, err := c.newCall(ctx, request(budget.next()), callOptions{})
 		if err == nil {
 			err = k.await(ctx, &status, &budget)
 			k.finish()
@@ -59,7 +70,7 @@ func (q *Queue) Wait(ctx context.Context, id string, timeout time.Duration) (sta
 		if err != nil {
 			return status, err
 		}
-		if status.State == "done" || status.State == "dead" || status.State == "removed" || !budget.isWaiting() {
+		if hasEnded(status) || !budget.isWaiting() {
 			return status, nil
 		}
 	}

@@ -25,8 +25,8 @@ type runner struct {
 	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
 	isolation isolationBudget
 	stopping  <-chan struct{}
-	starting sync.WaitGroup // The started jobs whose goroutines have yet to run.
-	freed     chan struct{} // Signals that a slot or a topic may have become free.
+	starting  sync.WaitGroup // The started jobs whose goroutines have yet to run.
+	freed     chan struct{}  // Signals that a slot or a topic may have become free.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
@@ -38,14 +38,14 @@ type runner struct {
 	// heldBack has the jobs that wait for an ack. See watchAck.
 	heldBack map[*Job]struct{}
 	gate     gate
-	acks ackBatcher
+	acks     ackBatcher
 	// See isWaitFutile.
 	stalledSince, rejectedAt time.Time
 }
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
 	return &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
-acks: ackBatcher{held: map[string]*ackBatch{}, sent: map[*Job]struct{}{}},
+		acks:  ackBatcher{held: map[string]*ackBatch{}, sent: map[*Job]struct{}{}},
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
 
@@ -210,9 +210,9 @@ func (r *runner) start(ctx, detached context.Context, jobs ...*Job) {
 	for _, job := range jobs {
 		r.mu.Lock()
 		r.running[job] = struct{}{}
-r.busy++
-r.mu.Unlock()
-r.starting.Add(1)
+		r.busy++
+		r.mu.Unlock()
+		r.starting.Add(1)
 		r.active.Add(1)
 		route := r.routeOf(job.Topic)
 		if route.pace != nil {
@@ -225,16 +225,16 @@ r.starting.Add(1)
 func (r *runner) process(ctx, detached context.Context, job *Job, route *route) {
 	defer func() {
 		job.keepalive.cancel()
-r.mu.Lock()
-r.busy--
-delete(r.acks.sent, job)
-r.mu.Unlock()
+		r.mu.Lock()
+		r.busy--
+		delete(r.acks.sent, job)
+		r.mu.Unlock()
 		job.processed.Store(true)
 		r.wake()
 		r.active.Done()
 	}()
 	defer time.AfterFunc(watchAfter, job.watch).Stop()
-r.starting.Done()
+	r.starting.Done()
 	var result error
 	isAdmitted := r.enter(ctx, detached, job)
 	if isAdmitted && route.limiter != nil && !r.admit(ctx, detached, job, route) {

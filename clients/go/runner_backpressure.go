@@ -74,9 +74,9 @@ func (r *runner) watchAck(job *Job) (end func()) {
 	timer := time.AfterFunc(holdBackAfter, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-_, isBatched := r.acks.sent[job]
-if _, isRunning := r.running[job]; (isRunning || isBatched) && !hasEnded {
-delete(r.acks.sent, job)
+		_, isBatched := r.acks.sent[job]
+		if _, isRunning := r.running[job]; (isRunning || isBatched) && !hasEnded {
+			delete(r.acks.sent, job)
 			r.heldBack[job] = struct{}{}
 			r.gate.notify()
 			r.wake()

@@ -105,7 +105,7 @@ func (r *runner) blocker(job *Job) (_ *liveHandler, why string) {
 		return h, sameGroup
 	}
 	// If the running suspect waits for this one, postponing it would be a deadlock.
-	if job.alone && !awaitedJobs.has(job.MessageID) {
+	if job.alone && !awaitedJobs.has(job.MessageID) && !awaitedJobs.has(jobSetKey(job.Topic, job.JobSet)) {
 		return r.liveSuspect(), otherSuspect
 	}
 	return nil, ""
@@ -220,13 +220,18 @@ func (r *runner) noteSettled(job *Job) {
 
 // abandon records that the worker no longer waits for the job's handler.
 func (r *runner) abandon(job *Job) {
-	count := 0
+	count, isCancelled := 0, errors.Is(job.Err(), ErrGone)
 	r.mu.Lock()
 	if h := r.gate.handlerOf(job); h != nil {
 		h.abandonedAt = time.Now()
 		delete(r.gate.suspects, h)
 		r.gate.abandoned[job.Topic]++
 		count = r.gate.abandoned[job.Topic]
+		// A handler that hangs forever must not stop its group. A cancelled one could overwrite the
+		// output of the job that replaces it.
+		if !isCancelled {
+			r.gate.freeGroup(h)
+		}
 		r.gate.notify()
 	}
 	r.mu.Unlock()

@@ -2,7 +2,7 @@
 
 import pytest
 from harness.conformance.drivers import Command
-from harness.conformance.proxy import DropResponse, HoldResponse, Proxy, Reject
+from harness.conformance.proxy import DropResponse, HoldRequest, HoldResponse, Proxy, Reject
 from harness.conformance.sdk import LONG_MS, Job, Sdk, scaled
 
 needs = pytest.mark.needs
@@ -47,7 +47,6 @@ def wait_for_log(sdk: Sdk, text: str) -> None:
     sdk.wait(lambda: text in sdk.process.read_log(), f"the worker logs {text!r}")
 
 
-@needs("unreceived")
 @pytest.mark.parametrize("has_expired", [False, True])
 def test_an_unreceived_delivery_uses_no_attempt(sdk: Sdk, has_expired: bool) -> None:
     proxy, topic = sdk.proxy(), sdk.topic(deliveries_max=1)
@@ -64,7 +63,7 @@ def test_an_unreceived_delivery_uses_no_attempt(sdk: Sdk, has_expired: bool) -> 
     assert sdk.admin("queue.job", id=message)["failures"] == 0
 
 
-@needs("unreceived", "cancel")
+@needs("cancel")
 def test_a_cancelled_take_is_undone_on_another_connection(sdk: Sdk) -> None:
     proxy, topic, hold = sdk.proxy(), sdk.topic(visibility_ms=LONG_MS), HoldResponse()
     publish(sdk, topic, 1)
@@ -87,6 +86,33 @@ def test_a_handler_learns_of_its_cancellation_without_an_extension(sdk: Sdk) -> 
     sdk.admin("queue.delete", id=message)
     sdk.wait(lambda: job.is_cancelled, "the handler learns of the cancellation")
     stop(worker, job)
+
+
+@needs("worker", "cancel_events")
+@pytest.mark.parametrize("is_watched", [False, True])
+def test_an_ack_through_another_client_is_no_cancellation(sdk: Sdk, is_watched: bool) -> None:
+    proxy, topic, hold = sdk.proxy(), sdk.topic(), HoldRequest(lambda _: not is_watched)
+    proxy.script("queue.watch", hold)
+    publish(sdk, topic, 1)
+    worker = run(sdk, topic, proxy)
+    job = started(worker)
+    sdk.wait(lambda: proxy.exchanges("queue.watch"), "the watch")
+    sdk.admin("queue.ack", id=job.id)
+    hold.release()
+    sdk.wait(lambda: (proxy.exchanges("queue.watch")[-1].response or {}).get("gone"), "its end")
+    assert worker.poll_event(QUIET_SECONDS) is None and not job.is_lost
+    stop(worker, job)
+
+
+@needs("handler_timeout")
+def test_a_group_continues_beside_a_handler_that_has_timed_out(sdk: Sdk) -> None:
+    topic = sdk.topic(deliveries_max=1)
+    for data in range(2):
+        publish(sdk, topic, data, group="a")
+    worker = run(sdk, topic, concurrency=2, timeout_ms=100)
+    hung, following = started(worker), started(worker)
+    assert (hung.data, following.data) == (0, 1)
+    stop(worker, hung, following)
 
 
 @needs("worker_concurrency")

@@ -316,7 +316,7 @@ function jobs.extend_client(class, take)
 end
 
 local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "priority", "ttl",
-                            "raw", "headers", "unique", "unique_until", "deliver_at")
+                            "raw", "headers", "unique", "unique_until", "deliver_at", "jobset")
 
 --- The `publish` option of job:ack, with `convert` applied to each item. nil: there is none.
 function jobs.follow_ups(options, convert)

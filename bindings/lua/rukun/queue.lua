@@ -16,6 +16,7 @@ local function publish_options(given)
         publish_id = given.id,
         group = given.group,
         tenant = given.tenant,
+        jobset = given.jobset,
         delay_ms = values.milliseconds(given.delay, "delay", 2),
         priority = given.priority,
         ttl_ms = values.milliseconds(given.ttl, "ttl", 2),
@@ -32,7 +33,7 @@ end
 
 --- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant, alone (its
 --- deliveries keep timing out, so run nothing else in the process meanwhile), last_attempt,
---- failures (earlier nacks and timeouts).
+--- failures (earlier nacks and timeouts), jobset.
 ---
 ---     local job <close> = ...
 ---
@@ -199,6 +200,7 @@ local function new_job(client, deliveries, index)
         headers = headers_of(deliveries, index),
         topic = core.delivery_topic(deliveries, index),
         tenant = core.delivery_tenant(deliveries, index),
+        jobset = core.delivery_jobset(deliveries, index),
         alone = core.delivery_alone(deliveries, index) ~= 0,
         last_attempt = core.delivery_last_attempt(deliveries, index) ~= 0,
         keepalive = core.delivery_keepalive(deliveries, index),
@@ -219,13 +221,14 @@ shared.extend_queue(Queue, core.clock_now)
 
 local publish_known = values.set("id", "group", "delay", "priority", "ttl", "raw", "headers",
                                  "unique", "unique_until", "deliver_at", "fence", "fence_name",
-                                 "tenant")
+                                 "tenant", "jobset")
 
 --- Puts a message into the topic, durably: its id, or nil, message, code.
 --- options: id (of the publish; a second one of the same id adds nothing), group, delay,
 --- priority (0 to 9, 9 first), ttl, raw (data is a string that goes as it is), headers (names
 --- and texts), unique (a key of which the topic has one message at a time), unique_until
---- ("acked", "queued" or "window"), deliver_at (seconds since 1970), fence, fence_name, tenant.
+--- ("acked", "queued" or "window"), deliver_at (seconds since 1970), fence, fence_name, tenant,
+--- jobset (the name of an open job set that the message joins).
 function Queue:publish(data, options)
     options = values.check(options, publish_known)
     return core.queue_publish(self.client.handle, self.topic,

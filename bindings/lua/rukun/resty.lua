@@ -127,7 +127,7 @@ local function message_fields(topic, data, options)
         delay_ms = milliseconds(options.delay, "delay", 2), priority = options.priority,
         ttl_ms = milliseconds(options.ttl, "ttl", 2), headers = options.headers,
         deliver_at = milliseconds(options.deliver_at, "deliver_at", 2),
-        fence = options.fence, fence_name = options.fence_name,
+        fence = options.fence, fence_name = options.fence_name, jobset = options.jobset,
         unique = options.unique and { key = options.unique, scope = options.unique_until },
     }
     put_value(fields, "data", data, options.raw)
@@ -200,7 +200,7 @@ Queue.__index = Queue
 shared.extend_queue(Queue, leases.now)
 
 local publish_known = set("id", "group", "delay", "priority", "ttl", "raw", "headers", "unique",
-                          "unique_until", "deliver_at", "fence", "fence_name", "tenant")
+                          "unique_until", "deliver_at", "fence", "fence_name", "tenant", "jobset")
 
 --- Puts a message into the topic, durably: its id, or nil, message, code. options: as in rukun.
 function Queue:publish(data, options)
@@ -237,6 +237,7 @@ function Queue:take(options)
     for i, line in ipairs(answer.messages) do
         jobs[i] = setmetatable({
             calls = self.calls, topic = line.topic or self.topic, tenant = line.tenant,
+            jobset = line.jobset,
             id = line.id, message_id = line.message_id, attempt = line.attempt,
             headers = line.headers or {}, data = take_value(line, "message"),
             alone = line.alone == true, last_attempt = line.last_attempt == true,

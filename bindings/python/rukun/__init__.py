@@ -33,13 +33,14 @@ from .errors import (
 )
 from .hooks import CallInfo, Connection
 from .job import Snooze
+from .jobsets import JobSet
 from .limiter import Decision, Limiter
 from .lock import Lock
 from .messages import Message, carry
 from .near import Near, NearCache
 from .queue import Job, Queue
 from .queues import Queues
-from .records import JobStatus, Published
+from .records import JobSetInfo, JobSetResult, JobStatus, Published
 from .schedule import Schedule
 from .serializers import Serializer, TypedSerializer
 
@@ -55,5 +56,6 @@ __all__ = [
     "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
-    "Connection", "JobStatus", "JobTimeout", "Snooze", "Published",
+    "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
+    "JobSetResult",
 ]

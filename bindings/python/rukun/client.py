@@ -17,6 +17,7 @@ from .cache import Cache
 from .election import Election
 from .handling import waits
 from .hooks import CallInfo, Connection, Hooks
+from .jobsets import steps
 from .limiter import Limiter
 from .lock import Lock
 from .near import Near, NearCache
@@ -273,6 +274,10 @@ class Client:
 
     def schedules(self, prefix: str = "") -> list[records.Schedule]:
         return paging.run(schedule.listing(self._codec, prefix), self.call)
+
+    def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
+        """Returns the job sets of all topics that start with the prefix."""
+        return paging.run(steps.listing(None, prefix), self.call)
 
     def limiter(self, name: str, rate: int, *, per: Duration = 1,
                 burst: int | None = None) -> Limiter:

@@ -86,6 +86,8 @@ class BaseJob:
     last_attempt = False
     #: How many earlier deliveries have failed or timed out. Unlike `attempt`, it ignores snoozes.
     failures = 0
+    #: The name of its job set.
+    jobset: str | None = None
     _group: str | None = None
     _is_batched = False  # the worker acks it after its `with` block
 

@@ -36,7 +36,7 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
                     unique_until: str = "acked",
                     deliver_at: datetime.datetime | float | None = None,
                     fence: int | None = None, fence_name: str | None = None,
-                    tenant: str | None = None) -> dict[str, Any]:
+                    tenant: str | None = None, jobset: str | None = None) -> dict[str, Any]:
     """Converts the options of `Queue.publish` to those of librukun."""
     carried: dict[str, str] = {}
     for inject in _carriers:
@@ -55,13 +55,14 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
         deliver_at_ms=None if deliver_at is None
         else values.moment(deliver_at, "deliver_at"),
         fence=values.number(fence, "fence"), fence_name=fence_name,
-        publish_id=id, group=group, tenant=tenant, priority=priority or None,
+        publish_id=id, group=group, tenant=tenant, jobset=jobset, priority=priority or None,
         delay_ms=values.milliseconds(delay, "delay") or None,
         ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
 
 
 class Message:
-    """A follow-up message for `Job.ack`, with the options of `Queue.publish` except the fence:
+    """A follow-up message for `Job.ack`, or the next step of a job set. It has the options of
+    `Queue.publish` except the fence:
 
         job.ack(publish=[rukun.Message("mail", {"order": 42}, delay=60)])"""
 
@@ -69,11 +70,12 @@ class Message:
                  delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
                  headers: Mapping[str, str] | None = None, unique: str | None = None,
                  unique_until: str = "acked", deliver_at: datetime.datetime | float | None = None,
-                 tenant: str | None = None):
+                 tenant: str | None = None, jobset: str | None = None):
         self.topic = topic
         self.data = data
         self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
-                                        unique_until, deliver_at, tenant=tenant)
+                                        unique_until, deliver_at, tenant=tenant, jobset=jobset)
+        self._own_headers = frozenset(headers or ())
         if (created := created_by_handler.get()) is not None and not created:
             created.append(True)
 

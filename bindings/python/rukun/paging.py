@@ -102,23 +102,27 @@ def cancel(id: str) -> Steps[bool]:
 
 
 def wait(id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
+    return wait_for("queue.job", {"id": id}, records.ENDED_STATES, timeout)
+
+
+def wait_for(operation: str, key: dict[str, Any], states: tuple[str, ...],
+             timeout: values.Duration | None) -> Steps[dict[str, Any]]:
     """A node can respond before the time is up, and limits the wait of one request."""
     until = time.monotonic() + (math.inf if timeout is None else values.seconds(timeout, "timeout"))
     while True:
         began = time.monotonic()
         seconds = min(max(until - began, 0), _WAIT_SECONDS_MAX)
         try:
-            job = yield "queue.job", values.options(
-                id=id, wait_ms=math.ceil(seconds * 1000) or None)
+            job = yield operation, key | values.options(wait_ms=math.ceil(seconds * 1000) or None)
         except errors.JobTimeout:
-            job = yield "queue.job", {"id": id}
-            if job["state"] not in records.ENDED_STATES:
+            job = yield operation, key
+            if job["state"] not in states:
                 raise
         except errors.Error as error:
             if errors.is_outage(error) and began + seconds <= time.monotonic() < until:
                 continue  # the outage has outlasted this request
             raise
-        if job["state"] in records.ENDED_STATES or time.monotonic() >= until:
+        if job["state"] in states or time.monotonic() >= until:
             return job
 
 

@@ -14,6 +14,7 @@ from .handling import waits
 from .handling.limits import Limits
 from .job import UNSETTLED, BaseJob
 from .job import Job as Job
+from .jobsets import JobSet, steps
 from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
 from .messages import publish_options
 from .runner import Runner
@@ -99,6 +100,7 @@ class Consumer:
                 for i in range(_rukun.deliveries_count(deliveries))]
         for i, job in enumerate(jobs):
             job.failures = _rukun.delivery_failures(deliveries, i)
+            job.jobset = _rukun.delivery_jobset(deliveries, i)
             job._group = _rukun.delivery_group(deliveries, i)
             if _rukun.delivery_alone(deliveries, i):
                 job.alone = True
@@ -205,7 +207,7 @@ class Queue(Consumer):
                 unique_until: str = "acked",
                 deliver_at: datetime.datetime | float | None = None,
                 fence: int | None = None, fence_name: str | None = None,
-                tenant: str | None = None) -> str:
+                tenant: str | None = None, jobset: str | None = None) -> str:
         """Puts a message into the topic, durably; returns its id.
 
         data: bytes, or what has a JSON form.
@@ -221,13 +223,14 @@ class Queue(Consumer):
         fence: of the lock that this writer holds; StaleFence if the topic, or fence_name,
             has seen a higher one.
         tenant: within a priority, the tenants of a topic take turns.
+        jobset: the name of an open job set that the message joins.
 
         OutcomeUnknown: perhaps published; the same call with the same `id` is harmless."""
         return _rukun.queue_publish(self._client._handle(), self._topic,
                                     self._client._codec.encode(data),
                                     publish_options(
                                         id, group, delay, priority, ttl, headers, unique,
-                                        unique_until, deliver_at, fence, fence_name, tenant))
+                                        unique_until, deliver_at, fence, fence_name, tenant, jobset))
 
     def publish_detailed(self, data: Any, **options: Any) -> records.Published:
         """Like `publish`, but also tells whether `id` or `unique` made the message a duplicate."""
@@ -241,7 +244,7 @@ class Queue(Consumer):
                      headers: Mapping[str, str] | None = None,
                      deliver_at: datetime.datetime | float | None = None,
                      fence: int | None = None, fence_name: str | None = None,
-                     tenant: str | None = None) -> list[str]:
+                     tenant: str | None = None, jobset: str | None = None) -> list[str]:
         """Puts messages into the topic, in this order, all or none; 1 to 1000; returns the
         message ids.
 
@@ -249,11 +252,12 @@ class Queue(Consumer):
         ids: instead, a publish id for each message, as of `publish`."""
         messages, options, lines = self._batch(
             data, id, ids, group=group, delay=delay, priority=priority, ttl=ttl, headers=headers,
-            deliver_at=deliver_at, fence=fence, fence_name=fence_name, tenant=tenant)
+            deliver_at=deliver_at, fence=fence, fence_name=fence_name, tenant=tenant, jobset=jobset)
         if lines is None:
             return _rukun.queue_publish_many(self._client._handle(), self._topic, messages,
                                              options)
-        return self._client.call("queue.publish", topic=self._topic, messages=lines)["ids"]
+        return self._client.call("queue.publish", topic=self._topic, messages=lines,
+                                 **values.options(jobset=jobset))["ids"]
 
     def _batch(self, data: Iterable[Any], id: str | None, ids: Iterable[str] | None,
                **given: Any) -> tuple[list[Any], dict[str, Any], list[dict[str, Any]] | None]:
@@ -273,6 +277,7 @@ class Queue(Consumer):
         if "deliver_at_ms" in options:
             options = dict(options, deliver_at=options["deliver_at_ms"])
             del options["deliver_at_ms"]
+        options.pop("jobset", None)  # a field of the request
         lines = []
         for (data, encoding), publish_id in zip(messages, ids):
             if encoding != _rukun.JSON:
@@ -379,6 +384,14 @@ class Queue(Consumer):
         to: any topic. By default, each dead letter returns to the topic that it came from.
         ids: requeues only these jobs, and skips those that are not dead letters."""
         return paging.run(paging.redrive(self._topic, to, limit, ids), self._client.call)
+
+    def jobset(self, name: str) -> JobSet:
+        """The topic's job set of that name. No I/O."""
+        return JobSet(self._client, self._topic, name)
+
+    def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
+        """Returns the topic's job sets whose names start with the prefix."""
+        return paging.run(steps.listing(self._topic, prefix), self._client.call)
 
     def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         """Copies each message that is published to this topic to the topic `to`, if its headers

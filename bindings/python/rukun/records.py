@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
-from typing import Any, Literal, NamedTuple, TypedDict
+from typing import Any, ClassVar, Literal, NamedTuple, TypedDict
 
 ENDED_STATES = ("done", "dead", "removed")
+Ending = Literal["done", "dead", "removed"]
 
 
 class Published(NamedTuple):
@@ -137,3 +138,44 @@ class JobStatus:
     def _of(cls, response: Mapping[str, Any]) -> JobStatus:
         return cls(**{field.name: response[field.name] for field in dataclasses.fields(cls)
                       if field.name in response})
+
+
+@dataclasses.dataclass(frozen=True)
+class JobSetInfo:
+    """`total` is the sum of the four counts after it."""
+
+    ENDED_STATES: ClassVar[tuple[str, ...]] = ("complete", "cancelled", "expired")
+
+    topic: str
+    name: str
+    state: Literal["open", "running", "complete", "cancelled", "expired"]
+    total: int
+    pending: int
+    done: int
+    dead: int
+    removed: int
+    created_at: int
+    ended_at: int | None = None
+    #: When an open set expires, or an ended one is deleted.
+    expires_at: int | None = None
+    #: Whether the `open` or `submit` that returned this has created the set.
+    created: bool = False
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state in self.ENDED_STATES
+
+    @classmethod
+    def _of(cls, response: Mapping[str, Any]) -> JobSetInfo:
+        return cls(**{field.name: response[field.name] for field in dataclasses.fields(cls)
+                      if field.name in response})
+
+
+@dataclasses.dataclass(frozen=True)
+class JobSetResult:
+    id: str
+    #: The position in the list of `submit`. None for a job that was added in another way.
+    index: int | None
+    state: Ending
+    result: Any = None
+    reason: str | None = None

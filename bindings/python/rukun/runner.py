@@ -297,8 +297,8 @@ class Runner:
                 self._changed.wait(SETTLING_CHECK_SECONDS)
             if not self._scheduler.is_running(job):
                 return
-            nack = job._time_out(timeout)
             self._scheduler.abandon(job)
+            nack = job._time_out(timeout)
             self._threads.remove(thread)
         if nack is not None:
             with job._requeueing():

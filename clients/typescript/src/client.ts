@@ -11,10 +11,11 @@ import { ConnectOptions, readSettings } from "./core/options";
 import { setImmediate } from "./core/timers";
 import { abortError, RukunError } from "./errors";
 import type {
-  ClusterInfoResponse, LockInfoHolder, Method, Quota, Schedule as ScheduleRecord, Subscription,
+  ClusterInfoResponse, JobsetSummary, LockInfoHolder, Method, Quota, Schedule as ScheduleRecord,
+  Subscription,
 } from "./generated/api";
 import { Limiter, LimiterSettings } from "./limiter";
-import { ListOptions, listQuotas, listSchedules, listSubscriptions } from "./listing";
+import { listJobSets, ListOptions, listQuotas, listSchedules, listSubscriptions } from "./listing";
 import { Acquisition } from "./locks/acquire";
 import { Election } from "./locks/election";
 import { Lock } from "./locks/lock";
@@ -167,6 +168,11 @@ export class Client {
   /** Yields the definitions and states of schedules. */
   schedules(options: ListOptions = {}): AsyncIterableIterator<ScheduleRecord> {
     return listSchedules(this.core, options);
+  }
+
+  /** Yields the job sets of all topics. `prefix` selects topics. */
+  jobSets(options: ListOptions = {}): AsyncIterableIterator<JobsetSummary> {
+    return listJobSets(this.core, undefined, options);
   }
 
   /** Returns a rate limiter. Sends no request. */

@@ -25,16 +25,18 @@ export { Lock } from "./locks/lock";
 export type { LockState } from "./locks/lock";
 export type { LockOptions, LockResource, LockTarget, WaitOptions } from "./locks/options";
 export { Extension } from "./msgpack/decode";
+export type { JobWaitOptions } from "./queue/awaited";
 export type { PeekOptions, RedriveOptions } from "./queue/browse";
 export { Consumer } from "./queue/consumer";
 export type { ConsumerOptions, RunOptions, RunResult, TakeOptions } from "./queue/consumer";
 export { Job } from "./queue/job";
 export type { AckOptions, NackOptions, RejectOptions } from "./queue/job";
-export type { FollowUp, PublishManyOptions, PublishOptions } from "./queue/publish";
+export { JobSet } from "./queue/job-set";
+export type { JobSetOptions, JobSetResult, ResultsOptions, SubmitOptions } from "./queue/job-set";
+export type { FollowUp, NextStep, PublishManyOptions, PublishOptions } from "./queue/publish";
 export { Queue } from "./queue/queue";
 export type {
-  HeaderCondition, JobWaitOptions, Published, PurgeOptions, QueueSettings, SubscribeOptions,
-  TenantsOptions,
+  HeaderCondition, Published, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
 } from "./queue/queue";
 export { Worker } from "./queue/worker";
 export type { HandlerOptions, WorkerOptions } from "./queue/worker";

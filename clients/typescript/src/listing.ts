@@ -3,7 +3,7 @@
 import { checkOptions } from "./core/arguments";
 import { CallOptions, Core } from "./core/core";
 import { callOptions, optionNames } from "./fields";
-import { Quota, Schedule, Subscription } from "./generated/api";
+import { JobsetSummary, Quota, Schedule, Subscription } from "./generated/api";
 
 const PAGE_MAX = 1000;
 
@@ -52,4 +52,13 @@ export function listQuotas(core: Core, options: ListOptions): AsyncIterableItera
   return pages(
     (cursor) => core.request("quota.list", { prefix: prefixOf(options), ...cursor }, options),
     (page) => page.quotas);
+}
+
+/** @internal */
+export function listJobSets(core: Core, topic: string | undefined,
+  options: ListOptions): AsyncIterableIterator<JobsetSummary> {
+  return pages(
+    (cursor) =>
+      core.request("jobset.list", { topic, prefix: prefixOf(options), ...cursor }, options),
+    (page) => page.jobsets);
 }

@@ -22,18 +22,20 @@ from .. import near as _near
 from .. import paging, records, values
 from .. import schedule as _schedule
 from ..hooks import Connection
+from ..jobsets import steps
 from ..queues import Order
 from ..values import Duration
 from .cache import Cache, NearCache
 from .calls import Calls, in_loop, in_thread
 from .election import Election, Leadership
+from .jobset import JobSet
 from .limiter import Limiter
 from .lock import Lock
 from .queue import Job, Queue, Queues
 from .schedule import Schedule
 
 __all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Limiter", "Lock", "NearCache",
-           "Queue", "Queues", "Schedule", "connect"]
+           "Queue", "Queues", "Schedule", "JobSet", "connect"]
 
 
 async def connect(endpoints: str | Iterable[str] | None = None, *, waits: int | None = None,
@@ -105,6 +107,9 @@ class Client:
 
     async def schedules(self, prefix: str = "") -> list[records.Schedule]:
         return await paging.run_async(_schedule.listing(self._inner._codec, prefix), self.call)
+
+    async def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
+        return await paging.run_async(steps.listing(None, prefix), self.call)
 
     def limiter(self, name: str, rate: int, *, per: Duration = 1,
                 burst: int | None = None) -> Limiter:

@@ -16,10 +16,12 @@ from .. import values
 from ..handling import progress, waits
 from ..handling.limits import Limits
 from ..job import UNSETTLED, BaseJob, Request, Snooze
+from ..jobsets import steps
 from ..messages import Message, publish_options
 from ..settling import SpaceWait
 from ..values import Duration
 from .calls import Calls, until_over
+from .jobset import JobSet
 from .limiter import Limiter
 from .runner import Runner, together
 
@@ -291,12 +293,13 @@ class Queue(Consumer):
                       headers: Mapping[str, str] | None = None, unique: str | None = None,
                       unique_until: str = "acked",
                       deliver_at: datetime.datetime | float | None = None, fence: int | None = None,
-                      fence_name: str | None = None, tenant: str | None = None) -> str:
+                      fence_name: str | None = None, tenant: str | None = None,
+                      jobset: str | None = None) -> str:
         ids: list[str] = await self._calls.run(
             _rukun.queue_publish_start, await self._calls.handle(), self.topic,
             self._calls.client._codec.encode(data),
             publish_options(id, group, delay, priority, ttl, headers, unique, unique_until,
-                            deliver_at, fence, fence_name, tenant))
+                            deliver_at, fence, fence_name, tenant, jobset))
         return ids[0]
 
     async def publish_detailed(self, data: Any, **options: Any) -> records.Published:
@@ -311,7 +314,8 @@ class Queue(Consumer):
             client = await self._calls.handle()
             return list(await self._calls.run(_rukun.queue_publish_many_start, client, self.topic,
                                               messages, fields))
-        return list((await self._call("queue.publish", messages=lines))["ids"])
+        request = values.options(messages=lines, jobset=options.get("jobset"))
+        return list((await self._call("queue.publish", **request))["ids"])
 
     async def _visibility(self) -> float:
         if time.monotonic() >= self._inner._visibility_expires:
@@ -371,6 +375,12 @@ class Queue(Consumer):
     async def redrive(self, *, to: str | None = None, limit: int | None = None,
                       ids: Iterable[str] | None = None) -> int:
         return await paging.run_async(paging.redrive(self.topic, to, limit, ids), self._calls.call)
+
+    def jobset(self, name: str) -> JobSet:
+        return JobSet(self._inner.jobset(name), self._calls)
+
+    async def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
+        return await paging.run_async(steps.listing(self.topic, prefix), self._calls.call)
 
     async def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         await self._call("queue.subscribe", to=to, **values.options(filter=filters.to_json(filter)))

@@ -236,10 +236,10 @@ class Runner:
             raise
         if task.done():
             return task.result()
+        self._scheduler.abandon(job)
         nack = job._time_out(timeout)
         scope.end(job._timeout)
         _abandoned.add(task)
-        self._scheduler.abandon(job)
         if nack is not None:
             with job._requeueing():
                 await job._send(job._calls.finish, nack)

@@ -33,7 +33,7 @@ class LiveHandlers:
         #: The number of abandoned handlers of each topic.
         self.abandoned: collections.Counter[str] = collections.Counter()
         self._by_message: dict[tuple[str, str], Handler] = {}
-        #: The newest of each group. Any older one has settled its job.
+        #: The newest of each group. Any older one has settled its job, or has timed out.
         self._by_group: dict[tuple[str, str | None], Handler] = {}
         self._suspects: set[Handler] = set()  # without the abandoned ones
 
@@ -54,13 +54,20 @@ class LiveHandlers:
         handler.abandoned_at = now
         self.abandoned[handler.job.topic] += 1
         self._suspects.discard(handler)
+        # A handler that hangs forever must not stop its group. A cancelled one could overwrite
+        # the output of the job that replaces it.
+        if not handler.job.is_cancelled:
+            self._free_group(handler)
+
+    def _free_group(self, handler: Handler) -> None:
+        if self._by_group.get(key := (handler.job.topic, handler.job._group)) is handler:
+            del self._by_group[key]
 
     def remove(self, job: BaseJob) -> None:
         if (handler := self.of(job)) is None:
             return
         del self._by_message[job.topic, job.message_id]
-        if self._by_group.get((job.topic, job._group)) is handler:
-            del self._by_group[job.topic, job._group]
+        self._free_group(handler)
         self._suspects.discard(handler)
         if handler.is_abandoned:
             self.abandoned[job.topic] -= 1
@@ -76,6 +83,7 @@ class LiveHandlers:
         if (handler := self._by_group.get((job.topic, job._group))) and not handler.job.is_settled:
             return handler, BESIDE_GROUP
         # A suspect that waits for another one would wait forever.
-        if job.alone and (handler := self.suspect()) and not waits.is_awaited(job.message_id):
+        if job.alone and (handler := self.suspect()) and \
+                not waits.is_awaited(job.message_id, (job.topic, job.jobset)):
             return handler, crashes.BESIDE_SUSPECT
         return None

@@ -14,8 +14,8 @@ from .. import _rukun, errors
 CLEANUP_SECONDS = 2.0
 
 _current: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("rukun.waits", default=None)
-#: The ID that each `Queue.wait` of this process waits for.
-_awaited: dict[object, str] = {}
+#: What each `wait` of this process waits for: a message ID, or the topic and name of a job set.
+_awaited: dict[object, object] = {}
 
 
 class Scope:
@@ -77,14 +77,14 @@ def call(wait_ms: int | None, function: Callable[..., Any], *arguments: Any) -> 
 
 
 @contextlib.contextmanager
-def awaiting(message_id: str) -> Iterator[None]:
+def awaiting(subject: str | tuple[str, str]) -> Iterator[None]:
     key = object()
-    _awaited[key] = message_id
+    _awaited[key] = subject
     try:
         yield
     finally:
         del _awaited[key]
 
 
-def is_awaited(message_id: str) -> bool:
-    return message_id in _awaited.copy().values()
+def is_awaited(*subjects: object) -> bool:
+    return any(subject in subjects for subject in _awaited.copy().values())

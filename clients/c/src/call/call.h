@@ -152,7 +152,7 @@ struct rk_features {
 struct rk_batched {
     struct rk_list calls;
     uint64_t held_until_ms; /* the loop wakes by then; 0: a new call must wake it */
-    enum rk_op awaited;     /* what ends the hold: a new consume, or also an ack's response */
+    enum rk_op awaited; /* what ends the hold: a new consume, or also an ack's response */
 };
 
 struct rk_calls {

@@ -344,6 +344,9 @@ static void watch_done(struct rk_call *call, void *context)
     rk_arena_init(&arena);
     struct rk_reply reply;
     bool is_ok = rk_call_result(call, &arena, &reply, NULL) == RK_OK;
+    /* A handler that has acked through another client is not cancelled. */
+    bool is_removed =
+        is_ok && rk_slice_is_equal(reply.ending, rk_ending_text(RK_ENDING_REMOVED));
     rk_arena_fini(&arena);
     pthread_mutex_lock(&client->lock);
     client->keepalives->watch_count--;
@@ -351,9 +354,9 @@ static void watch_done(struct rk_call *call, void *context)
         rukun_keepalive *keepalive = context;
         keepalive->watch = NULL;
         if (!is_ok) client->keepalives->watch_retry_ms = rk_now_ms() + WATCH_RETRY_MS;
-        if (is_ok && reply.deleted)
+        if (is_removed)
             lose(keepalive, RK_EGONE);
-        else
+        else if (!is_ok || !reply.deleted)
             watch_soon(keepalive);
     }
     pthread_mutex_unlock(&client->lock);

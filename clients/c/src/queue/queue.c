@@ -19,10 +19,10 @@ struct delivery {
     uint32_t attempt, failures;
     uint8_t priority;
     bool is_alone, is_last_attempt;
-    const char *group;     /* in the arena, or NULL */
-    const char *tenant;    /* likewise */
-    const char *topic;     /* in the arena or in the call */
-    rukun_header *headers; /* in the arena; the last one has no name */
+    const char *group;           /* in the arena, or NULL */
+    const char *tenant, *jobset; /* likewise */
+    const char *topic;           /* in the arena or in the call */
+    rukun_header *headers;       /* in the arena; the last one has no name */
     size_t header_count;
 };
 
@@ -87,8 +87,12 @@ static enum rk_status unique_fill(struct rk_message_in *out, const rukun_publish
     return RK_OK;
 }
 
-static void fence_fill(struct rk_request *request, const rukun_publish_opts *opts)
+static void request_opts_fill(struct rk_request *request, const rukun_publish_opts *opts)
 {
+    if (opts->jobset != NULL) {
+        request->jobset = rk_slice_of_string(opts->jobset);
+        RK_SET(request, JOBSET);
+    }
     if (opts->fence == 0) return;
     request->fence = opts->fence;
     RK_SET(request, FENCE);
@@ -134,6 +138,7 @@ enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *m
         return rk_error_set(err, RK_EINVAL,
                             "fence: only a publish can have one; remove it");
     status = message_fill(out, message, &own, err);
+    if (own.jobset != NULL) out->jobset = rk_slice_of_string(own.jobset);
     return status == RK_OK ? headers_fill(&out->headers, &own, arena, err) : status;
 }
 
@@ -194,7 +199,7 @@ enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client
     request.message_count = 1;
     request.report_duplicates = is_detailed;
     if (is_detailed) RK_SET(&request, REPORT_DUPLICATES);
-    fence_fill(&request, &own);
+    request_opts_fill(&request, &own);
     if (status == RK_OK) status = rk_call_new(out, client, &request, 0, err);
     rk_arena_fini(&arena);
     return status;
@@ -250,7 +255,7 @@ enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *c
     status = items != NULL ? RK_OK : rk_error_set(err, RK_ENOMEM, "out of memory");
     struct rk_headers headers = {NULL, 0};
     if (status == RK_OK) status = headers_fill(&headers, &own, &arena, err);
-    fence_fill(&request, &own);
+    request_opts_fill(&request, &own);
     for (size_t i = 0; status == RK_OK && i < count; i++) {
         status = message_fill(&items[i], &messages[i], &own, err);
         items[i].headers = headers;
@@ -345,6 +350,7 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         if (status == RK_OK) status = name_take(&to->topic, from->topic, arena, err);
         if (status == RK_OK) status = name_take(&to->group, from->group, arena, err);
         if (status == RK_OK) status = name_take(&to->tenant, from->tenant, arena, err);
+        if (status == RK_OK) status = name_take(&to->jobset, from->jobset, arena, err);
         if (status != RK_OK) {
             rk_free(deliveries);
             return status;
@@ -548,6 +554,11 @@ const char *rukun_delivery_topic(const rukun_deliveries *deliveries, size_t inde
 const char *rukun_delivery_tenant(const rukun_deliveries *deliveries, size_t index)
 {
     return delivery_at(deliveries, index)->tenant;
+}
+
+const char *rukun_delivery_jobset(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->jobset;
 }
 
 int rukun_delivery_alone(const rukun_deliveries *deliveries, size_t index)

@@ -1,17 +1,57 @@
-// The messages for which this process is in `queue.wait`.
+// Waits for the end of a job or a job set, and knows which ones this process is waiting for.
 
-const counts = new Map<string, number>();
+import { checkOptions } from "../core/arguments";
+import { now } from "../core/clock";
+import type { CallOptions, Core, Fields, Response } from "../core/core";
+import { withHandlerSignal } from "../core/handler-scope";
+import { outlast } from "../core/outage";
+import { optionNames, waitMs } from "../fields";
+import { POLL_MAX_MS } from "./source";
 
-export function isAwaited(messageId: string): boolean {
-  return counts.has(messageId);
+export interface JobWaitOptions extends CallOptions {
+  /** How long to wait for the end. Default: Infinity. */
+  timeoutMs?: number | undefined;
 }
 
-export function whileAwaited<R>(messageId: string, result: Promise<R>): Promise<R> {
+const WAIT_OPTIONS = optionNames<JobWaitOptions>("timeoutMs");
+const FINAL_STATES = new Set(["done", "dead", "removed", "complete", "cancelled", "expired"]);
+
+/** By message ID or `jobSetKey`. */
+const counts = new Map<string, number>();
+
+export function jobSetKey(topic: string, name = ""): string {
+  return `${topic}\0${name}`;
+}
+
+export function isAwaited(key: string): boolean {
+  return counts.has(key);
+}
+
+export function whileAwaited<R>(key: string, result: Promise<R>): Promise<R> {
   const add = (delta: number): void => {
-    const count = (counts.get(messageId) ?? 0) + delta;
-    if (count > 0) counts.set(messageId, count);
-    else counts.delete(messageId);
+    const count = (counts.get(key) ?? 0) + delta;
+    if (count > 0) counts.set(key, count);
+    else counts.delete(key);
   };
   add(1);
   return result.finally(() => add(-1));
+}
+
+/** @internal */
+export function awaitEnd<M extends "queue.job" | "jobset.info">(
+  core: Core, method: M, fields: Fields<M>, options: JobWaitOptions): Promise<Response<M>> {
+  checkOptions(options, WAIT_OPTIONS);
+  const until = now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
+  const { signal, deadlineMs } = withHandlerSignal(options);
+  const poll = async (): Promise<Response<M>> => {
+    for (;;) {
+      const status = await outlast(core, until, signal, () => {
+        const leftMs = Math.min(Math.max(Math.ceil(until - now()), 0), POLL_MAX_MS);
+        return core.request(method, { ...fields, wait_ms: leftMs || undefined },
+          { signal, deadlineMs, isPart: true });
+      });
+      if (FINAL_STATES.has(status.state) || now() >= until) return status;
+    }
+  };
+  return core.observe(method, poll());
 }

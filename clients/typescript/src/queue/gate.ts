@@ -3,7 +3,8 @@
 import { wait } from "../core/abort";
 import { now } from "../core/clock";
 import { ignore } from "../core/core";
-import { isAwaited } from "./awaited";
+import { isRukunError } from "../errors";
+import { isAwaited, jobSetKey } from "./awaited";
 import type { Job } from "./job";
 
 /** How long a job waits in its slot for a handler that should be about to return. */
@@ -124,6 +125,9 @@ export class Gate<T> {
     handler.abandonedAt = now();
     this.suspects.delete(handler);
     this.abandonedByTopic.set(job.topic, this.abandonedCount(job.topic) + 1);
+    // A handler that hangs forever must not stop its group. A cancelled one could overwrite the
+    // output of the job that replaces it.
+    if (!isRukunError(job.signal.reason, "gone")) this.freeGroup(handler);
     this.notify();
     return true;
   }
@@ -154,7 +158,9 @@ export class Gate<T> {
     const predecessor = this.byGroup.get(keyOf(job, job.group));
     if (predecessor) return { by: predecessor, why: SAME_GROUP };
     // If the running suspect waits for this one, postponing it would be a deadlock.
-    const suspect = job.mustRunAlone && !isAwaited(job.messageId) ? this.liveSuspect() : undefined;
+    const mustWait = job.mustRunAlone && !isAwaited(job.messageId) &&
+      !isAwaited(jobSetKey(job.topic, job.jobSet));
+    const suspect = mustWait ? this.liveSuspect() : undefined;
     return suspect && { by: suspect, why: OTHER_SUSPECT };
   }
 

@@ -69,6 +69,8 @@ export class Job<T = unknown> {
   readonly priority: number;
   readonly group: string | undefined;
   readonly tenant: string | undefined;
+  /** The name of its job set. */
+  readonly jobSet: string | undefined;
   readonly headers: Readonly<Record<string, string>>;
 
   /** @internal */
@@ -115,6 +117,7 @@ export class Job<T = unknown> {
     this.priority = delivery.priority ?? 0;
     this.group = delivery.group;
     this.tenant = delivery.tenant;
+    this.jobSet = delivery.jobset;
     this.headers = delivery.headers ?? {};
     this.mustRunAlone = delivery.alone === true;
     this.isLastAttempt = delivery.last_attempt === true;

@@ -43,15 +43,23 @@ export interface FenceOptions {
   fenceName?: string | undefined;
 }
 
-export interface PublishOptions extends DeliveryOptions, UniqueOptions, FenceOptions, CallOptions {}
+export interface MemberOptions extends DeliveryOptions {
+  /** The name of an open job set of the topic, which the message joins. */
+  jobSet?: string | undefined;
+}
 
-export interface PublishManyOptions extends DeliveryOptions, FenceOptions, CallOptions {
+export interface PublishOptions extends MemberOptions, UniqueOptions, FenceOptions, CallOptions {}
+
+export interface PublishManyOptions extends MemberOptions, FenceOptions, CallOptions {
   /** One deduplication ID per message, instead of `id` for the whole batch. */
   ids?: readonly string[] | undefined;
 }
 
 /** A message that is published if and only if an ack is accepted. */
-export interface FollowUp extends DeliveryOptions, UniqueOptions {
+export interface FollowUp extends NextStep, MemberOptions {}
+
+/** A message that is published when a job set ends. */
+export interface NextStep extends DeliveryOptions, UniqueOptions {
   topic: string;
   data: unknown;
 }
@@ -60,13 +68,15 @@ export interface FollowUp extends DeliveryOptions, UniqueOptions {
 export const MESSAGE_OPTIONS = ["group", "priority", "tenant", "ttlMs", "headers"] as const;
 const DELIVERY_OPTIONS = [...MESSAGE_OPTIONS, "id", "delayMs", "deliverAt"] as const;
 const PUBLISH_OPTIONS = optionNames<PublishOptions>(
-  ...DELIVERY_OPTIONS, "unique", "uniqueUntil", "fence", "fenceName");
+  ...DELIVERY_OPTIONS, "unique", "uniqueUntil", "fence", "fenceName", "jobSet");
 const PUBLISH_MANY_OPTIONS = optionNames<PublishManyOptions>(
-  ...DELIVERY_OPTIONS, "ids", "fence", "fenceName");
-const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>(
+  ...DELIVERY_OPTIONS, "ids", "fence", "fenceName", "jobSet");
+const NEXT_STEP_FIELDS = new Set<keyof NextStep>(
   [...DELIVERY_OPTIONS, "unique", "uniqueUntil", "topic", "data"]);
+const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>([...NEXT_STEP_FIELDS, "jobSet"]);
 
-function message(data: unknown, name: string,
+/** @internal */
+export function messageFields(data: unknown, name: string,
   options: DeliveryOptions & UniqueOptions): api.Message {
   const { deliverAt, unique, uniqueUntil = "acked" } = options;
   return {
@@ -87,10 +97,11 @@ function message(data: unknown, name: string,
 export function publishRequest(topic: string, data: unknown,
   options: PublishOptions): api.QueuePublishRequest {
   checkOptions(options, PUBLISH_OPTIONS);
-  const request = message(data, "data", options) as api.QueuePublishRequest;
+  const request = messageFields(data, "data", options) as api.QueuePublishRequest;
   request.topic = topic;
   request.fence = options.fence;
   request.fence_name = options.fenceName;
+  request.jobset = options.jobSet;
   return request;
 }
 
@@ -110,11 +121,12 @@ export function publishManyRequest(topic: string, data: Iterable<unknown>,
     throw invalid("ids", `got ${ids.length} for ${items.length} messages; pass one per message`);
   }
   const messages = items.map((item, i) => {
-    const fields = message(item, `data[${i}]`, options);
+    const fields = messageFields(item, `data[${i}]`, options);
     fields.publish_id = ids ? ids[i] : batchMemberId(options.id, i);
     return fields;
   });
-  return { topic, messages, fence: options.fence, fence_name: options.fenceName };
+  const { fence, fenceName, jobSet } = options;
+  return { topic, messages, fence, fence_name: fenceName, jobset: jobSet };
 }
 
 /** @internal */
@@ -125,6 +137,14 @@ export function followUpFields(
     list("publish", given as Iterable<FollowUp>) : [given as FollowUp];
   return items.length === 0 ? undefined : items.map((item, i) => {
     checkOptions(item, FOLLOW_UP_FIELDS);
-    return { topic: item.topic, ...message(item.data, `publish[${i}].data`, item) };
+    const { topic, jobSet, data } = item;
+    return { topic, jobset: jobSet, ...messageFields(data, `publish[${i}].data`, item) };
   });
+}
+
+/** @internal */
+export function nextStepFields(step: NextStep | undefined, name: string): api.NextStep | undefined {
+  if (step === undefined) return undefined;
+  checkOptions(step, NEXT_STEP_FIELDS);
+  return { topic: step.topic, ...messageFields(step.data, `${name}.data`, step) };
 }

@@ -1,19 +1,16 @@
 // The operations on one topic.
 
 import { checkOptions } from "../core/arguments";
-import { now } from "../core/clock";
 import { CallOptions, Core } from "../core/core";
-import { withHandlerSignal } from "../core/handler-scope";
-import { outlast } from "../core/outage";
 import { isRukunError } from "../errors";
-import { callOptions, optionalMs, optionNames, waitMs } from "../fields";
+import { callOptions, optionalMs, optionNames } from "../fields";
 import * as api from "../generated/api";
-import { listSubscriptions, pages } from "../listing";
-import { whileAwaited } from "./awaited";
+import { listJobSets, ListOptions, listSubscriptions, pages } from "../listing";
+import { awaitEnd, JobWaitOptions, whileAwaited } from "./awaited";
 import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
 import { Consumer } from "./consumer";
+import { JobSet } from "./job-set";
 import { PublishManyOptions, publishManyRequest, PublishOptions, publishRequest } from "./publish";
-import { POLL_MAX_MS } from "./source";
 
 /** Omitted settings keep their values. For the limits, 0 means no limit. */
 export interface QueueSettings extends CallOptions, api.TopicSettings {}
@@ -28,11 +25,6 @@ export interface Published {
 export interface PurgeOptions extends CallOptions {
   /** Purges the topic's dead-letter queue instead. */
   dead?: boolean | undefined;
-}
-
-export interface JobWaitOptions extends CallOptions {
-  /** How long to wait for the end of the job. Default: Infinity. */
-  timeoutMs?: number | undefined;
 }
 
 export interface TenantsOptions extends CallOptions {
@@ -52,8 +44,6 @@ export interface SubscribeOptions extends CallOptions {
 const SETTING_NAMES = Object.keys(api.topicSettingFields) as (keyof api.TopicSettings)[];
 const SETTINGS = optionNames<QueueSettings>(...SETTING_NAMES);
 const PURGE_OPTIONS = optionNames<PurgeOptions>("dead");
-const WAIT_OPTIONS = optionNames<JobWaitOptions>("timeoutMs");
-const FINAL_STATES = new Set(["done", "dead", "removed"]);
 const TENANTS_OPTIONS = optionNames<TenantsOptions>("limit");
 const SUBSCRIBE_OPTIONS = optionNames<SubscribeOptions>("filter");
 
@@ -149,22 +139,18 @@ export class Queue<T = unknown> extends Consumer<T> {
    * `keepMs` set and the job was delivered. The wait outlasts an outage.
    */
   async wait(messageId: string, options: JobWaitOptions = {}): Promise<api.QueueJobResponse> {
-    checkOptions(options, WAIT_OPTIONS);
-    const until = now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
-    const status = this.waitUntil(messageId, until, withHandlerSignal(options));
-    return await this.core.observe("queue.job", whileAwaited(messageId, status));
+    return await whileAwaited(messageId,
+      awaitEnd(this.core, "queue.job", { id: messageId }, options));
   }
 
-  private async waitUntil(id: string, until: number,
-    { signal, deadlineMs }: CallOptions): Promise<api.QueueJobResponse> {
-    for (;;) {
-      const status = await outlast(this.core, until, signal, () => {
-        const leftMs = Math.min(Math.max(Math.ceil(until - now()), 0), POLL_MAX_MS);
-        return this.core.request("queue.job", { id, wait_ms: leftMs || undefined },
-          { signal, deadlineMs, isPart: true });
-      });
-      if (FINAL_STATES.has(status.state) || now() >= until) return status;
-    }
+  /** Returns the topic's job set of that name. `R` is the type of its results. Sends no request. */
+  jobSet<R = unknown>(name: string): JobSet<T, R> {
+    return new JobSet(this.core, { topic: this.topic, name });
+  }
+
+  /** Yields the topic's job sets. */
+  jobSets(options: ListOptions = {}): AsyncIterableIterator<api.JobsetSummary> {
+    return listJobSets(this.core, this.topic, options);
   }
 
   /**

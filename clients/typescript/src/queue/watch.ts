@@ -2,6 +2,7 @@
 
 import { Core, ignore, JOB_CONTROL_VERSION } from "../core/core";
 import { clearTimeout, setTimeout } from "../core/timers";
+import type { QueueWatchResponse } from "../generated/api";
 import type { Held } from "./keepalive";
 
 /** Spares quick jobs the request. */
@@ -13,24 +14,27 @@ const WATCHES_MAX = 256;
 
 const watchedByCore = new WeakMap<Core, Set<Held>>();
 
-/** Resolves with whether the message is gone, or with undefined if that is not known. */
-async function ask(core: Core, job: Held, signal: AbortSignal): Promise<boolean | undefined> {
+/** Resolves with undefined if the cluster cannot be asked. */
+async function ask(core: Core, job: Held,
+  signal: AbortSignal): Promise<QueueWatchResponse | undefined> {
   const watched = watchedByCore.get(core) ?? new Set();
   if (watched.size >= WATCHES_MAX || !core.hasVersion(JOB_CONTROL_VERSION)) return undefined;
   watchedByCore.set(core, watched.add(job));
   const response = await core.request("queue.watch", { id: job.id, wait_ms: WAIT_MS },
     { signal, isPart: true }).catch(() => undefined);
   watched.delete(job);
-  return response?.gone;
+  return response;
 }
 
 async function untilGone(core: Core, job: Held, signal: AbortSignal): Promise<void> {
   for (let pauseMs = WATCH_AFTER_MS; ;) {
-    const isGone = await ask(core, job, signal);
+    const response = await ask(core, job, signal);
     if (signal.aborted) return;
-    if (isGone) return job.lose("gone");
-    pauseMs = isGone === undefined ? Math.min(2 * pauseMs, RETRY_MAX_MS) : WATCH_AFTER_MS;
-    if (isGone === undefined) await core.sleep(pauseMs, signal);
+    // A handler that has acked through another client is not cancelled.
+    if (response?.state === "removed") job.lose("gone");
+    if (response?.gone) return;
+    pauseMs = response === undefined ? Math.min(2 * pauseMs, RETRY_MAX_MS) : WATCH_AFTER_MS;
+    if (response === undefined) await core.sleep(pauseMs, signal);
   }
 }
 

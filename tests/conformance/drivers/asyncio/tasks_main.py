@@ -67,6 +67,8 @@ class TaskCommands(Commands):
 
     async def queue_run(self, command: Fields) -> None:
         async def handle(job: rukun.aio.Job) -> Any:
+            if command.get("quick"):
+                return None
             try:
                 result = await self._callback(command, self.job_fields(job))
                 return await self.conclude(command, job, result)

@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD, ROOT
 
 PROTOCOL = "rpc"
 LACKS = {
+    "jobsets": "it has only the plain operations",
     "consume": "C applications call rukun_queue_consume in their own loop",
     **dict.fromkeys(("worker", "worker_concurrency", "handler_timeout", "handler_limit"),
                     "librukun has no worker"),

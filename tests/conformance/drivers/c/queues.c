@@ -79,6 +79,7 @@ static rukun_status queue_publish(struct command *command)
     opts.priority = (int)json_integer_value(field_of(command, "priority"));
     opts.group = text_of(command, "group");
     opts.tenant = text_of(command, "tenant");
+    opts.jobset = text_of(command, "jobset");
     opts.headers = given != NULL ? headers : NULL;
     opts.unique = text_of(command, "unique");
     opts.fence = number_of(command, "fence", 0);

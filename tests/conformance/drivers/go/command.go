@@ -53,13 +53,15 @@ type command struct {
 	TimeoutMs                            millis  `json:"timeout_ms"`
 	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {
-		Topic string
-		Data  value
+		Topic, Jobset string
+		Data          value
 	}
 
-	Deaf, Detailed bool
-	WaitFor        *command `json:"wait_for"`
-	OnFull         string   `json:"on_full"`
+	Deaf, Detailed, Quick bool
+	Verify                *bool
+	Jobset                string
+	WaitFor               *command `json:"wait_for"`
+	OnFull                string   `json:"on_full"`
 
 	Cron, Timezone, Prefix string
 	EveryMs                millis `json:"every_ms"`

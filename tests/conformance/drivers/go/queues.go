@@ -13,7 +13,7 @@ var queueHandlers = map[string]handler{
 	"queue.publish": func(ctx context.Context, c *command) (fields, error) {
 		options := rukun.PublishOptions{
 			ID: c.PublishID, Delay: c.DelayMs.duration(), Priority: c.Priority, Group: c.Group,
-			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence}
+			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence, JobSet: c.Jobset}
 		if c.Detailed {
 			published, err := c.queue().PublishDetailed(ctx, c.Data.native, options)
 			return fields{"message_id": published.ID, "duplicate": published.Duplicate}, err
@@ -133,6 +133,9 @@ func run(ctx context.Context, c *command) (fields, error) {
 		options.Limiter = rate.limiter()
 	}
 	return nil, c.consumer().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
+		if c.Quick {
+			return nil
+		}
 		waiting := ctx
 		if c.TimeoutMs != 0 || c.Deaf {
 			waiting = context.Background()
@@ -174,7 +177,8 @@ func onFull(ctx context.Context, job *rukun.Job, reaction string, err error) err
 
 func (c *command) ackOptions() (options rukun.AckOptions) {
 	for _, item := range c.Publish {
-		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native})
+		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native,
+			Options: rukun.PublishOptions{JobSet: item.Jobset}})
 	}
 	return options
 }

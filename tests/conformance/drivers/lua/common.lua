@@ -63,6 +63,7 @@ operations["queue.publish"] = function(command)
     local queue, options = queue_of(command), {
         raw = raw, id = command.publish_id, delay = seconds(command.delay_ms),
         priority = command.priority, group = command.group, tenant = command.tenant,
+        jobset = command.jobset,
         headers = command.headers, unique = command.unique, fence = command.fence,
     }
     if not command.detailed then return { message_id = check(queue:publish(data, options)) } end

@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
+    "jobsets": "it has only the plain operations",
     "uint64": "Lua integers are signed",
     "worker_concurrency": "queue:run handles one job at a time",
     "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",

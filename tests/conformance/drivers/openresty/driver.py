@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "http"
 LACKS = {
+    "jobsets": "it has only the plain operations",
     "sessions": "rukun.resty has only leases",
     "eager_connect": "new() sends no request",
     "environment": "nginx clears the environment",
@@ -14,7 +15,6 @@ LACKS = {
     "frozen_detection": "HTTP has no ping",
     "cancel": "calls end with the nginx request",
     "loss_notification": "rukun.resty has no background thread",
-    "unreceived": "rukun.resty has no background thread",
     "keepalive": "rukun.resty has no background thread",
     **dict.fromkeys(("upgrade", "multi_locks", "reentrant", "elections", "observe", "publish_many",
                      "consume", "worker", "worker_concurrency", "handler_timeout", "handler_limit",

@@ -45,7 +45,7 @@ def options(command: Fields, *names: str) -> Fields:
 
 
 def follow_up(item: Fields) -> rukun.Message:
-    return rukun.Message(item["topic"], decode(item["data"]))
+    return rukun.Message(item["topic"], decode(item["data"]), jobset=item.get("jobset"))
 
 
 def status_fields(status: rukun.JobStatus) -> Fields:
@@ -228,7 +228,8 @@ class Commands:
     async def queue_publish(self, command: Fields) -> Fields:
         queue, data = self.queue(command), decode(command["data"])
         given = {"id": command.get("publish_id"), **options(
-            command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence")}
+            command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence",
+            "jobset")}
         if not command.get("detailed"):
             return {"message_id": await done(queue.publish(data, **given))}
         published = await done(queue.publish_detailed(data, **given))
@@ -308,6 +309,37 @@ class Commands:
 
     async def queue_subscriptions(self, command: Fields) -> Fields:
         return {"to": [line["to"] for line in await done(self.queue(command).subscriptions())]}
+
+    # Job sets
+
+    def _jobset(self, command: Fields) -> Any:
+        return self.queue(command).jobset(command["name"])
+
+    async def jobset_submit(self, command: Fields) -> Fields:
+        info = await done(self._jobset(command).submit(
+            map(decode, command["items"]), **options(command, "verify"),
+            on_complete=rukun.Message(command["to"], decode(command["data"]))))
+        return {"state": info.state, "total": info.total, "created": info.created}
+
+    async def jobset_wait(self, command: Fields) -> Fields:
+        timeout = options(command, "wait_ms").get("wait")
+        return {"state": (await done(self._jobset(command).wait(timeout))).state}
+
+    async def jobset_cancel(self, command: Fields) -> Fields:
+        return {"state": (await done(self._jobset(command).cancel())).state}
+
+    async def jobset_results(self, command: Fields) -> Fields:
+        results = self._jobset(command).results()
+        rows = [row async for row in results] if inspect.isasyncgen(results) else results
+        return {"rows": [{"index": -1 if row.index is None else row.index, "state": row.state,
+                          "reason": row.reason or "", "result": encode(row.result)} for row in rows]}
+
+    async def jobset_redrive(self, command: Fields) -> Fields:
+        return {"moved": await done(self._jobset(command).redrive())}
+
+    async def jobset_list(self, command: Fields) -> Fields:
+        sets = await done(self.client(command).jobsets(command["topic"]))
+        return {"names": [info.name for info in sets]}
 
     # Schedules and rate limiters
 

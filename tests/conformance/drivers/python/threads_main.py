@@ -73,6 +73,8 @@ class ThreadCommands(Commands):
 
     async def queue_run(self, command: Fields) -> None:
         def handle(job: rukun.Job) -> Any:
+            if command.get("quick"):
+                return None
             result = self._callback(command, self.job_fields(job))
             try:
                 self.conclude(command, job, result).send(None)

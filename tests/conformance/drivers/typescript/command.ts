@@ -3,7 +3,7 @@
 import type { Client } from "rukun";
 import { decode, Value } from "./values";
 
-export type FollowUps = { topic: string; data: Value }[];
+export type FollowUps = { topic: string; data: Value; jobset?: string }[];
 
 /** The fields of all commands. One that is not optional here is present where it is needed. */
 export interface Command {
@@ -21,6 +21,7 @@ export interface Command {
   detailed?: boolean; unique?: string; fence?: number; filter?: Record<string, string>;
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
+  quick?: boolean; jobset?: string; verify?: boolean;
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;
   cache: string; value: Value | string; delta: Value;

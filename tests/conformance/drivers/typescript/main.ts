@@ -5,6 +5,7 @@ import { isRukunError } from "rukun";
 import { cacheHandlers } from "./caches";
 import { clientHandlers } from "./client";
 import { CallbackError, Command, Control, lookUp, Task, write } from "./command";
+import { jobSetHandlers } from "./jobsets";
 import { limiterHandlers } from "./limiter";
 import { lockHandlers } from "./locks";
 import { queueHandlers } from "./queues";
@@ -12,7 +13,7 @@ import { scheduleHandlers } from "./schedules";
 
 const handlers = new Map(Object.entries({
   ...clientHandlers, ...lockHandlers, ...queueHandlers, ...scheduleHandlers, ...limiterHandlers,
-  ...cacheHandlers,
+  ...cacheHandlers, ...jobSetHandlers,
 }));
 const tasks = new Map<number, Task>();
 

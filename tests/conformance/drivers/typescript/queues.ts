@@ -16,7 +16,7 @@ function keep(job: Job): object {
 }
 
 function* followUps(items: FollowUps): Generator<FollowUp> {
-  for (const { topic, data } of items) yield { topic, data: decode(data) };
+  for (const { topic, data, jobset } of items) yield { topic, data: decode(data), jobSet: jobset };
 }
 
 function statusFields(status: api.QueueJobResponse): object {
@@ -29,7 +29,7 @@ export const queueHandlers: Handlers = {
     const [queue, data] = [task.client.queue(c.topic), decode(c.data)];
     const options = {
       priority, group, tenant, headers, unique, fence,
-      id: c.publish_id, delayMs: c.delay_ms, signal: task.signal,
+      id: c.publish_id, jobSet: c.jobset, delayMs: c.delay_ms, signal: task.signal,
     };
     if (!c.detailed) return { message_id: await queue.publish(data, options) };
     const { id, duplicate } = await queue.publishDetailed(data, options);
@@ -60,6 +60,7 @@ export const queueHandlers: Handlers = {
     const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
     const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
     await consumer.run(async (job) => {
+      if (c.quick) return;
       const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other } =
         await task.untilResumed(keep(job), job.id);
       if (other) {

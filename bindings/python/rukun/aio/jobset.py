@@ -1,0 +1,82 @@
+"""Job sets."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterable, AsyncIterator, Iterable, Mapping
+from typing import Any
+
+from .. import jobsets, paging
+from ..handling import waits
+from ..jobsets import steps
+from ..messages import Message, publish_options
+from ..records import Ending, JobSetInfo, JobSetResult
+from ..values import Duration
+from .calls import Calls
+
+
+async def _each(items: Iterable[Any]) -> AsyncIterator[Any]:
+    for item in items:
+        yield item
+
+
+class JobSet:
+    """See `rukun.JobSet`. `submit` also takes an async iterator."""
+
+    def __init__(self, inner: jobsets.JobSet, calls: Calls):
+        self._inner = inner
+        self._call = calls.call
+        self._codec = calls.client._codec
+        self.topic = inner.topic
+        self.name = inner.name
+
+    async def submit(self, jobs: Iterable[Any] | AsyncIterable[Any], *,
+                     on_complete: Message | None = None, on_success: Message | None = None,
+                     ttl: Duration | None = None, keep: Duration | None = None, verify: bool = True,
+                     group: str | None = None, delay: Duration = 0, priority: int = 0,
+                     headers: Mapping[str, str] | None = None,
+                     tenant: str | None = None) -> JobSetInfo:
+        jobsets.check_jobs(jobs, Iterable, AsyncIterable)
+        submission = steps.Submission(
+            self._codec, self._inner._opening(on_complete, on_success, ttl, keep),
+            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify)
+        await paging.run_async(submission.open(), self._call)
+        async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
+            if submission.add(data):
+                await paging.run_async(submission.flush(), self._call)
+                await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
+        return await paging.run_async(submission.seal(), self._call)
+
+    async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
+                   ttl: Duration | None = None, keep: Duration | None = None) -> JobSetInfo:
+        return JobSetInfo._of(await self._call(
+            "jobset.open", **self._inner._opening(on_complete, on_success, ttl, keep)))
+
+    async def seal(self) -> JobSetInfo:
+        return JobSetInfo._of(await self._call("jobset.seal", **self._inner._key))
+
+    async def info(self) -> JobSetInfo:
+        return JobSetInfo._of(await self._call("jobset.info", **self._inner._key))
+
+    async def wait(self, timeout: Duration | None = None) -> JobSetInfo:
+        with waits.awaiting((self.topic, self.name)):
+            return await paging.run_async(steps.wait(self._inner._key, timeout), self._call)
+
+    async def results(self, *, state: Ending | None = None) -> AsyncIterator[JobSetResult]:
+        after = None
+        while True:
+            page, after = await paging.run_async(
+                steps.results(self._codec, self._inner._key, state, after), self._call)
+            for result in page:
+                yield result
+            if not after:
+                return
+
+    async def redrive(self) -> int:
+        return await paging.run_async(steps.redrive(self._inner._key), self._call)
+
+    async def cancel(self) -> JobSetInfo:
+        return JobSetInfo._of(await self._call("jobset.cancel", **self._inner._key))
+
+    def __repr__(self) -> str:
+        return repr(self._inner).replace("rukun.", "rukun.aio.", 1)

@@ -1,0 +1,110 @@
+"""Job sets."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from .. import paging, values
+from ..handling import waits
+from ..messages import Message, publish_options
+from ..records import Ending, JobSetInfo, JobSetResult
+from ..values import Duration
+from . import steps
+
+if TYPE_CHECKING:
+    from ..client import Client
+
+
+def check_jobs(jobs: object, *kinds: type) -> None:
+    if isinstance(jobs, (str, bytes, bytearray, Mapping)) or not isinstance(jobs, kinds):
+        advice = "; use rukun.aio" if isinstance(jobs, AsyncIterable) else ""
+        raise TypeError(f"jobs: expected a list or an iterator, got {type(jobs).__name__}{advice}")
+
+
+class JobSet:
+    """Jobs of one topic, with next steps that follow their end. Made by `Queue.jobset`."""
+
+    def __init__(self, client: Client, topic: str, name: str):
+        self._client = client
+        self._key = {"topic": topic, "name": name}
+        self.topic = topic
+        self.name = name
+
+    def submit(self, jobs: Iterable[Any], *, on_complete: Message | None = None,
+               on_success: Message | None = None, ttl: Duration | None = None,
+               keep: Duration | None = None, verify: bool = True, group: str | None = None,
+               delay: Duration = 0, priority: int = 0, headers: Mapping[str, str] | None = None,
+               tenant: str | None = None) -> JobSetInfo:
+        """Opens the set, adds a job for each item and seals it. A repeat continues after the last
+        job that was added. It raises Gone if the set was cancelled or has expired.
+
+        verify: a repeat raises VersionMismatch unless it has the same jobs in the same order.
+            Pass False if they contain something like the current time.
+        group, delay, priority, headers, tenant: apply to each job, as in `Queue.publish`.
+
+        The other arguments are those of `open`."""
+        check_jobs(jobs, Iterable)
+        submission = steps.Submission(
+            self._client._codec, self._opening(on_complete, on_success, ttl, keep),
+            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify)
+        paging.run(submission.open(), self._client.call)
+        for data in jobs:
+            if submission.add(data):
+                paging.run(submission.flush(), self._client.call)
+        return paging.run(submission.seal(), self._client.call)
+
+    def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
+             ttl: Duration | None = None, keep: Duration | None = None) -> JobSetInfo:
+        """Creates the set, or returns the existing one. Add jobs with `publish(jobset=name)`.
+        It raises Exists if the set has other next steps.
+
+        on_complete: published once, when the set is sealed and no job is pending.
+        on_success: published once, when the set is sealed and every job is done.
+        ttl: an unsealed set expires this long after its last addition. Default: 7 days.
+        keep: how long the set and its results last after its end. Default: 7 days."""
+        return JobSetInfo._of(self._client.call(
+            "jobset.open", **self._opening(on_complete, on_success, ttl, keep)))
+
+    def _opening(self, on_complete: Message | None, on_success: Message | None,
+                 ttl: Duration | None, keep: Duration | None) -> dict[str, Any]:
+        return values.options(
+            **self._key,
+            on_complete=steps.next_step(self._client._codec, on_complete, "on_complete"),
+            on_success=steps.next_step(self._client._codec, on_success, "on_success"),
+            ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"),
+            keep_ms=None if keep is None else values.milliseconds(keep, "keep"))
+
+    def seal(self) -> JobSetInfo:
+        """Ends the adding. Only the follow-ups of a member can still join."""
+        return JobSetInfo._of(self._client.call("jobset.seal", **self._key))
+
+    def info(self) -> JobSetInfo:
+        """Returns the state and the progress."""
+        return JobSetInfo._of(self._client.call("jobset.info", **self._key))
+
+    def wait(self, timeout: Duration | None = None) -> JobSetInfo:
+        """Returns when the set has ended, or after `timeout` seconds. See `has_ended`."""
+        with waits.awaiting((self.topic, self.name)):
+            return paging.run(steps.wait(self._key, timeout), self._client.call)
+
+    def results(self, *, state: Ending | None = None) -> Iterator[JobSetResult]:
+        """Yields the jobs that have ended, in the order in which they were added."""
+        after = None
+        while True:
+            page, after = paging.run(steps.results(self._client._codec, self._key, state, after),
+                                     self._client.call)
+            yield from page
+            if not after:
+                return
+
+    def redrive(self) -> int:
+        """Requeues the dead jobs, and returns their number."""
+        return paging.run(steps.redrive(self._key), self._client.call)
+
+    def cancel(self) -> JobSetInfo:
+        """Removes the pending jobs. No next step is published afterwards."""
+        return JobSetInfo._of(self._client.call("jobset.cancel", **self._key))
+
+    def __repr__(self) -> str:
+        return f"<rukun.JobSet {self.name!r} of {self.topic!r}>"

@@ -1,0 +1,203 @@
+/* jobset.c - rukun jobset ... */
+#include "cli/view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/process/spawn.h"
+#include "cli/terminal/progress.h"
+
+enum {
+    BAR_WIDTH = 20,
+    PAGE_MAX = 1000,
+    REFRESH_MS = 1000, /* of the progress during a wait */
+};
+
+static void add_progress(json_t *set)
+{
+    double total = cell_number(json_object_get(set, "total"));
+    double ended = total - cell_number(json_object_get(set, "pending"));
+    bool has_ended = json_object_get(set, "ended_at") != NULL;
+    int percent = total > 0 ? (int)(100 * ended / total) : has_ended ? 100 : 0;
+    char bar[BAR_WIDTH + 1] = "";
+    for (int i = 0; i < BAR_WIDTH; i++)
+        bar[i] = i < percent * BAR_WIDTH / 100 ? '#' : '-';
+    (void)json_object_set_new(set, "progress", json_sprintf("[%s] %3d%%", bar, percent));
+}
+
+void view_prepare_jobsets(json_t *response)
+{
+    const json_t *sets = json_object_get(response, "jobsets");
+    const json_t *results = json_object_get(response, "results");
+    if (json_object_get(response, "total") != NULL) add_progress(response);
+    for (size_t i = 0; i < json_array_size(sets); i++)
+        add_progress(json_array_get(sets, i));
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        json_t *row = json_array_get(results, i), *reason = json_object_get(row, "reason");
+        if (cell_number(json_object_get(row, "index")) < 0)
+            (void)json_object_del(row, "index");
+        if (reason != NULL) (void)json_object_set(row, "result", reason);
+    }
+}
+
+#define KEY(cli)                                                                           \
+    {"topic", (cli)->arguments[0], 0, false},                                              \
+    {                                                                                      \
+        "name", (cli)->arguments[1], 0, false                                              \
+    }
+
+/* Frees the request, which is NULL if it could not be built. */
+static json_t *ask(const struct cli *cli, const char *operation, char *request,
+                   rukun_error *err)
+{
+    json_t *response = cli_ask(cli, operation, request, err);
+    free(request);
+    return response;
+}
+
+static uint64_t number_at(const json_t *object, const char *key)
+{
+    return (uint64_t)json_number_value(json_object_get(object, key));
+}
+
+static int jobset_list(struct cli *cli)
+{
+    struct cli_field fields[] = {
+        {"topic", cli->argument_count > 0 ? cli->arguments[0] : NULL, 0, false},
+        {"prefix", cli->prefix, 0, false},
+        {"limit", NULL, cli->limit, false},
+        {"after", cli->after, 0, false}};
+    return cli_call_with(cli, "jobset.list", fields, 4);
+}
+
+/* Returns the set once it has ended or --wait has passed. NULL: err says why. */
+static json_t *await_end(const struct cli *cli, rukun_error *err)
+{
+    uint64_t started_ms = spawn_now_ms();
+    for (;;) {
+        uint64_t waited_ms = spawn_now_ms() - started_ms;
+        uint64_t left_ms = cli->wait_ms > waited_ms ? cli->wait_ms - waited_ms : 0;
+        bool is_last = left_ms <= REFRESH_MS;
+        struct cli_field fields[] = {
+            KEY(cli), {"wait_ms", NULL, is_last ? left_ms : REFRESH_MS, false}};
+        json_t *set = ask(cli, "jobset.info", cli_object(fields, 3), err);
+        if (is_last || number_at(set, "ended_at") != 0) return set;
+        if (set == NULL && err->code != RUKUN_EUNAVAILABLE && err->code != RUKUN_ECONNECT)
+            return NULL;
+        uint64_t total = number_at(set, "total");
+        if (set != NULL) progress_at(total - number_at(set, "pending"), total, "jobs");
+        json_decref(set);
+    }
+}
+
+static int exit_code_of(const json_t *set)
+{
+    const char *state = json_string_value(json_object_get(set, "state"));
+    if (state == NULL || number_at(set, "ended_at") == 0) return EXIT_BUSY;
+    bool is_all_done = number_at(set, "done") == number_at(set, "total");
+    return strcmp(state, "complete") == 0 && is_all_done ? EXIT_DONE : EXIT_JOB_FAILED;
+}
+
+static int jobset_info(struct cli *cli)
+{
+    struct cli_field fields[] = {KEY(cli)};
+    if (!CLI_HAS(cli, WAIT)) return cli_call_with(cli, "jobset.info", fields, 2);
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    progress_begin("waiting for the job set");
+    json_t *set = await_end(cli, &err);
+    progress_end();
+    if (set == NULL) return cli_fail(&err);
+    char *text = json_dumps(set, JSON_COMPACT);
+    if (text != NULL) cli_print(cli, "jobset.info", text, strlen(text));
+    code = text != NULL ? exit_code_of(set) : EXIT_ERROR;
+    free(text);
+    json_decref(set);
+    return code;
+}
+
+static int jobset_results(struct cli *cli)
+{
+    struct cli_field fields[] = {KEY(cli),
+                                 {"state", cli->is_dead ? "dead" : NULL, 0, false},
+                                 {"limit", NULL, cli->limit, false},
+                                 {"after", cli->after, 0, false}};
+    return cli_call_with(cli, "jobset.results", fields, 5);
+}
+
+/* Requeues the jobs in `rows`. Those that died before a dead_topic was set are in the
+ * topic's own dead-letter queue. False: err says why. */
+static bool redrive_rows(uint64_t *moved, const struct cli *cli, const char *dead_topic,
+                         const json_t *rows, rukun_error *err)
+{
+    const char *topics[] = {dead_topic, cli->arguments[0]};
+    uint64_t wanted = *moved + json_array_size(rows);
+    json_t *ids = json_array();
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        (void)json_array_append(ids, json_object_get(json_array_get(rows, i), "id"));
+    bool is_ok = true;
+    for (int at = dead_topic != NULL ? 0 : 1; is_ok && at < 2 && *moved < wanted;) {
+        json_t *request = json_pack("{s:s, s:O}", "topic", topics[at], "ids", ids);
+        json_t *response =
+            ask(cli, "queue.redrive", json_dumps(request, JSON_COMPACT), err);
+        is_ok = response != NULL || err->code == RUKUN_ENOENT;
+        *moved += number_at(response, "count");
+        if (!json_is_true(json_object_get(response, "more"))) at++;
+        json_decref(response);
+        json_decref(request);
+    }
+    json_decref(ids);
+    return is_ok;
+}
+
+static int jobset_redrive(struct cli *cli)
+{
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    json_t *info = cli_ask_topic(cli, "queue.info", cli->arguments[0], &err), *page = NULL;
+    if (info == NULL && err.code != RUKUN_EDENIED) return cli_fail(&err);
+    const char *dead_topic = json_string_value(json_object_get(info, "dead_topic"));
+    const char *after = NULL;
+    uint64_t moved = 0;
+    bool is_ok;
+    do {
+        struct cli_field fields[] = {KEY(cli),
+                                     {"state", "dead", 0, false},
+                                     {"limit", NULL, PAGE_MAX, false},
+                                     {"after", after, 0, false}};
+        json_t *next = ask(cli, "jobset.results", cli_object(fields, 5), &err);
+        json_decref(page);
+        page = next;
+        after = json_string_value(json_object_get(page, "after"));
+        is_ok = page != NULL && redrive_rows(&moved, cli, dead_topic,
+                                             json_object_get(page, "results"), &err);
+    } while (is_ok && after != NULL);
+    json_decref(page);
+    json_decref(info);
+    if (is_ok || moved > 0) cli_print_count(cli, "jobset.redrive", (long long)moved);
+    return is_ok ? EXIT_DONE : cli_fail(&err);
+}
+
+static int jobset_cancel(struct cli *cli)
+{
+    struct cli_field fields[] = {KEY(cli)};
+    return cli_call_with(cli, "jobset.cancel", fields, 2);
+}
+
+const struct cli_command cli_jobset_commands[] = {
+    {"jobset", "list", "[TOPIC]", "list job sets and their progress",
+     CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 1, false, jobset_list},
+    {"jobset", "info", "TOPIC NAME", "show a job set, or wait for its end", CLI_BIT(WAIT),
+     2, 2, false, jobset_info},
+    {"jobset", "results", "TOPIC NAME", "list the results and failures of a job set",
+     CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 2, 2, false, jobset_results},
+    {"jobset", "redrive", "TOPIC NAME", "requeue the dead jobs of a job set", 0, 2, 2,
+     false, jobset_redrive},
+    {"jobset", "cancel", "TOPIC NAME", "remove the pending jobs of a job set", 0, 2, 2,
+     false, jobset_cancel},
+    {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
+};

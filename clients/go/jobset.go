@@ -1,0 +1,285 @@
+package rukun
+
+import (
+	"context"
+	"hash/crc32"
+	"time"
+
+	"rukun.invalid/rukun/api"
+)
+
+// submitBatchBytes is the size at which Submit starts another request.
+const submitBatchBytes = 512 << 10
+
+// JobSet is a set of jobs in one topic, with next steps that follow their end. It is safe for
+// concurrent use.
+type JobSet struct {
+	client      *Client
+	topic, name string
+}
+
+// JobSet returns the topic's job set of that name. It sends no request.
+func (q *Queue) JobSet(name string) *JobSet { return &JobSet{q.client, q.topic, name} }
+
+// JobSets returns the topic's sets whose names start with prefix.
+func (q *Queue) JobSets(ctx context.Context, prefix string) ([]api.JobsetSummary, error) {
+	return listAll(func(after string) ([]api.JobsetSummary, string, error) {
+		page, err := fetch[api.JobsetListResponse](ctx, q.client,
+			&api.JobsetListRequest{Topic: q.topic, Prefix: prefix, Limit: batchMax, After: after})
+		return page.Jobsets, page.After, err
+	})
+}
+
+// JobSets returns the sets of all topics that start with prefix.
+func (c *Client) JobSets(ctx context.Context, prefix string) ([]api.JobsetSummary, error) {
+	return c.Queue("").JobSets(ctx, prefix)
+}
+
+// JobSetInfo is the state and progress of a set. Only Open and Submit report Created.
+type JobSetInfo api.JobsetOpenResponse
+
+// HasEnded reports whether the set is complete, cancelled or expired.
+func (i JobSetInfo) HasEnded() bool { return i.EndedAt != 0 }
+
+// JobSetOptions modify JobSet.Open and JobSet.Submit.
+type JobSetOptions struct {
+	// OnComplete is published once, when the set is sealed and no job is pending.
+	OnComplete *Message
+	// OnSuccess is published once, when the set is sealed and every job is done.
+	OnSuccess *Message
+	// TTL is how long an unsealed set lasts after its last addition. Default: 7 days.
+	TTL time.Duration
+	// Keep is how long the set and its results last after its end. Default: 7 days.
+	Keep time.Duration
+
+	// Jobs applies to each job of Submit. It cannot have an ID, Unique, Fence or JobSet.
+	Jobs PublishOptions
+	// SkipVerify lets a repeated Submit continue although its jobs differ, for example in a timestamp.
+	SkipVerify bool
+}
+
+// Open creates the set, or returns the existing one. It fails with ErrExists if the set has other
+// next steps. Add jobs with PublishOptions.JobSet.
+func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo, error) {
+	o, err := only(options)
+	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep)}
+	if err == nil {
+		request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
+	}
+	if err == nil {
+		request.OnSuccess, err = s.client.newNextStep(ctx, "OnSuccess", o.OnSuccess)
+	}
+	if err != nil {
+		return JobSetInfo{}, err
+	}
+	return fetch[JobSetInfo](ctx, s.client, &request)
+}
+
+func (c *Client) newNextStep(ctx context.Context, name string, step *Message) (*api.NextStep, error) {
+	if step == nil {
+		return nil, nil
+	}
+	if step.Options.Fence != 0 || step.Options.JobSet != "" {
+		return nil, newError(ErrInvalid, "%s: a next step cannot have a Fence or JobSet; remove it", name)
+	}
+	m, err := c.newMessage(ctx, name, step.Data, step.Options)
+	// The cluster compares the steps of a repeat, and ignores only these injected headers.
+	for key := range m.Headers {
+		if _, isOwn := step.Options.Headers[key]; !isOwn && key != "traceparent" && key != "tracestate" && key != "baggage" {
+			delete(m.Headers, key)
+		}
+	}
+	return &api.NextStep{
+		Topic: step.Topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique,
+		DelayMs: m.DelayMs, DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group,
+		TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant,
+	}, err
+}
+
+// Submit opens the set, adds a job for each item and seals it. A repeat continues after the last job
+// that was added. It fails with ErrVersionMismatch unless it has the same jobs in the same order,
+// and with ErrGone if the set was cancelled or has expired.
+func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
+	o, err := only(options)
+	if err != nil {
+		return JobSetInfo{}, err
+	}
+	if each := o.Jobs; each.ID != "" || each.Unique != "" || each.Fence != 0 || each.JobSet != "" {
+		return JobSetInfo{}, newError(ErrInvalid, "Jobs cannot have an ID, Unique, Fence or JobSet; "+
+			"use Open, PublishMessages and Seal")
+	}
+	u := submission{set: s, options: o}
+	info, err := u.run(ctx, jobs)
+	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
+		err = withUnknownOutcome(err)
+	}
+	return info, err
+}
+
+// submission is one Submit. The set stores how many jobs of the list it has, and their checksum.
+type submission struct {
+	set                         *JobSet
+	options                     JobSetOptions
+	storedCount, storedChecksum int64
+	incarnation                 int64
+	isCreated, hasAdded         bool
+}
+
+func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
+	if err := u.open(ctx); err != nil {
+		return JobSetInfo{}, err
+	}
+	var batch []api.Message
+	var checksums []int64 // Of the list up to each job of the batch.
+	checksum, size := crc32.NewIEEE(), 0
+	for i, data := range jobs {
+		value, err := encodeValue("jobs", data)
+		if err != nil {
+			return JobSetInfo{}, err
+		}
+		m, _ := u.set.client.newMessage(ctx, "jobs", value, u.options.Jobs) // Only encoding can fail.
+		_, _ = checksum.Write(value.RawMsgpack())
+		batch, checksums = append(batch, m), append(checksums, int64(checksum.Sum32()))
+		size += len(value.RawMsgpack())
+		for name, text := range m.Headers {
+			size += len(name) + len(text)
+		}
+		if len(batch) == batchMax || size >= submitBatchBytes || i == len(jobs)-1 {
+			if err := u.flush(ctx, int64(i+1), batch, checksums); err != nil {
+				return JobSetInfo{}, err
+			}
+			batch, checksums, size = batch[:0], checksums[:0], 0
+		}
+	}
+	return fetch[JobSetInfo](ctx, u.set.client, &api.JobsetSealRequest{
+		Topic: u.set.topic, Name: u.set.name, Added: api.Ptr(int64(len(jobs))), Incarnation: u.incarnation})
+}
+
+func (u *submission) open(ctx context.Context) error {
+	info, err := u.set.Open(ctx, u.options)
+	if err != nil {
+		return err
+	}
+	if info.State == "cancelled" || info.State == "expired" {
+		return newError(ErrGone, "job set %q is %s; use another name", u.set.name, info.State)
+	}
+	if u.incarnation == 0 {
+		u.incarnation, u.isCreated = info.Incarnation, info.Created
+	}
+	u.storedCount, u.storedChecksum = info.Added, info.Checksum
+	return nil
+}
+
+// flush adds those jobs of the batch that the set lacks. The batch ends at the position end.
+func (u *submission) flush(ctx context.Context, end int64, batch []api.Message, checksums []int64) error {
+	for u.storedCount <= end {
+		missing, checksum := batch, checksums[len(batch)-1]
+		if stored := len(batch) - int(end-u.storedCount); stored > 0 {
+			if checksums[stored-1] != u.storedChecksum && !u.options.SkipVerify {
+				return newError(ErrVersionMismatch, "job set %q has %d jobs from another list; pass "+
+					"the same jobs in the same order, or set SkipVerify", u.set.name, u.storedCount)
+			}
+			if missing = batch[stored:]; len(missing) == 0 {
+				break
+			}
+		}
+		err := u.set.client.Call(ctx, &api.QueuePublishRequest{
+			Topic: u.set.topic, Jobset: u.set.name, Messages: missing, JobsetIncarnation: u.incarnation,
+			JobsetOffset: api.Ptr(u.storedCount), JobsetChecksum: checksum}, nil)
+		if err == nil {
+			u.storedCount, u.storedChecksum, u.hasAdded = end, checksum, true
+		} else if codeOf(err) == ErrVersionMismatch { // Another run of the creator is ahead.
+			err = u.open(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Seal ends the adding. Only the follow-ups of a member can still join.
+func (s *JobSet) Seal(ctx context.Context) (JobSetInfo, error) {
+	return fetch[JobSetInfo](ctx, s.client, &api.JobsetSealRequest{Topic: s.topic, Name: s.name})
+}
+
+// Cancel removes the pending jobs. No next step is published afterwards.
+func (s *JobSet) Cancel(ctx context.Context) (JobSetInfo, error) {
+	return fetch[JobSetInfo](ctx, s.client, &api.JobsetCancelRequest{Topic: s.topic, Name: s.name})
+}
+
+// Info returns the state and progress. An unknown set is ErrNotFound.
+func (s *JobSet) Info(ctx context.Context) (JobSetInfo, error) {
+	return fetch[JobSetInfo](ctx, s.client, &api.JobsetInfoRequest{Topic: s.topic, Name: s.name})
+}
+
+// Wait returns when the set has ended, or after the timeout, which can be Forever. See
+// JobSetInfo.HasEnded. The wait outlasts an outage.
+func (s *JobSet) Wait(ctx context.Context, timeout time.Duration) (JobSetInfo, error) {
+	key := jobSetKey(s.topic, s.name)
+	awaitedJobs.add(key, 1)
+	defer awaitedJobs.add(key, -1)
+	return awaitEnd(ctx, s.client, timeout, JobSetInfo.HasEnded, func(waitMs int64) api.Request {
+		return &api.JobsetInfoRequest{Topic: s.topic, Name: s.name, WaitMs: waitMs}
+	})
+}
+
+// jobSetKey stands for all members of a set in awaitedJobs.
+func jobSetKey(topic, name string) string { return topic + "\x00" + name }
+
+// Results calls visit for each job that has ended, in the order in which they were added, until it
+// returns an error. state is "done", "dead", "removed", or "" for all. The Index of a job that
+// Submit has not added is -1.
+func (s *JobSet) Results(ctx context.Context, state string, visit func(api.JobsetResult) error) error {
+	return s.pages(ctx, state, func(page []api.JobsetResult) error {
+		for _, result := range page {
+			if err := visit(result); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *JobSet) pages(ctx context.Context, state string, visit func([]api.JobsetResult) error) error {
+	request := api.JobsetResultsRequest{Topic: s.topic, Name: s.name, State: state, Limit: batchMax}
+	for {
+		page, err := fetch[api.JobsetResultsResponse](ctx, s.client, &request)
+		if err == nil {
+			err = visit(page.Results)
+		}
+		if request.After = page.After; err != nil || page.After == "" {
+			return err
+		}
+	}
+}
+
+// Redrive requeues the dead jobs. It returns how many it has moved, even with an error.
+func (s *JobSet) Redrive(ctx context.Context) (moved int64, err error) {
+	info, err := s.client.Queue(s.topic).Info(ctx)
+	if err != nil && codeOf(err) != ErrForbidden {
+		return 0, err
+	}
+	err = s.pages(ctx, "dead", func(page []api.JobsetResult) error {
+		var ids []string
+		for _, result := range page {
+			ids = append(ids, result.ID)
+		}
+		wanted := moved + int64(len(ids))
+		// Jobs that died before a DeadTopic was set are in the topic's own dead-letter queue.
+		for _, topic := range []string{info.DeadTopic, s.topic} {
+			for more := topic != ""; more && moved < wanted; {
+				response, err := fetch[api.QueueRedriveResponse](ctx, s.client, &api.QueueRedriveRequest{Topic: topic, IDs: ids})
+				if err != nil && codeOf(err) != ErrNotFound {
+					return err
+				}
+				moved, more = moved+response.Count, response.More
+			}
+		}
+		return nil
+	})
+	if moved > 0 {
+		err = withUnknownOutcome(err)
+	}
+	return moved, err
+}

@@ -1,0 +1,166 @@
+// A set of jobs with next steps that follow their end.
+
+import { checkOptions, describe, invalid } from "../core/arguments";
+import { CallOptions, Core } from "../core/core";
+import { isRukunError, withUnknownOutcome } from "../errors";
+import { callOptions, optionalMs, optionNames } from "../fields";
+import type * as api from "../generated/api";
+import { pages } from "../listing";
+import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
+import { DeliveryOptions, NextStep, nextStepFields } from "./publish";
+import { Submission } from "./submission";
+
+export interface JobSetOptions extends CallOptions {
+  /** Published once, when the set is sealed and no job is pending. */
+  onComplete?: NextStep | undefined;
+  /** Published once, when the set is sealed and every job is done. */
+  onSuccess?: NextStep | undefined;
+  /** An unsealed set expires this long after its last addition. Default: 7 days. */
+  ttlMs?: number | undefined;
+  /** How long the set and its results last after its end. Default: 7 days. */
+  keepMs?: number | undefined;
+}
+
+/** The publish options apply to each job. */
+export interface SubmitOptions extends JobSetOptions,
+  Pick<DeliveryOptions, "group" | "priority" | "tenant" | "headers" | "delayMs"> {
+  /** With false, a repeat continues although its jobs differ, for example in a timestamp. */
+  verify?: boolean | undefined;
+}
+
+export interface JobSetResult<R = unknown> {
+  id: string;
+  /** The position in the list of `submit`. Undefined for a job that was added in another way. */
+  index: number | undefined;
+  state: "done" | "dead" | "removed";
+  result?: R;
+  reason?: string;
+}
+
+export interface ResultsOptions extends CallOptions {
+  state?: JobSetResult["state"] | undefined;
+}
+
+const OPEN_NAMES = ["onComplete", "onSuccess", "ttlMs", "keepMs"] as const;
+const OPEN_OPTIONS = optionNames<JobSetOptions>(...OPEN_NAMES);
+const SUBMIT_OPTIONS = optionNames<SubmitOptions>(
+  ...OPEN_NAMES, "verify", "group", "priority", "tenant", "headers", "delayMs");
+const RESULTS_OPTIONS = optionNames<ResultsOptions>("state");
+
+/** `T` is the type of the jobs' data and `R` that of their results. Neither is checked. */
+export class JobSet<T = unknown, R = unknown> {
+  readonly topic: string;
+  readonly name: string;
+
+  /** @internal */
+  constructor(private readonly core: Core, private readonly key: { topic: string; name: string }) {
+    this.topic = key.topic;
+    this.name = key.name;
+  }
+
+  /**
+   * Opens the set, adds a job for each item and seals it. A repeat continues after the last job
+   * that was added. It rejects with `version_mismatch` unless it has the same jobs in the same
+   * order, and with `gone` if the set was cancelled or has expired.
+   */
+  async submit(jobs: Iterable<T> | AsyncIterable<T>,
+    options: SubmitOptions = {}): Promise<api.JobsetOpenResponse> {
+    checkOptions(options, SUBMIT_OPTIONS);
+    if (typeof jobs !== "object" || jobs === null || ArrayBuffer.isView(jobs) ||
+        !(Symbol.iterator in jobs || Symbol.asyncIterator in jobs)) {
+      throw invalid("jobs", `expected an array or an iterator, got ${describe(jobs)}`);
+    }
+    const { verify = true, group, priority, tenant, headers, delayMs } = options;
+    return await new Submission(this.core, this.opening(options), verify, options)
+      .run(jobs, { group, priority, tenant, headers, delayMs });
+  }
+
+  /**
+   * Creates the set, or returns the existing one. It rejects with `exists` if the set has other
+   * next steps. Add jobs with the publish option `jobSet`.
+   */
+  async open(options: JobSetOptions = {}): Promise<api.JobsetOpenResponse> {
+    checkOptions(options, OPEN_OPTIONS);
+    return await this.core.request("jobset.open", this.opening(options), options);
+  }
+
+  /** Ends the adding. Only the follow-ups of a member can still join. */
+  async seal(options: CallOptions = {}): Promise<api.JobsetInfoResponse> {
+    return await this.core.request("jobset.seal", this.key, callOptions(options));
+  }
+
+  /** Removes the pending jobs. No next step is published afterwards. */
+  async cancel(options: CallOptions = {}): Promise<api.JobsetInfoResponse> {
+    return await this.core.request("jobset.cancel", this.key, callOptions(options));
+  }
+
+  /** Returns the state and progress. */
+  async info(options: CallOptions = {}): Promise<api.JobsetInfoResponse> {
+    return await this.core.request("jobset.info", this.key, callOptions(options));
+  }
+
+  /**
+   * Resolves when the set is `complete`, `cancelled` or `expired`, or with its current state after
+   * `timeoutMs`. The wait outlasts an outage.
+   */
+  async wait(options: JobWaitOptions = {}): Promise<api.JobsetInfoResponse> {
+    return await whileAwaited(jobSetKey(this.topic, this.name),
+      awaitEnd(this.core, "jobset.info", this.key, options));
+  }
+
+  /** Yields the jobs that have ended, in the order in which they were added. */
+  async *results(options: ResultsOptions = {}): AsyncIterableIterator<JobSetResult<R>> {
+    checkOptions(options, RESULTS_OPTIONS);
+    for await (const page of this.pages(options)) {
+      for (const row of page) {
+        yield { ...row, index: row.index < 0 ? undefined : row.index } as JobSetResult<R>;
+      }
+    }
+  }
+
+  /** Requeues the dead jobs, and returns their number. */
+  async redrive(options: CallOptions = {}): Promise<number> {
+    const info = await this.core.request("queue.info", { topic: this.topic }, callOptions(options))
+      .catch(ignoring("forbidden"));
+    // Jobs that died before a `deadTopic` was set are in the topic's own dead-letter queue.
+    const topics = info?.dead_topic ? [info.dead_topic, this.topic] : [this.topic];
+    let moved = 0;
+    try {
+      for await (const page of this.pages({ ...options, state: "dead" })) {
+        const [ids, wanted] = [page.map(({ id }) => id), moved + page.length];
+        for (let at = 0; at < topics.length && moved < wanted;) {
+          const response = await this.core.request("queue.redrive", { topic: topics[at], ids },
+            options).catch(ignoring("not_found"));
+          moved += response?.count ?? 0;
+          if (!response?.more) at++;
+        }
+      }
+    } catch (error) {
+      throw moved > 0 ? withUnknownOutcome(error) : error;
+    }
+    return moved;
+  }
+
+  private pages(options: ResultsOptions): AsyncIterableIterator<api.JobsetResult[]> {
+    const fields = { ...this.key, state: options.state };
+    return pages((cursor) => this.core.request("jobset.results", { ...fields, ...cursor }, options),
+      (page) => [page.results]);
+  }
+
+  private opening(options: JobSetOptions): api.JobsetOpenRequest {
+    return {
+      ...this.key,
+      on_complete: nextStepFields(options.onComplete, "onComplete"),
+      on_success: nextStepFields(options.onSuccess, "onSuccess"),
+      ttl_ms: optionalMs("ttlMs", options.ttlMs),
+      keep_ms: optionalMs("keepMs", options.keepMs),
+    };
+  }
+}
+
+function ignoring(code: "forbidden" | "not_found"): (error: unknown) => undefined {
+  return (error) => {
+    if (!isRukunError(error, code)) throw error;
+    return undefined;
+  };
+}

@@ -1,0 +1,77 @@
+"""What the conformance suite leaves out of Python's job sets, and the documented example."""
+
+import asyncio
+import datetime
+import os
+import subprocess
+import sys
+import uuid
+from collections.abc import AsyncIterator, Iterator
+
+import pytest
+import rukun.aio
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster
+from test_client_guide import blocks
+
+
+@pytest.fixture
+def queue(cluster: Cluster) -> Iterator[rukun.Queue]:
+    with rukun.Client(cluster.nodes[0].rpc, serializer=rukun.TypedSerializer()) as client:
+        yield client.queue(uuid.uuid4().hex)
+
+
+def test_the_example(cluster: Cluster) -> None:
+    environment = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python"),
+                                "RUKUN_ENDPOINTS": cluster.nodes[0].rpc}
+    code = blocks("python", "docs/concepts/job-sets.md")
+    with subprocess.Popen(["timeout", "--foreground", "60", sys.executable, "-Buc", code],
+                          env=environment, text=True, stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        line = process.stdout.readline()
+        process.terminate()
+    assert line and f"# Output: {line}" in code and process.returncode == 0
+
+
+def test_a_failing_iterator_leaves_the_set_open(queue: rukun.Queue) -> None:
+    with pytest.raises(ZeroDivisionError):
+        queue.jobset("a").submit(n + 0 // (n - 1050) for n in range(1100))
+    assert [(info.state, info.total) for info in queue.jobsets()] == [("open", 1000)]
+
+    async def numbers() -> AsyncIterator[int]:
+        for number in range(1100):
+            yield number
+
+    repeat = rukun.aio.Client(queue._client).queue(queue.topic).jobset("a")
+    assert asyncio.run(repeat.submit(numbers())).total == 1100
+
+
+def test_a_repeat_ignores_key_order_and_injected_headers(
+        queue: rukun.Queue, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("rukun.messages._carriers", [lambda to: to.update(b3=uuid.uuid4().hex)])
+    for data in {"a": 1, "b": 2}, {"b": 2, "a": 1}:
+        step = rukun.Message("next", data, unique="u", deliver_at=4e9, headers={"own": "1"})
+        assert queue.jobset("a").submit([data], on_success=step).total == 1
+
+
+def test_large_jobs_are_split_by_size(queue: rukun.Queue) -> None:
+    assert queue.jobset("a").submit([b"x" * 900_000] * 6).total == 6
+
+
+def test_the_serializer_and_the_options_apply(queue: rukun.Queue) -> None:
+    day = datetime.date(2030, 1, 2)
+    queue.jobset("a").submit([day], tenant="acme", headers={"h": "1"})
+    [job] = queue.take()
+    assert (job.data, job.tenant, job.headers, job.jobset) == (day, "acme", {"h": "1"}, "a")
+    job.ack(day)
+    assert [part.result for part in queue.jobset("a").results()] == [day]
+
+
+def test_a_set_is_built_in_steps(queue: rukun.Queue) -> None:
+    jobset = queue.jobset("a")
+    with pytest.raises(TypeError, match="jobs: expected a list"):
+        jobset.submit("abc")
+    assert jobset.open(ttl=60).created
+    queue.publish_many([1, 2], jobset="a")
+    queue.publish_many([3, 3], ids=["x", "x"], jobset="a")
+    assert jobset.seal().total == 3
