@@ -47,6 +47,7 @@ static void consume_free(struct consume *consume)
         rk_map_remove(&consume->topics->consumes, &consume->node);
     rk_arena_fini(&consume->arena);
     rk_buf_fini(&consume->bytes);
+    rk_buf_fini(&consume->list);
     rk_free(consume);
 }
 
@@ -263,11 +264,38 @@ static void on_taken(void *context, const struct rk_reply *reply)
     advance(consume);
 }
 
+static void list_request_init(struct rk_request *out, const struct consume *consume)
+{
+    rk_request_init(out, RK_OP_TOPIC_WATCH);
+    out->value = (struct rk_value){rk_buf_slice(&consume->list), RK_ENCODING_RAW};
+    RK_SET(out, VALUE);
+    if (has_request_id(consume)) out->target_seq = consume->request.seq;
+}
+
+static void on_seq_stored(void *context, const struct rk_reply *reply)
+{
+    (void)context;
+    (void)reply;
+}
+
+/* This reaches each master before the consumes do: see redis/queues/queues_probe.c. */
+static void seq_store(struct consume *consume)
+{
+    struct rk_request request;
+    list_request_init(&request, consume);
+    request.topic = consume->sources[0].topic;
+    request.target_client = consume->request.client;
+    request.may_skip = true;
+    consume->owes_seq =
+        rk_broker_send(consume->topics->broker, &request, on_seq_stored, NULL) == 0;
+}
+
 static bool take(struct source *source, uint64_t max)
 {
     struct consume *consume = source->consume;
     struct rk_request request;
     char client[RK_BROKER_CLIENT_SIZE];
+    if (consume->owes_seq) seq_store(consume);
     source->ready = 0;
     source->asked = max;
     take_init(&request, client, source);
@@ -323,41 +351,42 @@ static bool probe_group(struct source *first)
     struct consume *consume = first->consume;
     struct rk_request request;
     struct rk_reply error;
-    struct rk_buf list;
+    struct rk_buf *list = &consume->list;
     char client[RK_BROKER_CLIENT_SIZE];
-    rk_buf_init(&list);
+    rk_buf_reset(list);
     for (const struct source *source = first; source != NULL;
          source = source->next_probed) {
-        rk_buf_blob(&list, source->topic);
-        rk_buf_blob(&list,
+        rk_buf_blob(list, source->topic);
+        rk_buf_blob(list,
                     has_request_id(consume) ? client_for(source, client) : RK_SLICE_EMPTY);
     }
-    bool is_sent = false;
-    if (rk_buf_check(&list) == RK_OK) {
-        rk_request_init(&request, RK_OP_TOPIC_WATCH);
-        request.value = (struct rk_value){rk_buf_slice(&list), RK_ENCODING_RAW};
-        RK_SET(&request, VALUE);
-        request.target_seq = consume->request.seq;
-        if (has_request_id(consume)) RK_SET(&request, TARGET_SEQ);
-        is_sent = send_for(first, &request, on_watched);
-    } else {
+    if (rk_buf_check(list) != RK_OK) {
         rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
         fail(consume, &error);
+        return false;
     }
-    rk_buf_fini(&list);
-    return is_sent;
+    list_request_init(&request, consume);
+    /* A consume that waits still gets a message that the node has not heard of yet. */
+    request.wait_ms = rk_broker_has_store(consume->topics->broker) &&
+                      is_round_robin(consume) && consume->request.wait_ms != 0;
+    if (request.wait_ms != 0 && consume->owes_seq)
+        request.target_client = consume->request.client;
+    return send_for(first, &request, on_watched);
 }
 
-/* One request covers all topics of a Raft group. */
+/* One request covers all topics of a Raft group, or all in Redis. */
 static void probe(struct consume *consume)
 {
     struct rk_broker *broker = consume->topics->broker;
     struct source *lists[RK_CONSUME_TOPICS_MAX + RK_HOST_GROUPS_MAX] = {NULL};
-    bool is_by_group =
-        !rk_broker_has_store(broker) && rk_broker_version(broker) >= RK_LIFECYCLE_VERSION;
+    bool has_store = rk_broker_has_store(broker);
+    bool is_by_group = has_store || rk_broker_version(broker) >= RK_LIFECYCLE_VERSION;
+    consume->owes_seq = has_store && rk_broker_version(broker) > RK_LIFECYCLE_VERSION &&
+                        is_round_robin(consume) && has_request_id(consume) &&
+                        !consume->request.is_kept;
     for (uint32_t i = 0; i < consume->source_count; i++) {
         struct source *source = &consume->sources[i];
-        uint32_t at = is_by_group ? rk_broker_group_of_topic(broker, source->topic) : i;
+        uint32_t at = has_store ? 0 : is_by_group ? rk_broker_group_of_topic(broker, source->topic) : i;
         consume->probes_open += lists[at] == NULL;
         source->next_probed = lists[at];
         lists[at] = source;

@@ -58,6 +58,7 @@ rk_redis_embed(lua_lock lock lua/lock.lua)
 rk_redis_embed(lua_clock clock lua/clock.lua)
 rk_redis_embed(lua_meta store_meta lua/meta.lua)
 rk_redis_embed(lua_grace grace lua/store/grace.lua)
+rk_redis_embed(lua_consumers consumers lua/queue_base.lua lua/tables.lua lua/store/consumers.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
@@ -94,7 +95,7 @@ rk_library(rk_store
         ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
         queues/queues_allowance.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
-        queues/queues_index.c queues/queues_scan.c
+        queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.

@@ -56,7 +56,7 @@ end
 
 -- Ends a request whose response is not stored.
 local function forget(answer)
-    if records and records.kept and ARGV[RK_ARG_FIRST_UNANSWERED] + 0 > records.kept then
+    if records and record_confirms(ARGV, records) then
         begin()
         record_store(ARGV, records)
     end

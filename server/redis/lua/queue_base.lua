@@ -18,6 +18,13 @@ local function ended_announce(a, ids)
     call('PUBLISH', a[RK_ARG_CHANNEL], '\1' .. table.concat(ids, ' '))
 end
 
+-- Has the topic's new messages announced. Only one poll per half of the TTL writes.
+local function await_renew(base, none, ttl_ms)
+    if call('PTTL', base .. ':awaited') > ttl_ms / 2 then return end
+    call('UNLINK', none) -- a full Redis checks only the first write
+    call('SET', base .. ':awaited', '1', 'PX', ttl_ms)
+end
+
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
 -- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends
 -- with a lead: the ms by which the number was ahead of the clock. With 64 instead of 32, a shorter

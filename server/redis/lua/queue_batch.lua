@@ -33,8 +33,7 @@ local function run_fast(a, last, operation)
         reserve_follow(a, base, order, count, delivered, s[RK_SUMMARY_ORDER], s[RK_SUMMARY_COUNT],
             s[RK_SUMMARY_DELIVERED])
         if records then record_store(a, records, response, short) end
-    elseif response and records and records.kept and
-        a[RK_ARG_FIRST_UNANSWERED] + 0 > records.kept then
+    elseif response and records and record_confirms(a, records) then
         call('UNLINK', a[last + RK_KEYS_NONE]) -- a full Redis checks only the first write
         record_store(a, records)
     end

@@ -241,12 +241,6 @@ local function main()
         if credit and #out > 0 then credit_save(topic) end
         if visibility_ms == 0 then due_move_all(topic) end
     end
-    if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and #out == 0 and
-        not (topic.is_absent and is_overdrawn()) then
-        begin()
-        call('SET', topic.base .. ':awaited', '1', 'PX', ARGV[RK_CONSUME_AWAIT_MS])
-        topic.awaited = true
-    end
     local left, rate_wait_ms = topic.paused == 0 and topic.poppable or 0, nil
     if left > 0 and topic.tenants then
         left, rate_wait_ms = topic.tenants.outlook(topic)
@@ -255,6 +249,11 @@ local function main()
     end
     if is_throttled and #out == 0 then left, rate_wait_ms = 0, CREDIT_POLL_MS end
     if #out > 0 then return remember(answer_of(left, -1, unpack(out)), names) end
+    if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and (left == 0 or ARGV[RK_CONSUME_MAX] ~= '0') and
+        not (topic.is_absent and is_overdrawn()) then
+        await_renew(topic.base, KEYS[RK_KEYS_NONE], ARGV[RK_CONSUME_AWAIT_MS])
+        topic.awaited = true
+    end
     return forget(answer_of(left, is_unfinished and 0 or due_in(topic, rate_wait_ms)))
 end
 

@@ -43,7 +43,16 @@ local function record_find(a, base, packed)
     if known then return known end
     if count >= 16 and item then item.has_room = false end
     return evicted and seq <= evicted and RK_EUNKNOWN or nil,
-        {key = key, kept = kept, live = live, item = item, evicted = evicted}
+        {key = key, kept = kept, live = live, item = item, evicted = evicted, packed = packed}
+end
+
+-- Whether a request without a stored response has to store its first_unanswered. A long poll does
+-- so only if that deletes a record, so that idle consumers write nothing.
+local function record_confirms(a, found)
+    if not found.kept or a[RK_ARG_FIRST_UNANSWERED] + 0 <= found.kept then return false end
+    if a[RK_ARG_OP] ~= 'consume' or a[RK_CONSUME_AWAIT_MS] == '' then return true end
+    if found.live then return #found.packed > 8 + #found.live end
+    return call('HLEN', found.key) > 1
 end
 
 local function records_delete(key, from, below)

@@ -5,7 +5,13 @@
  * messages. */
 #include "redis/queues/queues_internal.h"
 
-enum { LOOKS_MAX = 64, LOOK_AGAIN_MS = 500, RESERVE_MS = 100 };
+enum {
+    LOOKS_MAX = 64,
+    LOOK_AGAIN_MS = 500,
+    RESERVE_MS = 100,
+    READING_MS = 1000, /* limits the effect of a lost announcement */
+    AWAITED_MS = 120000,
+};
 
 static void look(struct rk_ask *call);
 
@@ -92,6 +98,7 @@ static bool wake_first_watch(struct rk_store *store, struct rk_store_topic *topi
 /* All nodes race for a new message. A watch that looked first would always lose. */
 void rk_topic_notified(struct rk_store *store, struct rk_store_topic *topic)
 {
+    topic->reading.expires_ms = 0;
     if (topic->looks != 0 || !wake_first_watch(store, topic, RK_BATCH_MAX))
         rk_topic_woken(store, topic);
 }
@@ -270,6 +277,7 @@ static void watch_skip(struct rk_ask *call)
 static void consume_skip(struct rk_ask *call)
 {
     struct rk_reply empty = {.op = RK_OP_QUEUE_CONSUME, .is_bulk = true};
+    call->topic->reading.expires_ms = 0;
     call->topic->skipped_ms = rk_store_now() + LOOK_AGAIN_MS;
     if (call->last_status != RK_EUNKNOWN) {
         rk_ask_answer(call, &empty);
@@ -299,6 +307,23 @@ static bool skip(struct rk_ask *call)
     return true;
 }
 
+/* A topic is known to stay empty only while its new messages are announced. */
+static void reading_keep(const struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_topic_reading *reading = &call->topic->reading;
+    if (reply->elements < RK_TAKEN_END || reply->element[RK_REPLY_STATUS]->integer != RK_OK)
+        return;
+    uint64_t now = rk_store_now(), count = rk_answer_number(reply, RK_TAKEN_LEFT);
+    long long due_ms = reply->element[RK_TAKEN_DUE_MS]->integer;
+    bool is_announced = call->is_awaiting && call->store->queues->is_subscribed &&
+                        reply->elements == RK_TAKEN_END && !call->topic->is_woken;
+    if (due_ms < 0 || due_ms > RK_AWAIT_AGAIN_MS) due_ms = RK_AWAIT_AGAIN_MS;
+    *reading =
+        (struct rk_topic_reading){.count = count, .look_ms = now + (uint64_t)due_ms + 1};
+    if (count != 0 || is_announced)
+        reading->expires_ms = now + (uint64_t)(due_ms < READING_MS ? due_ms : READING_MS);
+}
+
 static void looked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
@@ -308,6 +333,7 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
         watch_skip(call);
         return;
     }
+    reading_keep(call, reply);
     if (is_watch(call) && watch_ends(call, reply)) return;
     if (!rk_script_ok(call, reply)) return;
     call->is_looking = false;
@@ -370,8 +396,10 @@ static void look(struct rk_ask *call)
     else
         rk_args_set(&args, RK_CONSUME_CONSUMER,
                     rk_slice_of(call->client, call->client_size));
-    if (call->wait_ms > rk_store_now())
-        rk_args_number(&args, RK_CONSUME_AWAIT_MS, RK_AWAIT_MS);
+    call->is_awaiting = call->wait_ms > rk_store_now() ||
+                        (call->whole != NULL && call->whole->request.wait_ms != 0);
+    if (call->is_awaiting)
+        rk_args_number(&args, RK_CONSUME_AWAIT_MS, AWAITED_MS);
     char flags[4];
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;
@@ -386,9 +414,17 @@ static void look(struct rk_ask *call)
  * request may be there. */
 void rk_consume_start(struct rk_ask *call)
 {
-    bool waits = call->wait_ms > rk_store_now();
-    if (waits && (call->lane != 0 || is_watch(call)) && call->topic->parked_count != 0)
+    struct rk_store_topic *topic = call->topic;
+    uint64_t now = rk_store_now();
+    bool may_park = call->wait_ms > now && (call->lane != 0 || is_watch(call));
+    if (is_watch(call) && call->request.value.bytes.size != 0) {
+        rk_probe_start(call);
+    } else if (may_park && topic->parked_count != 0) {
         park(call);
-    else
+    } else if (may_park && topic->reading.count == 0 && now < topic->reading.expires_ms) {
+        park(call);
+        look_by(call->store, topic, topic->reading.look_ms);
+    } else {
         look(call);
+    }
 }

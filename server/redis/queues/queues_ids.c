@@ -168,11 +168,8 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
 {
     struct settling *settling = whole->gathered;
     uint32_t at = 0;
-    if (part != NULL && reply->status != RK_OK) {
-        if (!whole->has_failed) settling->failure = *reply;
-        settling->failure.field = RK_SLICE_EMPTY;
-        whole->has_failed = true;
-    }
+    if (part != NULL && reply->status != RK_OK)
+        rk_ask_part_failed(whole, &settling->failure, reply);
     for (uint32_t i = 0; part != NULL && i < settling->count; i++) {
         if (settling->lines[i].topic == 0 || settling->lines[i].part != part->part)
             continue;
@@ -235,10 +232,7 @@ static void settle_parts(struct rk_ask *call)
     call->open_parts++; /* so that no answer is the last one before all have begun */
     for (uint32_t i = 0; i < parts; i++) {
         if (ids != NULL && part_start(call, i, ids)) continue;
-        call->has_failed = true;
-        settling->failure.status = RK_EBUSY;
-        (void)snprintf(settling->failure.text, sizeof(settling->failure.text),
-                       "too many requests are in flight; retry later");
+        rk_ask_part_failed(call, &settling->failure, NULL);
     }
     call->open_parts--;
     if (call->open_parts == 0) part_done(call, NULL, NULL, true);

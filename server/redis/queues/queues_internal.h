@@ -31,6 +31,13 @@ enum {
 /* How the key ends that scripts of a topic name beside those that they use. */
 #define RK_TOPIC_NONE_SUFFIX ":none"
 
+/* What the last consume script has found in a topic. */
+struct rk_topic_reading {
+    uint64_t count;      /* of the messages that a consume could take */
+    uint64_t expires_ms; /* 0: there is no reading, or the topic has changed since */
+    uint64_t look_ms;    /* if it was empty: when its waiters must run the script again */
+};
+
 /* A topic as this node knows it. */
 struct rk_store_topic {
     struct rk_map_node node; /* by key */
@@ -48,6 +55,7 @@ struct rk_store_topic {
     uint16_t slot;
     struct rk_list parked; /* struct rk_ask, first come first */
     uint32_t parked_count;
+    struct rk_topic_reading reading;
     uint32_t
         body_size; /* of the last message that this node saw; 0 after an empty consume */
     struct rk_list publishes; /* struct rk_ask, in order of arrival */
@@ -125,7 +133,9 @@ struct rk_queue_store {
     struct rk_map numbers;
     struct rk_heap looks;
     struct rk_redis_subscription wake;
+    bool is_subscribed;
     struct rk_slice channel;
+    struct rk_slice consumers_key; /* of consumers.lua, except in a Cluster */
     struct rk_slice topics_keys[3]; /* of the list of topics: name, number, order */
     struct rk_slice figures_keys[RK_FIGURES_KEYS];
     struct rk_buf keys; /* where those stand */
@@ -280,6 +290,10 @@ void rk_topic_look_by(struct rk_store *store, struct rk_store_topic *topic, uint
 /* A look ended without an answer of the script. */
 void rk_topic_looked(struct rk_ask *call);
 void rk_consume_park_end(struct rk_ask *call);
+
+/* --- queues_probe.c */
+
+void rk_probe_start(struct rk_ask *call);
 
 /* --- queues_ids.c */
 

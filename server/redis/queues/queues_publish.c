@@ -108,6 +108,7 @@ static void published(struct rk_ask *call, const struct redisReply *reply)
     for (uint32_t i = 0; i < count; i++)
         ids[i] = rk_answer_text(reply->element[RK_REPLY_END + i]);
     rk_topic_changed(call->store, call->topic);
+    call->topic->reading.expires_ms = 0;
     out.ok = true;
     out.is_bulk = call->request.is_bulk;
     out.id = ids[0];

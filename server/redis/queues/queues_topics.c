@@ -27,7 +27,9 @@ void rk_topic_key(struct rk_buf *out, const char *prefix, const char *area,
 {
     struct rk_slice base = rk_topic_base(name);
     struct rk_slice tag = rk_topic_tag(base);
-    rk_buf_printf(out, "%s%s{", prefix, area);
+    rk_buf_append_string(out, prefix);
+    rk_buf_append_string(out, area);
+    rk_buf_u8(out, '{');
     rk_store_escape(out, tag.size != 0 ? tag : base);
     rk_buf_append_string(out, "}");
     if (tag.size != 0) rk_store_escape(out, base);
@@ -200,10 +202,12 @@ static void on_wake_state(void *context, bool is_up)
 {
     struct rk_store *store = context;
     struct rk_map_cursor cursor;
-    if (!is_up) return;
-    rk_map_each (node, &store->queues->topics, &cursor)
-        rk_topic_look_by(store, RK_CONTAINER(node, struct rk_store_topic, node),
-                         rk_store_now());
+    store->queues->is_subscribed = is_up;
+    rk_map_each (node, &store->queues->topics, &cursor) {
+        struct rk_store_topic *topic = RK_CONTAINER(node, struct rk_store_topic, node);
+        topic->reading.expires_ms = 0;
+        if (is_up) rk_topic_look_by(store, topic, rk_store_now());
+    }
 }
 
 static enum rk_status keys_make(struct rk_store *store)
@@ -219,7 +223,8 @@ static enum rk_status keys_make(struct rk_store *store)
                                        "{q:topics}:none",
                                        "{q:topics}:watched",
                                        "{q:topics}:watched:names",
-                                       "{q:topics}:jobs"};
+                                       "{q:topics}:jobs",
+                                       "rukun:{consumers}"};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
     size_t at[ENDS + 1] = {0};
     for (int i = 0; i < ENDS; i++) {
@@ -233,6 +238,7 @@ static enum rk_status keys_make(struct rk_store *store)
     for (int i = 0; i < ENDS; i++)
         keys[i] = rk_slice_of(queues->keys.data + at[i], at[i + 1] - at[i] - 1);
     queues->channel = keys[0];
+    queues->consumers_key = keys[11];
     memcpy(queues->topics_keys, keys + 1, sizeof(queues->topics_keys));
     const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6], keys[1],
                                                       keys[3], keys[7], keys[10]};

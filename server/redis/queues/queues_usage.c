@@ -39,9 +39,7 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
         usage->objects += reply->count;
         rk_topic_stats_merge(&usage->stats, reply->topic_stats);
     } else {
-        usage->failure = *reply;
-        usage->failure.field = RK_SLICE_EMPTY;
-        whole->has_failed = true;
+        rk_ask_part_failed(whole, &usage->failure, reply);
     }
     if (is_last) page_done(whole);
 }
@@ -71,8 +69,7 @@ static void topic_count(struct rk_ask *whole, struct rk_slice name)
     struct rk_args args;
     struct rk_ask *part = rk_ask_part_new(whole, &whole->request, 0);
     if (part == NULL) {
-        ((struct usage *)whole->gathered)->failure.status = RK_EBUSY;
-        whole->has_failed = true;
+        rk_ask_part_failed(whole, &((struct usage *)whole->gathered)->failure, NULL);
     } else if (rk_topic_hold(part, name) == NULL) {
         rk_ask_fail(part, RK_ENOMEM, NULL, "out of memory");
     } else {

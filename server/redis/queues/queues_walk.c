@@ -61,10 +61,8 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
         walk->lines[part->part] = reply->topics[0];
         walk->lines[part->part].stats.dead_topic = RK_SLICE_EMPTY; /* lent, and not shown */
         walk->lines[part->part].name = walk->listed[part->part].name;
-    } else if (reply->status != RK_ENOENT && !whole->has_failed) {
-        walk->failure = *reply;
-        walk->failure.field = RK_SLICE_EMPTY;
-        whole->has_failed = true;
+    } else if (reply->status != RK_ENOENT) {
+        rk_ask_part_failed(whole, &walk->failure, reply);
     }
     if (is_last) walk_answer(whole);
 }
@@ -116,10 +114,7 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
     call->open_parts++; /* so that no answer is the last one before all have begun */
     for (uint32_t i = 0; i < walk->count; i++) {
         if (part_start(call, i, walk->listed[i].name)) continue;
-        call->has_failed = true;
-        walk->failure.status = RK_EBUSY;
-        (void)snprintf(walk->failure.text, sizeof(walk->failure.text),
-                       "too many requests are in flight; retry later");
+        rk_ask_part_failed(call, &walk->failure, NULL);
         break;
     }
     call->open_parts--;

@@ -19,7 +19,7 @@ enum {
 extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[],
     rk_lua_queue_batch[], rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[],
     rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[], rk_lua_watch[],
-    rk_lua_grace[];
+    rk_lua_grace[], rk_lua_consumers[];
 
 struct embedded {
     const char *name;
@@ -39,6 +39,7 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_REDRIVE] = {"queue_redrive", rk_lua_queue_redrive, true},
     [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, false},
     [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace, true},
+    [RK_SCRIPT_CONSUMERS] = {"consumers", rk_lua_consumers, true},
 };
 
 uint64_t rk_store_now(void)

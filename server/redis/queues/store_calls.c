@@ -144,6 +144,17 @@ struct rk_ask *rk_ask_part_new(struct rk_ask *whole, const struct rk_request *re
     return call;
 }
 
+void rk_ask_part_failed(struct rk_ask *whole, struct rk_reply *failure,
+                        const struct rk_reply *reply)
+{
+    static const struct rk_reply busy = {
+        .status = RK_EBUSY, .text = "too many requests are in flight; retry later"};
+    if (whole->has_failed) return;
+    whole->has_failed = true;
+    *failure = reply != NULL ? *reply : busy;
+    failure->field = RK_SLICE_EMPTY;
+}
+
 void rk_ask_free(struct rk_ask *call)
 {
     struct rk_store *store = call->store;

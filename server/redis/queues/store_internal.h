@@ -34,6 +34,7 @@ enum rk_store_script_id {
     RK_SCRIPT_REDRIVE,
     RK_SCRIPT_WATCH,
     RK_SCRIPT_GRACE,
+    RK_SCRIPT_CONSUMERS,
     RK_SCRIPT_COUNT
 };
 
@@ -105,6 +106,7 @@ struct rk_ask {
     struct rk_store_topic *topic; /* held: see rk_topic_hold */
     struct rk_list parked;        /* in topic->parked */
     bool is_looking;              /* its script is one of topic->looks */
+    bool is_awaiting;             /* that script has new messages announced */
     bool was_parked;
     uint64_t token;         /* of its topic on the watch list */
     struct rk_list in_line; /* in topic->publishes */
@@ -209,6 +211,9 @@ struct rk_ask *rk_ask_own(struct rk_store *store, const struct rk_request *reque
 /* A part of `whole`, with its ids and deadline. NULL: no memory. */
 struct rk_ask *rk_ask_part_new(struct rk_ask *whole, const struct rk_request *request,
                                uint32_t part);
+/* Keeps the first error of the call's parts. reply is NULL if a part could not start. */
+void rk_ask_part_failed(struct rk_ask *whole, struct rk_reply *failure,
+                        const struct rk_reply *reply);
 void rk_ask_begin(struct rk_ask *call);
 /* Redis is not what it was: begins anew once it is known what it is. */
 void rk_ask_again(struct rk_ask *call);

@@ -98,9 +98,8 @@ return function(a, last, base, s, is_awaited)
     if poppable < wanted then wanted = poppable end
     if wanted == 0 then
         local await_ms, due_at = a[RK_CONSUME_AWAIT_MS], first_timer(base)
-        if await_ms ~= '' then
-            call('UNLINK', a[last + RK_KEYS_NONE]) -- a full Redis checks only the first write
-            call('SET', base .. ':awaited', '1', 'PX', await_ms)
+        if await_ms ~= '' and poppable == 0 then
+            await_renew(base, a[last + RK_KEYS_NONE], await_ms)
         end
         return {RK_OK, now_us, 0, poppable, due_at < math.huge and due_at - now or -1}
     end
