@@ -381,7 +381,7 @@ static void probe(struct consume *consume)
     struct source *lists[RK_CONSUME_TOPICS_MAX + RK_HOST_GROUPS_MAX] = {NULL};
     bool has_store = rk_broker_has_store(broker);
     bool is_by_group = has_store || rk_broker_version(broker) >= RK_LIFECYCLE_VERSION;
-    consume->owes_seq = has_store && rk_broker_version(broker) > RK_LIFECYCLE_VERSION &&
+    consume->owes_seq = has_store && rk_broker_version(broker) >= RK_JOBSETS_VERSION &&
                         is_round_robin(consume) && has_request_id(consume) &&
                         !consume->request.is_kept;
     for (uint32_t i = 0; i < consume->source_count; i++) {

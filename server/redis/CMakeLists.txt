@@ -56,23 +56,27 @@ target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
 # Queues and caches in Redis, on top of that: what a node does of calls on data.
 rk_redis_embed(lua_lock lock lua/lock.lua)
 rk_redis_embed(lua_clock clock lua/clock.lua)
-rk_redis_embed(lua_meta store_meta lua/meta.lua)
+rk_redis_embed(lua_meta store_meta lua/store/meta.lua)
 rk_redis_embed(lua_grace grace lua/store/grace.lua)
 rk_redis_embed(lua_consumers consumers lua/queue_base.lua lua/tables.lua lua/store/consumers.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
-    lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_answers.lua)
+    lua/queue_tenants.lua lua/queue_moves.lua lua/queue_letters.lua lua/queue_tasks.lua
+    lua/jobsets/sets.lua lua/queue_answers.lua)
 set(record_parts lua/queue_base.lua lua/memory.lua lua/tables.lua lua/records.lua)
 set(base_parts ${record_parts} lua/queue_reserve.lua)
 set(queue_parts ${base_parts} lua/queue.lua ${rule_parts})
 set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_unique.lua lua/queue_enter.lua)
 set(append_parts lua/queue_id_format.lua lua/fast/pairs.lua lua/fast/append.lua)
 rk_redis_choice(script
-    publish lua/queue_id_format.lua lua/queue.lua ${enter_parts} lua/queue_publish.lua
+    publish lua/queue_id_format.lua lua/queue.lua ${enter_parts} lua/jobsets/join.lua
+        lua/queue_publish.lua
     consume lua/queue.lua ${rule_parts} lua/queue_unique.lua lua/queue_unreceived.lua
         lua/queue_consume.lua
     settle lua/queue.lua ${rule_parts} lua/queue_settle.lua
+    follow_up lua/queue_id_format.lua lua/queue.lua ${enter_parts} lua/jobsets/join.lua
+        lua/queue_settle.lua
     fast_publish ${append_parts} lua/fast/publish.lua
     fast_consume lua/fast/pairs.lua lua/fast/consume.lua
     fast_ack lua/fast/ack.lua)
@@ -82,6 +86,8 @@ rk_redis_embed(lua_deliver queue_deliver ${base_parts} ${append_parts} lua/queue
     lua/fast/deliver.lua ${enter_parts} lua/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_unique.lua lua/queue_redrive.lua)
+rk_redis_embed(lua_jobsets jobsets ${queue_parts} lua/jobsets/create.lua lua/jobsets/show.lua
+    lua/jobsets/operations.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_reclaim.lua
     lua/queue_settings.lua lua/queue_admin.lua)
@@ -96,6 +102,7 @@ rk_library(rk_store
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
         queues/queues_allowance.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
+        queues/queues_jobsets.c ${lua_jobsets}
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.
@@ -121,10 +128,12 @@ rk_library(rk_redis_caches
 # Data of the embedded engine come and go, without a cluster.
 rk_redis_embed(lua_import import lua/import.lua)
 rk_redis_embed(lua_queue_import queue_import lua/clock.lua ${queue_parts}
-    lua/queue_settings.lua lua/queue_import.lua)
+    lua/queue_settings.lua lua/jobsets/create.lua lua/queue_import.lua)
 rk_redis_embed(lua_queue_export queue_export lua/clock.lua lua/queue_base.lua lua/queue.lua
-    lua/queue_ready.lua lua/queue_order.lua lua/queue_export.lua)
+    lua/queue_ready.lua lua/queue_order.lua lua/jobsets/sets.lua lua/jobsets/show.lua
+    lua/queue_export.lua)
 rk_redis_embed(lua_cache_import cache_import lua/caches/cache_import.lua)
 rk_library(rk_redis_migrate
     SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_queue_export} ${lua_cache_import}
+        migrate/export_jobsets.c migrate/import_jobsets.c
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

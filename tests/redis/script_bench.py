@@ -60,7 +60,8 @@ class Connection:
 
 
 PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "queue_tenants.lua",
-         "queue_moves.lua", "queue_letters.lua", "queue_answers.lua")
+         "queue_moves.lua", "queue_letters.lua", "queue_tasks.lua", "jobsets/sets.lua",
+         "queue_answers.lua")
 
 
 @functools.cache
@@ -96,6 +97,10 @@ def parts_of(name, parts=PARTS):
         parts = ("queue_id_format.lua", *parts)
     if name in ("queue_publish.lua", "queue_deliver.lua"):
         parts = (*parts, "queue_fanout.lua", "queue_unique.lua", "queue_enter.lua")
+    if name == "queue_publish.lua":
+        parts = (*parts, "jobsets/join.lua")
+    if name == "queue_import.lua":
+        parts = (*parts, "jobsets/create.lua")
     if name == "queue_consume.lua":
         parts = (*parts, "queue_unique.lua", "queue_unreceived.lua")
     if name == "queue_redrive.lua":
@@ -116,7 +121,7 @@ class Topics:
     SCRIPTS = {op: f"queue_{file}.lua" for file, ops in {
         "publish": ["publish"], "consume": ["consume"],
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
-        "admin": ["configure", "pause", "resume", "purge", "drop", "number"],
+        "admin": ["configure", "pause", "resume", "purge", "drop", "number", "tasks"],
         "redrive": ["redrive"],
         "deliver": ["deliver"],
         "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll",
@@ -127,6 +132,7 @@ class Topics:
     INFO += re.findall(r"^    X\(\w+, (\w+),", (ROOT / "core/api/topic_settings.def").read_text(),
                        re.MULTILINE)
     LATER_FIELDS = {"tenant": ""}  # of a message
+    LATER_ARGS = ("",)  # of a publish
     prefix = "0"  # RK_ARG_PREFIX
 
     def __init__(self, connection, has_clock=True):
@@ -183,7 +189,7 @@ class Topics:
         digits = b"maeae"
         args = [topic, self.number(topic) if number is None else number, HISTORY, digits,
                 crc32c(head), fence, "0" if fence_name is None else "1", fence_name or "",
-                86400000, 0, HISTORY & 15, 4, *extra]
+                86400000, 0, HISTORY & 15, 4, *self.LATER_ARGS, *extra]
         for i, body in enumerate(bodies):
             args += [body, *fields.values(), *(origins[i] if origins else ())]
         return self.run("deliver" if origins else "publish", topic, *args, client=client, seq=seq,

@@ -22,6 +22,7 @@ def batch_script(lua=LUA):
     bodies = {name: parts_of(f"queue_{name}.lua") for name in GENERAL}
     bodies |= {"fast_publish": (*APPEND, "fast/publish.lua"), "fast_ack": ("fast/ack.lua",),
                "fast_consume": ("fast/pairs.lua", "fast/consume.lua")}
+    bodies["follow_up"] = (*bodies["publish"][:-1], "queue_settle.lua")
     choices = [f"if choice == '{name}' then return (function()\n"
                f"{embedded(*parts, lua=lua)}end)() end" for name, parts in bodies.items()]
     return "\n".join([script("fast/summary.lua", parts=(), lua=lua),

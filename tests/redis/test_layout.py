@@ -56,11 +56,11 @@ def test_an_unknown_name_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.C
 
 @pytest.mark.full
 @pytest.mark.parametrize("op, last_name, position", [
-    ("publish", "RK_ARG_KEEP_MS", 8), ("publish", "RK_ENTER_ID_BIT_COUNT", 20),
-    ("publish", "RK_MSG_TENANT", 32), ("consume", "RK_CONSUME_FLAGS", 14),
+    ("publish", "RK_ARG_KEEP_MS", 8), ("publish", "RK_ENTER_JOBSET", 21),
+    ("publish", "RK_MSG_TENANT", 33), ("consume", "RK_CONSUME_FLAGS", 14),
     ("ack", "RK_SETTLE_VALUE", 13), ("deliver", "RK_ARG_KEEP_MS", 8),
-    ("deliver", "RK_ENTER_ID_BIT_COUNT", 20), ("deliver", "RK_MSG_TENANT", 32),
-    ("deliver", "RK_ORIGIN_IS_DEAD RK_OR_0", 36)])
+    ("deliver", "RK_ENTER_JOBSET", 21), ("deliver", "RK_MSG_TENANT", 33),
+    ("deliver", "RK_ORIGIN_IS_DEAD RK_OR_0", 37)])
 def test_a_new_argument_takes_the_general_path_if_it_is_set(
         tmp_path: pathlib.Path, connection: Connection, op: str, last_name: str,
         position: int) -> None:

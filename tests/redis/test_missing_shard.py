@@ -66,6 +66,15 @@ def test_an_id_finds_its_topic(outage: Outage) -> None:
     assert outage.call("queue.ack", id=outage.delivery)["ack"]
 
 
+def test_a_job_set_needs_only_its_shard(outage: Outage) -> None:
+    outage.call("jobset.open", topic="parts", name="s", on_success={"topic": "summary", "data": 1})
+    outage.call("queue.publish", topic="parts", jobset="s", data=1)
+    outage.call("jobset.seal", topic="parts", name="s")
+    outage.call("queue.ack", id=outage.call("queue.consume", topic="parts")["id"])
+    assert outage.call("queue.consume", topic="summary", wait_ms=18_000)["message"] == 1
+    assert outage.call("jobset.list", topic="parts")["jobsets"][0]["state"] == "complete"
+
+
 @pytest.mark.parametrize("topic", ["new", "{tag}new"])
 def test_a_new_topic_works(outage: Outage, topic: str) -> None:
     outage.call("queue.publish", topic=topic, data=1)

@@ -20,7 +20,7 @@ class OldTopics(Topics):
     """As a node of the release runs them; its settle knows no reason and no value."""
 
     SCRIPTS = {**Topics.SCRIPTS, "redrive": "queue_admin.lua"}
-    LATER_FIELDS = {}
+    LATER_FIELDS, LATER_ARGS = {}, ()
 
     def __init__(self, connection):
         super().__init__(connection)

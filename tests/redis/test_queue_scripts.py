@@ -318,7 +318,7 @@ def everything(redis, pattern="*"):
 
 
 def test_whose_data_it_is_can_be_asked_of_a_full_redis(topics, full):
-    meta = (LUA / "meta.lua").read_text()
+    meta = (LUA / "store/meta.lua").read_text()
     assert topics.redis("EVAL", meta, 1, "rukun:meta", 1, "first", 77) == [b"1", b"first", b"77"]
     topics.redis("HDEL", "rukun:meta", "cluster")  # as after a migration
     full(0)

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-enum { IDS_MAX = 256, BATCH = 4, STEPS = 1500, SEEDS = 6, SEQS = 600, LATE = 40 };
+enum { IDS_MAX = 256, BATCH = 4, STEPS = 1500, SEEDS = 8, SEQS = 600, LATE = 40 };
 
 static const char *const topics[] = {"a",      "b:{x}",      "c{x}",      "x",
                                      "a/dead", "b:{x}/dead", "c{x}/dead", "none"};
@@ -25,7 +25,7 @@ static const char *const names[] = {"k1", "k2", "k3"};
 
 /* What a run uses beside plain queues. A dead letter's size includes its ID, so DEAD_TOPICS
  * runs without bytes_max. */
-enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8 };
+enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8, SETS = 16 };
 
 struct dice {
     unsigned features;
@@ -50,6 +50,7 @@ static bool once_in(struct dice *dice, uint64_t times)
 
 static struct rk_slice any_topic(struct dice *dice)
 {
+    if ((dice->features & SETS) != 0 && !once_in(dice, 3)) return text_slice(topics[1]);
     return text_slice(topics[once_in(dice, 4) ? pick(dice, 8) : pick(dice, 4)]);
 }
 
@@ -77,6 +78,22 @@ static void call(struct dice *dice, struct rk_request *request)
         learn(dice, reply->ids.items[i]);
     for (uint32_t i = 0; i < reply->message_count; i++)
         learn(dice, reply->messages[i].id);
+}
+
+/* Redis runs a timer with the next request. Which notices share an entry depends on when
+ * that is, so with them it gets one for each timer. */
+static void pass(struct dice *dice, uint64_t ms)
+{
+    struct bench *bench = dice->bench;
+    struct rk_request request;
+    uint64_t until = bench->now + ms, due;
+    rk_request_init(&request, RK_OP_QUEUE_LIST);
+    while ((dice->features & DEAD_TOPICS) != 0 &&
+           (due = rk_machine_next_due(bench->machine)) <= until) {
+        bench_pass(bench, due > bench->now ? due - bench->now : 0);
+        (void)bench_query(bench, &request);
+    }
+    bench_pass(bench, until - bench->now);
 }
 
 static struct rk_request request_of(struct dice *dice, enum rk_op op)
@@ -127,6 +144,14 @@ static void do_publish(struct dice *dice)
             messages[i].unique_scope = RK_UNIQUE_WINDOW;
     }
     RK_SET(&request, MESSAGES);
+    if ((dice->features & SETS) != 0 && !once_in(dice, 8)) {
+        request.jobset = any_name(dice);
+        if (once_in(dice, 3)) {
+            request.added = pick(dice, 2) * pick(dice, 4);
+            request.checksum = pick(dice, 99);
+            RK_SET(&request, JOBSET_OFFSET);
+        }
+    }
     if (once_in(dice, 6)) {
         request.fence = 1 + pick(dice, 40);
         RK_SET(&request, FENCE);
@@ -149,7 +174,7 @@ static void retry_later(struct dice *dice, struct rk_request *request)
     uint64_t seq = dice->unanswered = dice->bench->seq;
     for (uint64_t left = pick(dice, 4); left > 0; left--) {
         do_settle(dice);
-        bench_pass(dice->bench, pick(dice, 2) * pick(dice, 400));
+        pass(dice, pick(dice, 2) * pick(dice, 400));
     }
     if (once_in(dice, 4)) do_rule(dice);
     bench_pass(dice->bench, 0);
@@ -226,6 +251,8 @@ static void do_settle(struct dice *dice)
         for (uint32_t i = 0; i < request.message_count; i++) {
             any_message(dice, &follow_ups[i], &headers[i]);
             follow_ups[i].topic = any_topic(dice);
+            if ((dice->features & SETS) != 0 && once_in(dice, 2))
+                follow_ups[i].jobset = any_name(dice);
             RK_SET(&request, PUBLISH);
         }
     }
@@ -328,6 +355,43 @@ static void do_read(struct dice *dice)
     (void)bench_query(dice->bench, &request);
 }
 
+static void do_set(struct dice *dice)
+{
+    static const enum rk_op ops[] = {RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN,
+                                     RK_OP_JOBSET_SEAL, RK_OP_JOBSET_INFO, RK_OP_JOBSET_LIST,
+                                     RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS};
+    struct rk_request request =
+        request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 8)]);
+    struct rk_message_in steps[2];
+    struct rk_header headers[2];
+    if (request.op != RK_OP_JOBSET_LIST) request.name = any_name(dice);
+    if (request.op == RK_OP_JOBSET_OPEN) {
+        for (int i = 0; i < 2; i++) {
+            any_message(dice, &steps[i], &headers[i]);
+            steps[i].topic = text_slice(topics[0]);
+        }
+        if (!once_in(dice, 4)) request.on_complete = &steps[0];
+        if (!once_in(dice, 4)) request.on_success = &steps[1];
+        request.ttl_ms = 100 + pick(dice, 1500);
+        request.keep_ms = 100 + pick(dice, 600);
+    } else if (request.op == RK_OP_JOBSET_SEAL) {
+        MAYBE(added, ADDED, pick(dice, 2));
+    } else if (request.op == RK_OP_JOBSET_RESULTS) {
+        MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 3)));
+        MAYBE(after, AFTER, text_slice(once_in(dice, 9) ? "x" : "2"));
+        MAYBE(limit, LIMIT, 1 + pick(dice, 3));
+    } else if (request.op == RK_OP_JOBSET_LIST) {
+        if (once_in(dice, 2)) request.topic = RK_SLICE_EMPTY;
+        MAYBE(prefix, PREFIX, text_slice(once_in(dice, 2) ? "b:" : "k2"));
+        MAYBE(after, AFTER, text_slice("b:{x}\037k1"));
+        MAYBE(limit, LIMIT, 1 + pick(dice, 3));
+    }
+    if (rk_op_info(request.op)->is_write)
+        call(dice, &request);
+    else
+        (void)bench_query(dice->bench, &request);
+}
+
 /* Any routes, also with cycles or an outdated version: the engines do not check them. */
 static void do_routes(struct dice *dice)
 {
@@ -339,6 +403,7 @@ static void do_routes(struct dice *dice)
                                .count = (uint32_t)(pick(dice, 2) * pick(dice, 3))};
     struct rk_request request = request_of(dice, RK_OP_ROUTES);
     struct rk_buf bytes;
+    if ((dice->features & SETS) != 0 && !once_in(dice, 4)) routes.count = 0;
     if (condition.kind >= RK_CONDITION_EXISTS) condition.values.count = 0;
     if (once_in(dice, 2)) items[0] = (struct rk_route){items[0].to, &condition, 1};
     if ((dice->features & DEAD_TOPICS) != 0 && !once_in(dice, 4))
@@ -430,12 +495,14 @@ static void run(uint64_t seed)
                                  TENANTS | RELAY,
                                  TENANTS | TENANT_RATES,
                                  TENANTS,
-                                 RELAY | DEAD_TOPICS};
-    dice->features = features[seed % 6];
+                                 RELAY | DEAD_TOPICS,
+ SETS | RELAY, SETS | TENANTS | RELAY | DEAD_TOPICS};
+    dice->features = features[seed % SEEDS];
     for (int i = 0; i < 4 && (dice->features & TENANT_RATES) != 0; i++)
         limit_tenants(dice, text_slice(topics[i]));
     for (int step = 0; step < STEPS; step++) {
         uint64_t what = pick(dice, (dice->features & RELAY) != 0 ? 112 : 100);
+        if ((dice->features & SETS) != 0 && once_in(dice, 4)) do_set(dice);
         if (what >= 102) {
             do_relay(dice);
         } else if (what >= 100) {
@@ -455,10 +522,10 @@ static void run(uint64_t seed)
         } else if (what < 92) {
             do_job(dice);
         } else {
-            bench_pass(dice->bench, pick(dice, 400));
+            pass(dice, pick(dice, 400));
         }
         /* What is due already happens on Redis with the next call. */
-        bench_pass(dice->bench, 0);
+        pass(dice, 0);
     }
     bench_free(dice->bench);
     free(dice);
@@ -482,6 +549,7 @@ static void test_one_answer_without_memory(void **state)
     (void)setenv("RUKUN_TWIN_FAILS", "1", 1);
     for (uint64_t seed = 1; seed <= 3; seed++)
         run(seed);
+    run(SEEDS - 1);
     (void)unsetenv("RUKUN_TWIN_FAILS");
 }
 

@@ -7,6 +7,7 @@
 #include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/slot.h"
 #include "redis/queues/store.h"
 
 #include <errno.h>
@@ -225,6 +226,12 @@ static bool on_has_lifecycle(void *context)
     return rk_machine_version(bench->machine) >= RK_LIFECYCLE_VERSION;
 }
 
+static bool on_has_jobsets(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_JOBSETS_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -240,6 +247,7 @@ static void twin_open(struct bench *bench)
     struct rk_slice flush[] = {RK_SLICE_LITERAL("FLUSHALL")};
     command(flush, 1);
     twin_outbox_reset();
+    twin_sets_reset();
     twin->number_count = 0;
     twin->history = 0;
     set_time(bench);
@@ -261,7 +269,8 @@ static void twin_open(struct bench *bench)
                .has_worker_forms = on_has_worker_forms,
                .can_pack = on_can_pack,
                .has_tables = on_has_tables,
-               .has_lifecycle = on_has_lifecycle},
+               .has_lifecycle = on_has_lifecycle,
+               .has_jobsets = on_has_jobsets},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -339,6 +348,22 @@ static bool is_id(struct rk_slice text)
 
 /* --- a call ------------------------------------------------------------------------ */
 
+/* The store lists IDs where the machine lists numbers. */
+static struct rk_slice notice_across(struct rk_slice topic, struct rk_slice numbers)
+{
+    struct rk_delivery_id id = {(uint16_t)rk_slot_of_topic(topic), twin->history, 0, 0};
+    struct rk_buf out;
+    rk_buf_init(&out);
+    for (size_t at = 0; at < numbers.size; at += sizeof(uint64_t)) {
+        id.message = number_across(rk_take_u64(numbers.data + at), 0);
+        rk_buf_append_slice(&out, id_print(&id));
+        rk_buf_u8(&out, ' ');
+    }
+    const struct rk_slice ids = rk_arena_copy(&twin->arena, rk_buf_slice(&out));
+    rk_buf_fini(&out);
+    return ids;
+}
+
 /* Both engines are given the machine's outbox entries. A returning one names a job. */
 static void returns_across(const struct bench *bench, struct rk_request *request)
 {
@@ -348,10 +373,13 @@ static void returns_across(const struct bench *bench, struct rk_request *request
         messages[i] = request->messages[i];
         struct rk_headers *headers = &messages[i].headers;
         struct rk_slice id = rk_headers_last(*headers, RK_HEADER_RETURN);
-        if (id.size == 0) continue;
+        if (headers->count == 0) continue;
         size_t size = headers->count * sizeof(*headers->items);
         headers->items = memcpy(rk_arena_alloc(&twin->arena, size), headers->items, size);
-        headers->items[headers->count - 1].value = id_across(bench, id, 0);
+        if (id.size != 0) headers->items[headers->count - 1].value = id_across(bench, id, 0);
+        twin_tag_across(*headers, &twin->arena);
+        if (rk_is_notice(&messages[i]))
+            messages[i].data.bytes = notice_across(request->topic, messages[i].data.bytes);
     }
     request->messages = messages;
 }
@@ -367,6 +395,7 @@ static void request_across(const struct bench *bench, struct rk_request *request
             ids[count++] = id_across(bench, request->ids.items[i], 0);
     request->ids = (struct rk_strings){ids, count};
     if (RK_HAS(request, ID)) request->id = count > 0 ? ids[0] : request->id;
+    request->incarnation = twin_incarnation(request->incarnation);
     if (request->op == RK_OP_DELIVER) returns_across(bench, request);
     if (request->op != RK_OP_QUEUE_PEEK && request->op != RK_OP_QUEUE_JOB) return;
     request->id = id_across(bench, request->id, 0);
@@ -573,6 +602,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     for (uint32_t i = 0; i < reply->ids.count && i < twin->reply.ids.count; i++)
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
     twin_outbox_reply(reply, &twin->reply, &twin->arena);
+    twin_sets_reply(reply, &twin->reply, &twin->arena);
     reply_across(bench, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);

@@ -1,4 +1,4 @@
-/* twin.h - what twin.c and twin_outbox.c share. */
+/* twin.h - what twin*.c share. */
 #ifndef RK_TESTS_TWIN_H
 #define RK_TESTS_TWIN_H
 
@@ -15,4 +15,13 @@ void twin_outbox_request(struct rk_request *request);
  * streams, and the sizes of dead letters. */
 void twin_outbox_reply(const struct rk_reply *expected, struct rk_reply *reply,
                        struct rk_arena *arena);
+
+void twin_sets_reset(void);
+/* The store's incarnation for that of the machine. */
+uint64_t twin_incarnation(uint64_t machine);
+/* The same in the header of a member, which is changed in place. */
+void twin_tag_across(struct rk_headers headers, struct rk_arena *arena);
+/* Rewrites the incarnations and the IDs of members in a response of the store. */
+void twin_sets_reply(const struct rk_reply *expected, struct rk_reply *reply,
+                     struct rk_arena *arena);
 #endif

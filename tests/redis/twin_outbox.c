@@ -12,6 +12,7 @@
 enum {
     SEQS_MAX = 1 << 16,
     ID_GROWTH_MAX = 48, /* bytes that the store's longer IDs add to a dead letter's cost */
+    NOTICE_GROWTH_MAX = 512, /* and to the notices of an outbox */
 };
 
 struct seq_pair {
@@ -33,7 +34,7 @@ void twin_outbox_reset(void)
 
 void twin_outbox_request(struct rk_request *request)
 {
-    known.has_delivered |= request->op == RK_OP_DELIVER;
+    known.has_delivered |= request->op == RK_OP_DELIVER || request->op == RK_OP_JOBSET_OPEN;
     known.has_dead_topic |= request->op == RK_OP_ROUTES && request->value.bytes.size != 0 &&
                             request->value.bytes.data[0] != 0;
     if (request->op != RK_OP_OUTBOX_READ && request->op != RK_OP_OUTBOX_TRIM) return;
@@ -75,7 +76,24 @@ static void hidden_key_across(struct rk_slice expected, struct rk_slice *seen)
     *seen = expected;
 }
 
-static void entry_across(const struct rk_message_in *expected, struct rk_message_in *entry)
+/* The store got the machine's dead letters, so its notices have the machine's IDs. */
+static void notice_across(struct rk_slice numbers, struct rk_slice *ids)
+{
+    uint64_t sum = 0;
+    for (size_t at = 0; at < numbers.size; at += sizeof(uint64_t))
+        sum += rk_hash_mix(rk_take_u64(numbers.data + at), 1);
+    for (size_t start = 0, end = 0; end <= ids->size; end++) {
+        struct rk_delivery_id id;
+        if (end < ids->size && ids->data[end] != ' ') continue;
+        RK_ASSERT(rk_delivery_id_parse(&id, rk_slice_of(ids->data + start, end - start)) == RK_OK);
+        sum -= rk_hash_mix(id.message, 1);
+        start = end + 1;
+    }
+    if (sum == 0) *ids = numbers;
+}
+
+static void entry_across(const struct rk_message_in *expected, struct rk_message_in *entry,
+                         struct rk_arena *arena)
 {
     RK_ASSERT(known.count < SEQS_MAX);
     known.seqs[known.count++] =
@@ -85,7 +103,15 @@ static void entry_across(const struct rk_message_in *expected, struct rk_message
     uint32_t count = entry->headers.count;
     if (entry->unique_key.size != 0 && entry->unique_key.data[0] == '\0')
         hidden_key_across(expected->unique_key, &entry->unique_key);
-    if (rk_is_retraction(entry))
+    if (count != 0 && expected->headers.count != 0) {
+        struct rk_header first = expected->headers.items[0];
+        twin_tag_across((struct rk_headers){&first, 1}, arena);
+        if (rk_slice_is_equal(first.value, entry->headers.items[0].value))
+            entry->headers.items[0].value = expected->headers.items[0].value;
+    }
+    if (rk_is_notice(entry) && rk_is_notice(expected))
+        notice_across(expected->data.bytes, &entry->data.bytes);
+    else if (rk_is_retraction(entry))
         hidden_key_across(rk_headers_last(expected->headers, RK_HEADER_RETRACT),
                           &entry->headers.items[count - 1].value);
     if (!entry->origin.is_dead_letter || count != expected->headers.count) return;
@@ -118,7 +144,7 @@ static void entries_across(const struct rk_reply *expected, struct rk_reply *rep
         RK_ASSERT(rk_message_decode(&entries[1], &store, arena) == RK_OK);
         RK_ASSERT(entries[1].origin.seq > last && entries[1].origin.stream != 0);
         last = entries[1].origin.seq;
-        entry_across(&entries[0], &entries[1]);
+        entry_across(&entries[0], &entries[1], arena);
         rk_message_encode(&out, &entries[1]);
     }
     RK_ASSERT(rk_reader_left(&store) == 0);
@@ -129,7 +155,7 @@ static void entries_across(const struct rk_reply *expected, struct rk_reply *rep
 static void forgive_bytes(uint64_t expected, uint64_t *bytes, uint64_t count)
 {
     if (known.has_dead_topic && *bytes >= expected &&
-        *bytes <= expected + count * ID_GROWTH_MAX)
+        *bytes <= expected + count * ID_GROWTH_MAX + (count != 0) * NOTICE_GROWTH_MAX)
         *bytes = expected;
 }
 

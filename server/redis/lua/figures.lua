@@ -6,14 +6,14 @@
 -- expired, whether paused, since when the oldest could have been handed out in ms; '-' of a name
 -- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
 -- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
--- in a line, unless they are 0 too.
+-- in a line, unless they are 0 too. The open and the running job sets are last in both.
 -- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many; jobs
 -- and how many, whose response is SIZES in layout.def.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
 -- for their topic, have '-' there, too.
 local call, format = redis.call, string.format
-local SUMS, MORE = 11, 3
+local SUMS, MORE, SETS = 11, 3, 2
 local JOBS_AT = SUMS + 2 + MORE + 1
 local TRAFFIC_MAX = 1000
 
@@ -31,6 +31,7 @@ local function share(name, line)
     local n, out = numbers(line), {}
     for i = 2, SUMS do out[i] = n[i] or 0 end
     for i = 1, MORE do out[SUMS + i] = n[SUMS + 2 + i] or 0 end
+    for i = 1, SETS do out[SUMS + MORE + i] = n[JOBS_AT + i] or 0 end
     out[1] = n[1] and not base_of(name) and 1 or 0
     if base_of(name) then out[2], out[7] = 0, 0 end
     return out
@@ -44,7 +45,7 @@ end
 
 local function rank(name, old, line)
     local n = numbers(line)
-    if n[JOBS_AT] then
+    if (n[JOBS_AT] or 0) ~= 0 then
         call('ZADD', KEYS[7], format('%.0f', n[JOBS_AT]), name)
     elseif numbers(old)[JOBS_AT] then
         call('ZREM', KEYS[7], name)
@@ -81,14 +82,14 @@ local function note()
                 sums = numbers(call('HGET', KEYS[1], ''))
             end
             local less, more = share(name, old), share(name, line)
-            for k = 1, SUMS + MORE do sums[k] = (sums[k] or 0) + more[k] - less[k] end
+            for k = 1, #more do sums[k] = (sums[k] or 0) + more[k] - less[k] end
             call('HSET', KEYS[1], name, line)
             rank(name, old, line)
         end
     end
     if not sums then return end
-    for k = 1, SUMS + MORE do sums[k] = format('%.0f', math.max(sums[k], 0)) end
-    local has_more = table.concat(sums, '', SUMS + 1) ~= '000'
+    for k = 1, #sums do sums[k] = format('%.0f', math.max(sums[k], 0)) end
+    local has_more = table.concat(sums, '', SUMS + 1) ~= ('0'):rep(MORE + SETS)
     call('HSET', KEYS[1], '', table.concat(sums, ' ', 1, has_more and #sums or SUMS))
     call('ZREMRANGEBYRANK', KEYS[3], 0, -TRAFFIC_MAX - 1)
 end

@@ -1,6 +1,6 @@
 -- What all topic scripts share: this part has topics and messages. It is followed by
--- queue_ready, queue_jobs, queue_outbox, queue_tenants, queue_moves, queue_letters and
--- queue_answers.
+-- queue_ready, queue_jobs, queue_outbox, queue_tenants, queue_moves, queue_letters, queue_tasks,
+-- jobsets/sets and queue_answers.
 --
 -- Redis creates every function of a script again on each call. Code that most topics never need
 -- is therefore inside a function that builds its module on first use.
@@ -18,7 +18,6 @@
 -- layout.def has the arguments and replies.
 local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
-local STALE_MIN = 256  -- stale entries in lists that are not worth shedding
 local SMALL_BYTES = 2 ^ 20 -- see small_bytes
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
@@ -54,7 +53,8 @@ local now_text = text(now)
 
 local needs_listing = false
 local opened = {}
-local outboxes, fairness, letters -- the modules of queue_outbox, queue_tenants and queue_letters
+local outboxes, fairness, letters, tasks, jobsets -- these build the modules of later parts
+local deferred -- what has to be written once, before the topics are saved
 local has_worker_forms = ARGV[RK_ARG_PREFIX]:byte(-1) == 119 -- "w": see layout.def
 local has_lifecycle = ARGV[RK_ARG_PREFIX]:find('j', 1, true)
 
@@ -78,6 +78,7 @@ local function extension_load(topic)
         topic[name] = topic[name] or default
     end
     topic.is_extended, topic.tenants = true, topic.fair ~= 0 and fairness()
+    if (topic.sets or 0) ~= 0 then topic.jobsets = jobsets() end
 end
 
 local function extend(topic)
@@ -101,12 +102,12 @@ local function topic_read(base, is_dead)
     for i = 1, #fields, 2 do
         local name, value = fields[i], fields[i + 1]
         local is_text = name == 'topic' or name == 'levels' or name == 'history' or
-            name == 'dead_topic'
+            name == 'dead_topic' or name == 'needs'
         topic[name] = is_text and value or value == '0' and 0 or value + 0
     end
     topic.name, topic.is_absent, topic.order = topic.topic, not topic.order, topic.order or 0
     local summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
-    if is_waited then topic.ended_ids = {} end
+    if is_waited then topic.is_waited = true end
     if summary then -- see fast/summary.lua
         topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,
             topic.delivered, topic.acked = struct.unpack('<dddddddd', summary)
@@ -187,12 +188,23 @@ local function topic_save(topic)
     end
 end
 
+local function defer(write)
+    deferred = deferred or {}
+    deferred[#deferred + 1] = write
+end
+
 local function finish(answer)
+    for i = 1, deferred and #deferred or 0 do deferred[i]() end
     for _, topic in pairs(opened) do
         if next(topic.changed) or topic.wakes or topic.unsaved or topic.is_summary_stale then
             topic_save(topic)
         end
-        if topic.ended_ids and topic.ended_ids[1] then ended_announce(ARGV, topic.ended_ids) end
+        if topic.is_unwatched then
+            answer[RK_REPLY_UNLISTED] = bit.bor(answer[RK_REPLY_UNLISTED], RK_JOBS_UNWATCHED)
+        end
+        if (topic.tasks or 0) > 0 then
+            answer[RK_REPLY_UNLISTED] = bit.bor(answer[RK_REPLY_UNLISTED], RK_JOBS_UNFINISHED)
+        end
     end
     return answer
 end
@@ -203,9 +215,6 @@ local EPOCH_MS = 1577836800000 -- of the numbers of messages,
 local CLOCK_MIN = 2 ^ 34        -- which are times from here on: others had another engine
 local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
 local REASON = 'rukun-reason'   -- the header with that of the last failure
-
-local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
-    '(%d+) (%d+) (%d+) ()'
 
 -- A packed message is ready in its list, or in flight for the first time.
 local function message_unpack(topic, id)
@@ -223,6 +232,8 @@ local function message_unpack(topic, id)
 end
 
 local function message_load(topic, id)
+    local STATE =
+        '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ()'
     local value = call('HGET', topic.base .. ':state', id)
     if not value then return message_unpack(topic, id) end
     local m = {id = id}
@@ -274,7 +285,7 @@ local function message_save(topic, m)
 end
 
 local function body_load(topic, m)
-    local value = call('HGET', topic.base .. ':msg', m.id)
+    local value = m.body or call('HGET', topic.base .. ':msg', m.id)
     local at = header_read(value)
     return at and value:sub(at) or value
 end

@@ -1,6 +1,5 @@
 -- configure, pause, resume, purge, drop, and what nodes do by themselves: number (a topic was
--- listed).
-local PURGED_JOBS_MAX = 1000 -- that end at once
+-- listed) and tasks (see queue_tasks.lua).
 local JOBS_DROP_BATCH = 1000 -- keys in one UNLINK
 
 local function unknown() return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
@@ -51,16 +50,33 @@ function admin.resume(topic)
     return answer_of(0)
 end
 
--- In flight ones too: what their holders say later finds them gone. Redis frees the memory
--- beside its loop. Of very many messages some jobs end a little later: see jobs_look.
+-- Ends the jobs of all messages. A task does that for a large topic, unless the event of the purge
+-- is all that they need. It keeps the bodies only for their hidden headers.
+local function jobs_purge(topic)
+    local root, base = topic_open(strip(topic.base), false), topic.base
+    local has_headers = topic.jobsets or call('EXISTS', base .. ':letters') == 1
+    if call('ZCARD', base .. ':order') <= tasks().JOBS_MAX or not has_headers and root.jobs == 0 or
+        call('EXISTS', base .. ':state') == 0 then
+        for _, id in ipairs(call('ZRANGE', base .. ':order', 0, tasks().JOBS_MAX - 1)) do
+            local m = message_load(topic, id)
+            if m then job_end(topic, m, 'removed', now) end
+        end
+        return
+    end
+    set(root, 'purges', (root.purges or 0) + 1)
+    local aside = root.base .. ':purged:' .. text(root.purges)
+    for _, part in ipairs({':order', ':state', has_headers and ':msg' or nil}) do
+        call('RENAME', base .. part, aside .. part)
+    end
+    tasks().start(root, {kind = 'purge', topic = base, base = aside, at = now})
+end
+
+-- Also removes the messages in flight, whose consumers then find them gone.
 local function empty(topic)
     if topic.is_absent then return 0 end
     local count, base = topic.count, topic.base
-    for _, id in ipairs(call('ZRANGE', base .. ':order', 0, PURGED_JOBS_MAX - 1)) do
-        local m = message_load(topic, id)
-        if m then job_end(topic, m, 'removed', now) end
-    end
-    if topic.ended_ids and #topic.ended_ids < count then
+    jobs_purge(topic)
+    if topic.is_waited then
         call('PUBLISH', ARGV[RK_ARG_CHANNEL], '\2' .. topic.name) -- see ended_announce
     end
     local keys = {base, topic.flight}
@@ -87,7 +103,7 @@ end
 -- The topic is dropped, and all its jobs with it.
 local function jobs_drop(home)
     if home.jobs == 0 then return end
-    for _, list in ipairs({home.base .. ':jobs', home.base .. ':ended'}) do
+    for _, list in ipairs({home.base .. ':jobs', home.base .. ':ended', home.base .. ':pinned'}) do
         for first = 0, call('ZCARD', list) - 1, JOBS_DROP_BATCH do
             local keys = call('ZRANGE', list, first, first + JOBS_DROP_BATCH - 1)
             for i, line in ipairs(keys) do
@@ -102,10 +118,22 @@ local function jobs_drop(home)
     set(home, 'jobs_bytes', 0)
 end
 
+local function sets_drop(topic)
+    local key = topic.base .. ':sets'
+    local keys = {key, key .. ':names', key .. ':due', key .. ':steps'}
+    for i = 1, jobsets().BUCKETS do keys[#keys + 1] = key .. format(':rows:%d', i - 1) end
+    call('UNLINK', unpack(keys))
+    for _, field in ipairs({'sets', 'sets_open', 'sets_running', 'sets_bytes', 'sets_due'}) do
+        set(topic, field, 0)
+    end
+    topic.jobsets, topic.loaded_sets, topic.is_waited = nil, {}, true -- waits for sets must hear
+end
+
 -- What numbers its messages stays, so that no late ack meets a new message.
 function admin.drop(topic)
     if topic.is_absent then return answer_of(0) end
     local count = 0
+    if topic.jobsets then sets_drop(topic) end
     for _, one in ipairs({topic, not topic.is_dead and topic_dead(topic) or nil}) do
         count = count + empty(one)
         if not one.is_absent then
@@ -124,6 +152,11 @@ function admin.number(topic)
     local number = tonumber(ARGV[RK_MADE_NUMBER])
     if not topic.is_absent and topic.number == 0 then set(topic, 'number', number) end
     return {RK_OK, now_us, 0, 0}
+end
+
+function admin.tasks(topic)
+    tasks().resume(topic)
+    return answer_of(0)
 end
 
 local function main()

@@ -50,7 +50,8 @@ local function repeated_answer()
     -- Older nodes store no operation.
     local answer, operation, short = cmsgpack.unpack(known)
     if operation == nil or operation == ARGV[RK_ARG_OP] then return answer, short end
-    return refuse(RK_ERANGE, 'seq', 'the request ID was already used for queue.' .. operation ..
+    return refuse(RK_ERANGE, 'seq', 'the request ID was already used for ' ..
+        (operation:find('.', 1, true) and '' or 'queue.') .. operation ..
         '; use a new Idempotency-Key or seq')
 end
 

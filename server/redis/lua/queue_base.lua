@@ -12,10 +12,10 @@ local function may_pack(a) return a[RK_ARG_PREFIX]:byte(-2) == 112 end
 local function has_tables(a) return a[RK_ARG_PREFIX]:byte(-3) == 116 end
 local function is_limited(a) return a[RK_ARG_PREFIX]:byte(-4) == 109 end
 
--- While a topic has the key `:waited`, the nodes hear of each job that ends: the byte 1, and IDs
--- between spaces. A purge sends the byte 2 and the topic's name instead.
-local function ended_announce(a, ids)
-    call('PUBLISH', a[RK_ARG_CHANNEL], '\1' .. table.concat(ids, ' '))
+-- Tells the nodes that jobs have ended: the byte 1, and then how and their IDs between spaces. A
+-- purge sends the byte 2 and the topic's name instead.
+local function ended_announce(a, how, ids)
+    call('PUBLISH', a[RK_ARG_CHANNEL], '\1' .. how .. ' ' .. table.concat(ids, ' '))
 end
 
 -- Has the topic's new messages announced. Only one poll per half of the TTL writes.

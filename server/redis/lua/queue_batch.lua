@@ -6,7 +6,8 @@
 -- element per request, which is an error if that request failed.
 --
 -- The build defines script(choice, KEYS, ARGV, redis). The choices publish, consume and settle run
--- the general scripts. Each choice in `fast` returns a fast path for simple messages in a simple
+-- the general scripts, and follow_up is settle with the parts that store messages.
+-- Each choice in `fast` returns a fast path for simple messages in a simple
 -- topic. Its arguments are the decoded request, the index of its last argument, the topic's key,
 -- its summary, and whether consumers and job waits depend on it. It returns the same response as the
 -- general script, whether it has changed the summary, and the `short` of record_store. Or it returns
@@ -73,7 +74,8 @@ local function run(a)
     local keys = {unpack(a, last + 1, size - 1)}
     for i = size, last + 1, -1 do a[i] = nil end
     local is_settle = operation ~= 'publish' and operation ~= 'consume'
-    return script(is_settle and 'settle' or operation, keys, a, server)
+    local follows_up = operation == 'ack' and a[RK_SETTLE_FOLLOW_UPS] ~= '0'
+    return script(follows_up and 'follow_up' or is_settle and 'settle' or operation, keys, a, server)
 end
 
 local responses = {}

@@ -122,7 +122,7 @@ local function next_in_group(topic, m)
 end
 
 -- Removes the expired packed messages and the stale entries at the head of a list. Neither has a
--- job or an index entry other than its timer. True: more may follow.
+-- record or an index entry other than its timer. True: more may follow.
 local function head_expire(topic, list)
     local ids, count = call('LRANGE', list, 0, DUE_MAX - 1), 0
     local states = ids[1] and call('HMGET', topic.base .. ':state', unpack(ids))
@@ -135,11 +135,13 @@ local function head_expire(topic, list)
             count = i - 1
             break
         end
-        if at then expired, bytes = expired + 1, bytes + cost end
+        if at then
+            expired, bytes = expired + 1, bytes + cost
+            job_end(topic, message_absent(topic, ids[i]), 'removed', now, false)
+        end
     end
     if count == 0 then return false end
     call('LTRIM', list, count, -1)
-    if topic.ended_ids then ended_announce(ARGV, {unpack(ids, 1, count)}) end
     call('HDEL', topic.base .. ':msg', unpack(ids, 1, count))
     call('ZREM', topic.base .. ':due', unpack(ids, 1, count))
     set(topic, 'stale', math.max(topic.stale - (count - expired), 0))

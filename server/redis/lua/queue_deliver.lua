@@ -18,6 +18,7 @@ local function inputs_read(topic)
             if input.unique:byte() ~= 0 then input.scope = '0' end -- a hidden key stays
             if topic.routed then
                 letters().make_plain(input)
+                input.copied_from = ARGV[at + RK_ORIGIN_SOURCE]
             else
                 input.source = ARGV[at + RK_ORIGIN_SOURCE]
                 input.cost = cost_of(input, input.body)
@@ -52,7 +53,7 @@ end
 
 local function is_stored(topic, input)
     return input.seq > marks[input.mark] and input.ttl_ms ~= TTL_EXPIRED and
-        not repeated(topic, input)
+        not (input.is_marked and letters().is_notice(input)) and not repeated(topic, input)
 end
 
 -- core/state/queues/queues_publish.c has the same function, with the reasons.
@@ -67,6 +68,7 @@ local function deliver(topic, inputs, allowed)
     local count, is_partial, duplicates = 0, allowed < #inputs, {}
     prepare(topic)
     for _, input in ipairs(inputs) do
+        if topic.released and topic.released >= tasks().JOBS_MAX then break end
         if input.is_marked and input.seq > marks[input.mark] then
             if letters().receive(topic, input) then marks[input.mark] = input.seq end
             -- A redrive never discards a message, so it returns without its key if that is taken.
@@ -88,6 +90,9 @@ local function deliver(topic, inputs, allowed)
                     duplicates[#duplicates + 1] = count
                 end
                 publish_one(topic, input)
+                if input.copied_from then
+                    letters().notify(topic, input.copied_from, input.body, 'handled')
+                end
             end
             marks[input.mark] = input.seq
         end
@@ -115,6 +120,9 @@ local function main()
     local answer = not_ready(topic)
     if answer then return answer end
     local inputs = inputs_read(topic)
+    if topic.is_absent and inputs[1].is_marked and letters().is_notice(inputs[1]) then
+        return answer_of(1)
+    end
     answer = prepare_recalls(topic, inputs)
     if answer then return answer end
     local allowed = tonumber(ARGV[RK_ENTER_OBJECTS_MAX]) or #inputs

@@ -1,12 +1,13 @@
 -- Part of the publish and deliver scripts: how a message enters a topic.
-local SCOPE_WINDOW = '3'
 
 -- The ID of the next message. Its number is the milliseconds since 2020, or one more than the last
 -- one if that is higher. A replica that was behind when it became the master thus repeats no ID.
 local function id_next(topic)
     set(topic, 'last', math.max(topic.last + 1, now - EPOCH_MS))
-    return id_format(ARGV[RK_ENTER_ID_HEAD], ARGV[RK_ENTER_ID_CRC] + 0, ARGV[RK_ENTER_ID_BITS] + 0,
-        ARGV[RK_ENTER_ID_BIT_COUNT] + 0, topic.number, topic.last)
+    local head, crc = ARGV[RK_ENTER_ID_HEAD], ARGV[RK_ENTER_ID_CRC]
+    local bits, bit_count = ARGV[RK_ENTER_ID_BITS], ARGV[RK_ENTER_ID_BIT_COUNT]
+    if topic.id_start then head, crc, bits, bit_count = unpack(topic.id_start) end -- in an ack
+    return id_format(head, crc + 0, bits + 0, bit_count + 0, topic.number, topic.last)
 end
 
 local function window_keep(topic, kind, name, id)
@@ -25,6 +26,7 @@ local function repeated(topic, input)
 end
 
 local function enter(topic, input)
+    local SCOPE_WINDOW = '3'
     add(topic, 'order', 1)
     local id = id_next(topic)
     add(topic, 'published', 1)
@@ -38,6 +40,11 @@ local function enter(topic, input)
         scope = '0', unique = '', home = topic.is_dead and topic.base or '',
     }
     if input.late then letters().resume(topic, input, m) end
+    if input.join then
+        input.join(m)
+    elseif topic.jobsets and not input.source then
+        topic.jobsets.revive(topic, m, input.body)
+    end
     if input.tenant ~= '' or input.source then
         m.tenant, m.source = input.tenant, input.source or ''
     end

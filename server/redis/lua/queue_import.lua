@@ -9,9 +9,44 @@ function import.topic(topic)
     settings_apply(topic, settings_in({}, RK_MADE_END)) -- and counters
 end
 
+-- A task settles the set once a node runs, which is after its messages have arrived.
+function import.jobset(topic)
+    local sets = jobsets()
+    if sets.load(topic, ARGV[RK_SET_NAME]) then return end
+    local jobset = jobset_create(topic, ARGV[RK_SAVED_SET_INCARNATION] + 0, RK_SAVED_SET_END)
+    jobset.added, jobset.checksum = ARGV[RK_SAVED_SET_ADDED] + 0, ARGV[RK_SAVED_SET_CHECKSUM] + 0
+    jobset.created_at = ARGV[RK_SAVED_SET_CREATED_AT] + 0
+    sets.state_set(jobset, ARGV[RK_SAVED_SET_STATE] + 0, ARGV[RK_SAVED_SET_ENDED_AT] + 0,
+        ARGV[RK_SAVED_SET_EXPIRES_AT] + 0)
+    if jobset.state == sets.RUNNING then tasks().add(topic, {kind = 'settle', name = jobset.name}) end
+end
+
+function import.row(topic)
+    local sets, ending = jobsets(), ARGV[RK_SAVED_ROW_ENDING] + 0
+    local jobset = sets.load(topic, ARGV[RK_SET_NAME])
+    local row = {ordinal = ARGV[RK_SAVED_ROW_ORDINAL] + 0, id = ARGV[RK_SAVED_ROW_ID],
+        index = tonumber(ARGV[RK_SAVED_ROW_INDEX]) or -1}
+    if sets.row_load(jobset, row.ordinal) then return end
+    sets.row_save(jobset, row, ending == sets.PENDING and sets.REMOVED or ending,
+        ARGV[RK_SAVED_ROW_VALUE])
+end
+
+-- Gives a member's row its new ID. False: its set was cancelled before it could remove the message.
+local function row_claim(topic, id)
+    local root = topic_open(strip(topic.base), false)
+    local sets = ARGV[RK_SAVED_SOURCE] == '' and root.jobsets
+    if not sets then return true end
+    local jobset, row = sets.find(root, sets.tag_of(ARGV[RK_SAVED_BODY]))
+    if not jobset or row.ending ~= (topic.is_dead and sets.DEAD or sets.REMOVED) then return true end
+    if not topic.is_dead and jobset.state >= sets.COMPLETE then return jobset.state == sets.COMPLETE end
+    row.id = id
+    sets.row_save(jobset, row, topic.is_dead and sets.DEAD or sets.PENDING, row.value)
+    return true
+end
+
 function import.message(topic)
     local id = ARGV[RK_SAVED_ID]
-    if call('HEXISTS', topic.base .. ':state', id) == 1 then return end
+    if call('HEXISTS', topic.base .. ':state', id) == 1 or not row_claim(topic, id) then return end
     add(topic, 'order', 1)
     local m = {
         id = id, order = topic.order, place = '-', ghost = '-', number = ARGV[RK_SAVED_NUMBER] + 0,

@@ -6,11 +6,10 @@
 -- on, by when somebody last looked whether the message is still there, and `ended` the others, by
 -- when they are over: a number that rises, id, bytes. In the topic `jobs` is 0 while there are none,
 -- else one more than have ended, and `jobs_bytes` the sum of those. Nodes of 0.1.0 know no jobs;
--- what they end, and what a purge of very many leaves, is found by such a look.
+-- what they end is found by such a look. While a job is in a dead_topic, its line is in `pinned`
+-- instead of `ended`, so that newer jobs do not displace it.
 local JOB_BYTES = 384                   -- counted beside its texts
-local JOB_TABLE_BYTES = 768             -- what Redis needs in addition, if a text is not tiny
 local JOBS_KEPT_MIN = 2 ^ 16            -- bytes that every topic keeps, outside the reserve
-local JOB_TRIES_MAX = 8                 -- the oldest go
 local JOBS_ENDED_MAX = 64 * 2 ^ 20      -- bytes of those of a topic that ended; the oldest go
 local JOBS_EVICT_MAX = 2000             -- in one call
 
@@ -80,6 +79,7 @@ end
 
 -- It ended without an ack: how is failed or timed_out.
 local function job_failed(topic, m, at, how, reason)
+    local JOB_TRIES_MAX = 8 -- the oldest go
     local job, home = job_of(topic, m)
     if not job then return end
     local tries = job.tries and cmsgpack.unpack(job.tries) or {}
@@ -91,8 +91,10 @@ end
 
 local function job_forget(home, line)
     local id, bytes = line:match('^%d+ (%S+) (%d+)$')
-    call('ZREM', home.base .. ':ended', line)
     job_delete(home, id)
+    if call('ZREM', home.base .. ':ended', line) == 0 then
+        return call('ZREM', home.base .. ':pinned', line)
+    end
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - bytes, 0))
 end
 
@@ -113,6 +115,7 @@ end
 
 -- The memory that the topic's finished jobs take from the reserve.
 local function jobs_footprint(home)
+    local JOB_TABLE_BYTES = 768 -- what Redis needs in addition, if a text is not tiny
     if home.jobs_bytes <= JOBS_KEPT_MIN then return 0 end
     return home.jobs_bytes + JOB_TABLE_BYTES * call('ZCARD', home.base .. ':ended')
 end
@@ -166,7 +169,7 @@ end
 -- how is done, dead or removed. What is over goes by itself, as do the lines of all when the last
 -- is. The record stays for at least least_ms, if given, and can then end again.
 local function job_close(home, id, job, how, at, least_ms)
-    local ended = home.base .. ':ended'
+    local ended = home.base .. (job.pinned and ':pinned' or ':ended')
     call('ZREM', home.base .. ':jobs', id)
     local left = at + math.max(tonumber(job.keep_ms or 0), least_ms or 0) - now
     if left <= 0 then
@@ -179,7 +182,7 @@ local function job_close(home, id, job, how, at, least_ms)
     end
     jobs_expire(home, 64)
     add(home, 'jobs', 1)
-    add(home, 'jobs_bytes', bytes)
+    if not job.pinned then add(home, 'jobs_bytes', bytes) end
     local own_line = format('%015.0f %s %.0f', home.jobs, id, bytes)
     job.state, job.ended, job.line = how, text(at), least_ms and own_line
     if not job.has_key then
@@ -203,15 +206,30 @@ local function unique_release(topic, m)
     m.scope, m.unique = '0', ''
 end
 
--- Every job ends here, as in rk_job_end: this updates its record, frees its unique key and reports
--- the event. The caller then discards or moves the message. `job` is the record if the caller has
--- loaded it, or false. The other arguments are those of job_close.
+local announced -- how the last job ended, and the IDs of those that ended that way in a row
+
+-- Every job ends here, as in rk_job_end: this updates its record, frees its unique key, counts it
+-- in its set, notifies the source of a dead letter and reports the event. The caller then discards
+-- or moves the message. `job` is the record if the caller has loaded it, or false. The other
+-- arguments are those of job_close.
 local function job_end(topic, m, how, at, job, least_ms)
     if job == nil then job = job_of(topic, m) end
     if job then job_close(job_home(topic, m), m.id, job, how, at, least_ms) end
     unique_release(topic, m)
-    if topic.ended_ids then table.insert(topic.ended_ids, m.id) end
+    local root = topic.is_dead and topic_open(strip(topic.base), false) or topic
+    if root.jobsets then root.jobsets.count(root, topic, m, how, at) end
+    if m.source and m.source ~= '' then letters().ended(topic, m, m.fate or how) end
+    -- A worker may start to watch its job only after the removal.
+    if not topic.is_waited and (how ~= 'removed' or m.state ~= 'F') then return end
+    if not announced or announced.how ~= how then
+        local ids = {how = how}
+        defer(function() ended_announce(ARGV, how, ids) end)
+        announced = ids
+    end
+    announced[#announced + 1] = m.id
 end
 
--- For job_end, in place of a message that is no longer there.
-local function message_absent(home, id) return {id = id, home = home.base, scope = '0'} end
+-- For job_end, in place of a message that is no longer there. `tag` names its row in a set.
+local function message_absent(home, id, tag)
+    return {id = id, home = home.base, scope = '0', is_absent = true, tag = tag}
+end

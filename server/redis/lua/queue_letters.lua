@@ -1,15 +1,14 @@
 -- Part of all topic scripts: how a message becomes a dead letter, and how it returns.
 -- core/api/dead_letter.h has the rules, and core/state/queues/letters.c the same functions.
-local letters_module
 
 function letters()
-    if letters_module then return letters_module end
     local letter = {}
-    letters_module = letter
+    letters = function() return letter end
     local ORIGIN, SOURCE_ID = 'rukun-origin', 'rukun-source-id'
     local LETTER, RETRACT, RETURN = '\0letter', '\0retract', '\0return'
     local LATE_ACK_MS, OVERDUE_CHECK_MS, ACKED = 3600000, 60000, '2'
     local RECALL, ATTEMPTS, DEAD_JOB_MS = '\0recall', '\0attempts', 30 * 86400000
+    local NOTICE, has_notices = '\0notice', ARGV[RK_ARG_PREFIX]:find('s', 1, true)
     local REASON_TIMEOUT = 'visibility timeout expired'
 
     local function values_of(body)
@@ -55,6 +54,7 @@ function letters()
         if not job.topic then job.topic, job.reason = topic.name, values_of(body)[REASON] end
         if is_late then job.reason = REASON_TIMEOUT else job.nacked = '1' end
         job.attempts, job.source, job.to = text(m.attempt), topic.base, topic.dead_topic
+        job.pinned, job.tag = has_notices and '1', topic.jobsets and topic.jobsets.tag_of(body)
         if has_lifecycle then
             job.failures = text(m.failures)
             job.published = job.published or text(published_ms(home, m))
@@ -78,6 +78,7 @@ function letters()
         copy.is_dead = true
         local job = note and job_buried(topic, m, body)
         if job then copy.scope, copy.unique = ACKED, '\0' .. m.id end
+        m.fate = 'handled'
         job_end(topic, m, note and 'dead' or 'removed', at, job,
             job and retention_ms(not job.nacked))
         outboxes().append(topic, copy, {topic.dead_topic}, at)
@@ -117,6 +118,7 @@ function letters()
             if m.settled ~= 's' then headers[1] = {REASON, REASON_TIMEOUT} end
             note = {LETTER, text(at) .. ' ' .. key_to_keep(m, body, moves_on)}
         end
+        if m.settled ~= 's' then m.outcome = REASON_TIMEOUT end
         if moves_on then return send_to_dead_topic(topic, m, at, body, headers, note) end
         headers[#headers + 1] = note
         move_to_dead_queue(topic, m, at, note and with_headers(body, headers) or body)
@@ -137,7 +139,8 @@ function letters()
     function letter.find_late(home, id)
         local job = job_load(home, id)
         if not job.line or job.state == 'done' or job.retracted then return nil end
-        if now >= tonumber(call('ZSCORE', home.base .. ':ended', job.line) or 0) then return nil end
+        local lines = home.base .. (job.pinned and ':pinned' or ':ended')
+        if now >= tonumber(call('ZSCORE', lines, job.line) or 0) then return nil end
         local is_recent = now < job.ended + math.max(tonumber(job.keep_ms or 0), LATE_ACK_MS)
         return {id = id, home = home, topic = topic_open(job.source, false), job = job,
             attempt = job.attempts + 0, is_dead = job.state == 'dead',
@@ -151,11 +154,12 @@ function letters()
     end
 
     -- Sends a retraction after the dead letter, and ends the job again.
-    local function retract(late, how)
+    local function retract(late, how, result)
+        local m = message_absent(late.home, late.id, late.job.tag)
+        m.outcome, late.job.pinned = result, nil
         send_after(late, {})
         job_forget(late.home, late.job.line)
-        job_end(late.topic, message_absent(late.home, late.id), how, now, late.job,
-            retention_ms(true))
+        job_end(late.topic, m, how, now, late.job, retention_ms(true))
     end
 
     -- Has the dead letter redriven.
@@ -168,6 +172,8 @@ function letters()
 
     function letter.is_recall(input) return values_of(input.body)[RECALL] end
 
+    function letter.is_notice(input) return values_of(input.body)[NOTICE] end
+
     -- The dead letter with this hidden key, if it is in this dead_topic.
     function letter.find(topic, key)
         local id = call('HGET', topic.base .. ':unique', key)
@@ -178,7 +184,7 @@ function letters()
     function letter.ack_late(late, result)
         add(late.topic, 'acked', 1)
         if result ~= '' and late.job.keep_ms then late.job.result = result end
-        retract(late, 'done')
+        retract(late, 'done', result)
     end
 
     function letter.delete(late)
@@ -187,10 +193,68 @@ function letters()
         outboxes().flush(late.topic)
     end
 
+    -- --- notices
+
+    local notices = {}
+
+    -- A dead letter with this body has ended in `topic`. fate is removed or handled.
+    function letter.notify(topic, source, body, fate)
+        local id = has_notices and values_of(body)[SOURCE_ID]
+        if not id then return end
+        local root = topic_open(strip(topic.base), false)
+        if root.is_absent then root = topic end
+        local key = table.concat({root.base, source, fate}, '\0')
+        if notices[key] then return table.insert(notices[key], id) end
+        notices[key] = {id}
+        defer(function()
+            local ids = table.concat(notices[key], ' ')
+            local entry = copy_of({priority = 0, group = ''},
+                with_headers('\3' .. number_write(#ids) .. ids, {{NOTICE, fate}, {RETRACT, '\0'}}))
+            extend(root)
+            -- The watch list can follow, because a late notice does no harm.
+            root.is_unwatched = root.is_unwatched or root.watched + root.outbox == 0
+            outboxes().append(root, entry, {source})
+            outboxes().flush(root)
+        end)
+    end
+
+    -- For job_end. A letter that returns, or moves to the dead-letter queue, still needs its record.
+    function letter.ended(topic, m, fate)
+        if fate == 'returned' or fate == 'dead' then return end
+        letter.notify(topic, m.source, body_load(topic, m), fate == 'done' and 'handled' or fate)
+    end
+
+    local function home_of(topic, id)
+        local base = tables().get(topic.base, 'home', id) or topic.base
+        return topic_open(base, base:sub(-5) == ':dead')
+    end
+
+    -- The job's dead letter is gone, so its record becomes like that of any finished job.
+    local function release(topic, id, fate)
+        local home = home_of(topic, id)
+        local job = job_load(home, id)
+        if not job.line then return end
+        job_forget(home, job.line)
+        job.pinned = nil
+        if job.state == 'dead' and fate == 'removed' then
+            job.retracted = '1'
+            return job_end(topic, message_absent(home, id), 'removed', now, job, 0)
+        end
+        local is_open = job.state == 'dead' and not job.nacked
+        job_close(home, id, job, job.state, job.ended + 0, is_open and LATE_ACK_MS or 0)
+    end
+
     -- Acts on the hidden header of an outbox entry, and removes it. True: nothing is to be stored.
     function letter.receive(topic, input)
         local values = values_of(input.body)
-        if values[RETRACT] then
+        if values[NOTICE] then
+            local size, at = number_read(input.body, 2)
+            for id in input.body:sub(at, at + size - 1):gmatch('%w+') do
+                release(topic, id, values[NOTICE])
+                topic.released = (topic.released or 0) + 1
+            end
+            return true
+        elseif values[RETRACT] then
             local m = letter.find(topic, values[RETRACT])
             if m and not values[RECALL] then
                 remove(topic, m)
@@ -201,14 +265,15 @@ function letters()
             return true
         end
         local id = values[RETURN]
-        local home = {base = tables().get(topic.base, 'home', id) or topic.base}
+        local home = home_of(topic, id)
         local job = job_load(home, id)
         if job.state == 'dead' and has_lifecycle and not topic.routed then
-            input.late = letter.find_late(topic_open(home.base, home.base:sub(-5) == ':dead'), id)
+            input.late = letter.find_late(home, id)
         elseif job.state == 'dead' then
             job.state = 'removed'
             job_save(home, id, job)
         end
+        if job.pinned and not input.late then release(topic, id) end
         input.body = with_headers(input.body, {{RETURN}})
         input.cost = cost_of(input, input.body)
         return job.retracted or job.state == 'done' and job.to
@@ -230,7 +295,8 @@ function letters()
         m.cost = cost_of(input, input.body)
         job_forget(home, job.line)
         if not job.keep_ms then return end
-        for _, field in ipairs({'state', 'ended', 'line', 'expires_at', 'nacked', 'source', 'to'}) do
+        for _, field in ipairs({'state', 'ended', 'line', 'expires_at', 'nacked', 'source', 'to',
+            'pinned', 'tag'}) do
             job[field] = nil
         end
         call('ZADD', home.base .. ':jobs', now_text, id)
@@ -256,7 +322,11 @@ function letters()
             call('HSET', home .. ':moved', m.id, to.base)
             m.home = home
         end
-        if m.tenant and not keeps_source then m.source = '' end
+        if (m.source or '') ~= '' and not keeps_source then
+            letter.notify(from, m.source, stored, 'handled')
+            m.source = ''
+        end
+        if to.jobsets and (m.source or '') == '' then to.jobsets.revive(to, m, stored) end
         local body, key = stored, ''
         if (m.source or '') == '' and body:find(LETTER, 1, true) then
             local values = values_of(body)
@@ -289,6 +359,7 @@ function letters()
             copy.scope, copy.unique = ACKED, kept_key(values)
         end
         outboxes().append(topic, copy, {to})
+        m.fate = returns and 'returned' or 'handled'
         remove(from, m)
     end
 

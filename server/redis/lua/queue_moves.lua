@@ -199,11 +199,13 @@ function due_move(topic)
             return a.number < b.number
         end)
         for _, known in ipairs(messages) do
+            if topic.jobsets then topic.jobsets.expire(topic, known.at - 1) end
             -- What was carried out before may have changed where it stands.
             local m, at = message_load(topic, known.id), known.at
             if topic.woken_at and topic.woken_at < at then break end -- that timer comes first
             topic.timer_at = at
-            if m.state == 'F' then
+            if not m then -- its set has expired
+            elseif m.state == 'F' then
                 visibility_end(topic, m, at)
             elseif is_overdue(m) and is_worn_out(topic, m) then
                 letters().time_out(topic, m, at)
@@ -221,6 +223,7 @@ end
 -- What was due here may have made dead letters that are over, too.
 local function due_move_all(topic)
     due_move(topic)
+    if topic.jobsets then topic.jobsets.expire(topic, now) end
     local dead = opened[topic.base .. ':dead']
     if dead and not dead.is_absent then due_move(dead) end
 end
@@ -230,7 +233,8 @@ local function topic_begin()
     local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     if topic.is_dead then
         local above = topic.base:sub(1, -6)
-        if call('ZCOUNT', above .. ':due', '-inf', now_text) > 0 then
+        if call('ZCOUNT', above .. ':due', '-inf', now_text) > 0 or
+            call('ZCOUNT', above .. ':sets:due', '-inf', now_text) > 0 then
             due_move_all(topic_open(above, above:sub(-5) == ':dead'))
         end
     end

@@ -2,7 +2,6 @@
 --
 -- `:order` lacks the packed messages that are ready. Those are only in their lists, which are
 -- sorted by rank. A rank is an order, and no two entries of a topic have the same.
-local WALK_CHUNK = 128
 
 -- The rank of each list entry, or false for a stale one, and whether it is a packed message.
 local function ranks_read(topic, ids)
@@ -54,6 +53,7 @@ end
 -- Adds the packed messages among the next `limit` live entries of the list to `found`, unless they
 -- are beyond the horizon. Returns the new horizon.
 local function list_collect(topic, list, from, limit, found, horizon)
+    local WALK_CHUNK = 128
     local length = call('LLEN', list)
     for at = list_seek(topic, list, length, from), length - 1, WALK_CHUNK do
         local ids = call('LRANGE', list, at, at + WALK_CHUNK - 1)

@@ -10,12 +10,10 @@
 --
 -- The topic's field outbox_due is at most the first of those times, or 0. Older nodes
 -- neither add nor remove members of :outbox:due, so a member can outlive its entry.
-local outbox_module
 
 function outboxes()
-    if outbox_module then return outbox_module end
     local outbox = {}
-    outbox_module = outbox
+    outboxes = function() return outbox end
     local GRACE_MS = 3000 -- RK_OUTBOX_GRACE_MS
     local BATCH, EXPIRE_BATCHES_MAX = 1000, 5
 
@@ -30,9 +28,10 @@ function outboxes()
             [RK_UNWATCHED_RETIRED] = topic.retired or 0}
     end
 
-    -- Whether it has entries, or can get one when a visibility timeout expires.
+    -- Whether it has entries, or can get one when a timer expires.
     function outbox.is_active(topic)
-        return topic.outbox ~= 0 or (topic.dead_topic ~= '' and call('HLEN', topic.flight) > 0)
+        return topic.outbox ~= 0 or topic.jobsets or
+            (topic.dead_topic ~= '' and call('HLEN', topic.flight) > 0)
     end
 
     function outbox.set_routes(topic)

@@ -13,13 +13,16 @@ local function publish(topic)
     end
     local inputs = {}
     for at = RK_ENTER_END, #ARGV - 1, RK_MSG_END do inputs[#inputs + 1] = message_in(at) end
+    local refusal, joined
+    if ARGV[RK_ENTER_JOBSET] ~= '' then refusal, joined = joining().publish(topic, inputs) end
+    if refusal then return refusal end
     for i = 1, topic.routed and #inputs or 0 do
         if not topic.routed.admits(inputs[i]) then
             return refuse(RK_ERANGE, 'messages', 'the batch is too large for ' ..
                 text(topic.subscriptions) .. ' subscriptions')
         end
     end
-    local refusal = no_room(topic, inputs, topic.is_extended)
+    refusal = no_room(topic, inputs, topic.is_extended)
     if refusal then return refusal end
     prepare(topic)
     local out, size = {}, #inputs
@@ -29,6 +32,7 @@ local function publish(topic)
         if is_duplicate and has_lifecycle then out[size + 1], size = i - 1, size + 1 end
     end
     if topic.routed then outboxes().flush(topic) end
+    if joined then joined() end
     if fence then
         local ttl_ms = ARGV[RK_ENTER_FENCE_MS]
         local value = format('%.0f until=%.0f', fence, now + ttl_ms)

@@ -1,14 +1,11 @@
 -- queue.info, queue.job, queue.peek, queue.tenants, usage, message_usage, numbers (info for the
 -- node that checks the topic) and await (a node wants to be notified of messages).
 -- Beside what became due or is reclaimed nothing changes.
-local LOOKS = 16                -- for the oldest, in each place
-local PEEK_EXAMINED_MAX = 8192  -- messages for one page with a state filter
-local JOBS_LOOK_MS = 3600000    -- between two checks of a job
-local JOBS_LOOKS_MAX = 256      -- checks in one call
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
 -- came back, then the first of each place that is as it was published.
 local function waits_since(topic)
+    local LOOKS = 16 -- for the oldest, in each place
     if topic.poppable == 0 then return 0 end
     local since, least = topic.base .. ':since', now
     for _ = 1, LOOKS do
@@ -50,6 +47,8 @@ end
 -- Ends jobs whose messages went without a word: those at which nobody looked for long, or, if
 -- there are more jobs than `count` messages, the next ones.
 local function jobs_look(home, count)
+    local JOBS_LOOK_MS = 3600000 -- between two checks of a job
+    local JOBS_LOOKS_MAX = 256 -- checks in one call
     if home.jobs == 0 then return end
     local jobs, before = home.base .. ':jobs', now - JOBS_LOOK_MS
     local live = call('ZCARD', jobs)
@@ -63,7 +62,8 @@ local function jobs_look(home, count)
             job_end(home, message_absent(home, id), 'removed', now, job_load(home, id))
         end
     end
-    if live == 0 and home.keep_ms == 0 and call('EXISTS', home.base .. ':ended') == 0 then
+    if live == 0 and home.keep_ms == 0 and
+        call('EXISTS', home.base .. ':ended', home.base .. ':pinned') == 0 then
         begin()
         set(home, 'jobs', 0)
     end
@@ -72,7 +72,7 @@ end
 local function reclaim(topic)
     reserve_fit(ARGV, topic.base, topic.count, 0)
     local has_more = topic.jobs_bytes > 0 and jobs_expire(topic, JOBS_EVICT_MAX)
-    has_more = jobs_reclaim(topic) or has_more
+    has_more = jobs_reclaim(topic) or pinned_reclaim(topic) or has_more
     has_more = tables_reclaim(topic) or has_more
     return drop_reclaim(topic) or has_more
 end
@@ -103,6 +103,8 @@ local function info(topic)
     out[RK_INFO_SUBSCRIPTIONS] = topic.subscriptions or 0
     out[RK_INFO_TENANTS] = topic.tenants and topic.tenants.named_count(topic) or 0
     out[RK_INFO_JOBS_BYTES], out[RK_INFO_MAXMEMORY] = jobs_footprint(topic), topic.maxmemory or 0
+    out[RK_INFO_SETS], out[RK_INFO_SETS_OPEN] = topic.sets or 0, topic.sets_open or 0
+    out[RK_INFO_SETS_RUNNING] = topic.sets_running or 0
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out
@@ -117,6 +119,7 @@ end
 
 -- The ids of a page, and the last id that was examined if more follow.
 local function page_ids(topic, from, limit, state)
+    local PEEK_EXAMINED_MAX = 8192 -- messages for one page with a state filter
     local ids, in_flight = {}, call('HLEN', topic.flight)
     local counts = {D = topic.delayed, F = in_flight, R = topic.count - topic.delayed - in_flight}
     local all = counts[state]
@@ -221,7 +224,7 @@ end
 -- rejects writes still serves the read.
 local function wait_note(topic)
     local WAITED_MS, RENEW_MS, key = 120000, 90000, topic.base .. ':waited'
-    if topic.ended_ids and call('PTTL', key) > RENEW_MS then return end
+    if topic.is_waited and call('PTTL', key) > RENEW_MS then return end
     if pcall(begin) then call('SET', key, '1', 'PX', WAITED_MS) end
 end
 
@@ -261,7 +264,8 @@ local function usage(topic, prefix)
         end
     end
     return answer_with({
-        [RK_USAGE_OBJECTS] = topic.count + objects, [RK_USAGE_BYTES] = topic.bytes + bytes,
+        [RK_USAGE_OBJECTS] = topic.count + objects,
+        [RK_USAGE_BYTES] = topic.bytes + bytes + (topic.sets_bytes or 0),
         [RK_USAGE_OUTBOX] = (topic.outbox or 0) - objects,
         [RK_USAGE_OUTBOX_BYTES] = (topic.outbox_bytes or 0) - bytes,
     })
@@ -273,7 +277,9 @@ local function message_usage(home, id)
     local topic, m = find(home, id)
     topic = topic or (letters().find_late(home, id) or {}).topic
     if not topic then return answer_of() end
-    return answer_with({[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m and m.cost or 0})
+    local is_member = m and topic.jobsets and topic.jobsets.member(topic, topic, m, true)
+    return answer_with({[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m and m.cost or 0,
+        [RK_COST_IS_MEMBER] = is_member and 1 or 0})
 end
 
 local function main()

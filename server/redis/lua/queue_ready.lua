@@ -77,6 +77,7 @@ end
 -- Many entries of the list are stale, the one of `gone` among them: from its head on they
 -- go, and what is live moves to where no place is ever stale.
 local function shed(topic, list, gone)
+    local STALE_MIN = 256 -- fewer are not worth shedding
     if topic.stale < STALE_MIN or 2 * topic.stale < call('LLEN', list) then return end
     for _ = 1, 16 do
         local id = call('LPOP', list)

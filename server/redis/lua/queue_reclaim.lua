@@ -1,11 +1,11 @@
 -- Part of the admin and read scripts: frees memory in steps, when a topic is checked. Each function
 -- returns whether another step should follow soon.
-local JOBS_SHARE = 0.85        -- of maxmemory; cache writes are rejected from 0.9
-local JOBS_LAST_SHARE = 0.89   -- from here on, only recent jobs stay beyond the allowance
-local JOBS_RECENT_MS = 30000
 
 -- Finished jobs beyond the topic's allowance give way to other writes.
 local function jobs_reclaim(home)
+    local JOBS_SHARE = 0.85 -- of maxmemory; cache writes are rejected from 0.9
+    local JOBS_LAST_SHARE = 0.89 -- from here on, only recent jobs stay beyond the allowance
+    local JOBS_RECENT_MS = 30000
     if home.jobs_bytes <= JOBS_KEPT_MIN then return false end
     local used, limit = memory_read()
     if not used then return lacks_memory() and jobs_evict(home, SMALL_BYTES, SMALL_BYTES) end
@@ -17,6 +17,25 @@ local function jobs_reclaim(home)
     if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
     excess = used - JOBS_LAST_SHARE * limit - (before - home.jobs_bytes)
     return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
+end
+
+-- The records of jobs in a dead_topic end with their time. They give way only to a full Redis, and
+-- only where they alone exceed the reserve of finished jobs.
+local function pinned_reclaim(home)
+    local pinned = home.base .. ':pinned'
+    local count = home.is_extended and call('ZCARD', pinned) or 0
+    if count == 0 then return false end
+    local lines = call('ZRANGEBYSCORE', pinned, '-inf', now_text, 'LIMIT', 0, JOBS_EVICT_MAX)
+    if not lines[1] and is_limited(ARGV) and is_above(1) then
+        local kept = select(2, memory_read()) / RK_JOBS_DIVISOR / JOB_BYTES
+        local excess = math.min(count - math.ceil(kept), JOBS_EVICT_MAX)
+        if excess > 0 then lines = call('ZRANGE', pinned, 0, excess - 1) end
+    end
+    for _, line in ipairs(lines) do
+        begin()
+        job_forget(home, line)
+    end
+    return #lines == JOBS_EVICT_MAX
 end
 
 local function buckets_of(topic, kind)
@@ -43,12 +62,11 @@ end
 -- Before format 3, publish IDs, deduplication windows and watermarks are keys of their own, so after
 -- a drop SCAN finds them. The topic has `drop_cursor` until then. A key that a failover or slot
 -- migration hides from the scan expires as usual.
-local SCAN_COUNT, SCANS_MAX = 1000, 5
-local WATERMARK_MS = 7 * 86400000    -- RK_WATERMARK_MS
 local WATERMARK_DROPPED_MS = 600000  -- for deliveries that are in flight; RK_NAMES_IDLE_MS
 
 -- Frees those of the keys that predate the drop, and returns their number.
 local function leftovers_free(topic, keys, dropped, dropped_at)
+    local WATERMARK_MS = 7 * 86400000 -- RK_WATERMARK_MS
     local count = 0
     for _, key in ipairs(keys) do
         local kind = key:match('^:(%a+):', #topic.base + 1)
@@ -71,6 +89,7 @@ end
 -- A step goes on while it finds much. The scan of a large Redis for a few keys is thus slow, and
 -- cheap. dropped_at: watermarks that were last used before this time are affected.
 local function drop_reclaim_from(topic, cursor, dropped, dropped_at)
+    local SCAN_COUNT, SCANS_MAX = 1000, 5
     local pattern, is_dense = topic.base:gsub('[%*%?%[%]\\]', '\\%0') .. ':[imw]*', false
     begin()
     for _ = 1, SCANS_MAX do

@@ -8,6 +8,7 @@ local LAST = IDS + (id_count - 1) * RK_RECEIPT_END -- and before the last one
 local is_full -- whether Redis is at maxmemory
 
 local settle = {}
+local join_sets -- stores the follow-ups that name a set, which must not complete without them
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
 
 -- The job goes without a trace, as if it had ended and newer ones had displaced it.
@@ -20,16 +21,23 @@ end
 
 local function follow_up(topic)
     for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
-        outboxes().append(topic, message_in(at), {ARGV[at + RK_FOLLOW_UP_TOPIC]})
+        if ARGV[at + RK_FOLLOW_UP_JOBSET] == '' then
+            outboxes().append(topic, message_in(at), {ARGV[at + RK_FOLLOW_UP_TOPIC]})
+        end
     end
     outboxes().flush(topic)
 end
 
 function settle.ack(topic, m)
     add(topic, 'acked', 1)
+    if join_sets then
+        unique_release(topic, m)
+        join_sets()
+    end
     if displaced[m.id] then job_discard(topic, m) end
     local job = job_of(topic, m) or false
     if job and ARGV[RK_SETTLE_VALUE] ~= '' then job.result = ARGV[RK_SETTLE_VALUE] end
+    m.outcome = ARGV[RK_SETTLE_VALUE]
     job_end(topic, m, 'done', now, job)
     discard(topic, m)
     if follow_ups ~= 0 then follow_up(topic) end
@@ -40,21 +48,27 @@ local function find_late(home, id)
 end
 
 -- For a message that is gone. One that went to a dead_topic can still be acked or deleted.
-local function settle_late(home, id, attempt)
-    local late = find_late(home, id)
-    if late and operation == 'delete' then
-        if not late.is_dead then return RK_EGONE end
-        letters().delete(late)
-        return RK_OK
-    end
+local function late_status(late, attempt)
+    if late and operation == 'delete' then return late.is_dead and RK_OK or RK_EGONE end
     if not late or not late.is_open or attempt > late.attempt then return RK_EGONE end
     if operation ~= 'ack' or ARGV[RK_SETTLE_IF_IN_FLIGHT] == '1' or attempt < late.attempt or
         not late.is_dead then
         return RK_ESTALE
     end
-    letters().ack_late(late, ARGV[RK_SETTLE_VALUE])
-    follow_up(late.topic)
     return RK_OK
+end
+
+local function settle_late(home, id, attempt)
+    local late = find_late(home, id)
+    local status = late_status(late, attempt)
+    if status == RK_OK and operation == 'delete' then
+        letters().delete(late)
+    elseif status == RK_OK then
+        if join_sets then join_sets() end
+        letters().ack_late(late, ARGV[RK_SETTLE_VALUE])
+        follow_up(late.topic)
+    end
+    return status
 end
 
 -- The reason becomes a header, in place of an earlier one.
@@ -93,6 +107,7 @@ function settle.nack(topic, m)
     job_failed(topic, m, now, 'failed', reason)
     if reason ~= '' then note(topic, m, reason) end
     if (ARGV[RK_SETTLE_BURY] == '1' and not topic.is_dead) or is_worn_out(topic, m) then
+        m.outcome = reason
         return letters().bury(topic, m, now)
     end
     requeue(topic, m, tonumber(ARGV[RK_SETTLE_DELAY_MS]) or backoff_ms(topic, m))
@@ -253,6 +268,49 @@ local function grows()
     return not m or id_count > 1 or cost > m.cost
 end
 
+-- The topic and the message that the ack of this receipt would end, or nil.
+local function find_acked(home, at)
+    local id, attempt = ARGV[at + RK_RECEIPT_ID], tonumber(ARGV[at + RK_RECEIPT_ATTEMPT])
+    local topic, m = find(home, id)
+    if m then return status_of(topic, m, attempt) == RK_OK and topic or nil, m end
+    local late = find_late(home, id)
+    if late_status(late, attempt) ~= RK_OK then return nil end
+    return late.topic, message_absent(home, id, late.job.tag)
+end
+
+-- Checks what an ack adds to job sets. Returns a rejection, or nil and join_sets.
+-- That data is never evicted, so an overdrawn Redis accepts only what the acks free.
+local function sets_admit(home)
+    local size, inputs, growth, root, own = #ARGV[RK_SETTLE_VALUE], {}, 0, nil, nil
+    for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
+        if ARGV[at + RK_FOLLOW_UP_JOBSET] ~= '' then
+            local input = message_in(at)
+            input.topic, input.jobset = ARGV[at + RK_FOLLOW_UP_TOPIC], ARGV[at + RK_FOLLOW_UP_JOBSET]
+            inputs[#inputs + 1], growth = input, growth + input.cost + jobsets().ROW_BYTES
+        end
+    end
+    local is_tight = is_full or growth + size * id_count > SMALL_BYTES
+    if not inputs[1] and not (is_tight and home.jobsets) then return nil end
+    for at = IDS, LAST, RK_RECEIPT_END do
+        local topic, m = find_acked(home, at)
+        root = topic and topic_open(strip(topic.base), false)
+        own = topic and root.jobsets and root.jobsets.member(root, topic, m, true)
+        if topic then growth = growth + (own and size or 0) - (m.cost or 0) end
+    end
+    if inputs[1] and not root then return nil end
+    if is_tight and growth > 0 then
+        local used, limit = memory_read()
+        if growth > JOBS_ENDED_MAX then
+            return refuse(RK_ERANGE, 'ids', 'the results of one ack exceed 64 MiB; ack fewer jobs')
+        elseif used and limit > 0 and used + growth > OVERDRAWN_SHARE * limit or
+            is_full and not used then
+            return refuse(RK_EFULL, '', 'Redis is full (maxmemory), and this ack adds more to a ' ..
+                'job set than it frees; retry later, or ack without the result or follow-ups')
+        end
+    end
+    if inputs[1] then return joining().follow_ups(root, inputs, own) end
+end
+
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
@@ -264,6 +322,8 @@ local function main()
     end
     answer = unwatched(home)
     if answer then return forget(answer) end
+    if operation == 'ack' and not home.is_absent then answer, join_sets = sets_admit(home) end
+    if answer then return (answer[RK_REPLY_STATUS] == RK_EFULL and forget or remember)(answer) end
     local one = settle[operation]
     local statuses = {}
     if operation == 'ack' then find_displaced(home) end

@@ -9,12 +9,10 @@
 --   :tenants:held    the same for those at a limit
 --   :tenants:due     held tenants by the time at which their rate allows a delivery
 --   table `rate`     a tenant's token bucket, until it is full
-local tenants_module
 
 function fairness()
-    if tenants_module then return tenants_module end
     local tenants = {}
-    tenants_module = tenants
+    fairness = function() return tenants end
 
     local TOKEN = 1000     -- a bucket counts thousandths, so it gains `rate` of them per ms
     local WAIT_MIN_MS = 20 -- of a tenant whose bucket is empty

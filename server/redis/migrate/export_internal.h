@@ -49,6 +49,11 @@ uint64_t rk_export_number(const struct redisReply *reply); /* 0: it is none */
 /* export_topics.c: all topics and their messages. */
 enum rk_status rk_export_topics(struct rk_export *export);
 void rk_export_topics_free(struct rk_export *export);
+/* Runs queue_export.lua on export->topic until `heard` sets export->cursor to 0. */
+enum rk_status rk_export_pages(struct rk_export *export, const char *op,
+                               rk_offline_heard *heard);
+/* export_jobsets.c: the job sets of export->topic. */
+enum rk_status rk_export_jobsets(struct rk_export *export);
 /* export_outboxes.c: the routes and outbox entries of export->topic. */
 enum rk_status rk_export_outboxes(struct rk_export *export);
 /* export_scan.c: windows, fences, watermarks, caches. */

@@ -61,6 +61,8 @@ static void on_names(void *context, const struct redisReply *reply)
     export->cursor = rk_export_number(reply->element[0]);
     for (size_t i = 0; i + 1 < pairs->elements; i += 2) {
         struct rk_slice name = rk_export_text(pairs->element[i]);
+        /* The sets of a topic come before its dead letters, which can be members. */
+        if (topic_add(export, rk_topic_base(name)) != RK_OK) return;
         if (topic_add(export, name) != RK_OK) return;
         if (dead_add(export, name) != RK_OK) return;
     }
@@ -233,14 +235,22 @@ static void on_page(void *context, const struct redisReply *reply)
         line_give(export, reply->element[i]);
 }
 
+enum rk_status rk_export_pages(struct rk_export *export, const char *op,
+                               rk_offline_heard *heard)
+{
+    enum rk_status status;
+    export->cursor = 0;
+    do
+        status = script_run(export, op, heard);
+    while (status == RK_OK && export->cursor != 0);
+    return status;
+}
+
 static enum rk_status topic_read(struct rk_export *export)
 {
     enum rk_status status = script_run(export, "topic", on_info);
-    export->cursor = 0;
-    while (status == RK_OK) {
-        status = script_run(export, "messages", on_page);
-        if (export->cursor == 0) break;
-    }
+    if (status == RK_OK) status = rk_export_jobsets(export);
+    if (status == RK_OK) status = rk_export_pages(export, "messages", on_page);
     return status == RK_OK ? rk_export_outboxes(export) : status;
 }
 

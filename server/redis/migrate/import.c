@@ -302,6 +302,8 @@ enum rk_status rk_import_take(void *context, const struct rk_content *content)
     case RK_CONTENT_ROUTES: return rk_import_routes(import, content);
     case RK_CONTENT_OUTBOX: return rk_import_outbox(import, content);
     case RK_CONTENT_WATERMARK: return rk_import_watermark(import, content);
+    case RK_CONTENT_JOBSET: return rk_import_jobset(import, content);
+    case RK_CONTENT_JOBSET_ROW: return rk_import_jobset_row(import, content);
     case RK_CONTENT_CACHE: return rk_import_cache(import, content);
     case RK_CONTENT_ENTRY: return rk_import_entry(import, content);
     default: return rk_import_cache_fence(import, content);

@@ -23,6 +23,7 @@ struct rk_import {
     uint64_t clock_us;    /* Redis's, as it was at the beginning */
     uint64_t highest;     /* version of an entry */
     uint64_t answer;      /* a number that Redis gave */
+    uint32_t row_count; /* of the last job set */
     char whose[128];      /* what import.lua said */
     struct rk_map topics; /* rk_import_name, as caches */
     struct rk_map caches; /* counted, though several groups hold them */
@@ -65,6 +66,13 @@ enum rk_status rk_import_message(struct rk_import *import,
 enum rk_status rk_import_window(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_topic_fence(struct rk_import *import,
                                      const struct rk_content *content);
+/* Prints a message ID, and returns its size. 0: the topic does not exist. */
+size_t rk_import_id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_SIZE],
+                          struct rk_slice name, uint64_t number);
+/* import_jobsets.c: likewise. */
+enum rk_status rk_import_jobset(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_jobset_row(struct rk_import *import,
+                                    const struct rk_content *content);
 /* import_outboxes.c: likewise. */
 enum rk_status rk_import_routes(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_outbox(struct rk_import *import, const struct rk_content *content);

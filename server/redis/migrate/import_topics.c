@@ -114,8 +114,7 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
     return rk_import_topic_run(import, &args, content->name);
 }
 
-/* The text of a message id; 0: its topic is not there. */
-static size_t id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_SIZE],
+size_t rk_import_id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_SIZE],
                        struct rk_slice name, uint64_t number)
 {
     const struct rk_import_name *maker = maker_of(import, name);
@@ -144,7 +143,7 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
     const struct rk_content_message *message = &content->message;
     char id[RK_DELIVERY_ID_SIZE];
     struct rk_args args;
-    size_t id_size = id_print(import, id, content->name, message->number);
+    size_t id_size = rk_import_id_print(import, id, content->name, message->number);
     size_t size = content->value.size + message->headers.size + message->group.size +
                   message->tenant.size + message->dead_source.size;
     if (id_size == 0) return homeless(import, content->name);
@@ -189,7 +188,7 @@ enum rk_status rk_import_window(struct rk_import *import, const struct rk_conten
     const struct rk_content_window *window = &content->window;
     char id[RK_DELIVERY_ID_SIZE];
     struct rk_args args;
-    size_t id_size = id_print(import, id, window->home, window->number);
+    size_t id_size = rk_import_id_print(import, id, window->home, window->number);
     if (id_size == 0) return homeless(import, window->home);
     if (import->is_dry) return RK_OK;
     rk_buf_reset(&import->text);

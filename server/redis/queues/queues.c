@@ -394,6 +394,12 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_OUTBOX_TRIM] = rk_outbox_trim_start,
         [RK_OP_DELIVER] = rk_publish_start,
         [RK_OP_WATERMARK] = rk_watermark_start,
+        [RK_OP_JOBSET_OPEN] = rk_jobset_open_start,
+        [RK_OP_JOBSET_SEAL] = rk_jobset_start,
+        [RK_OP_JOBSET_CANCEL] = rk_jobset_start,
+        [RK_OP_JOBSET_INFO] = rk_jobset_start,
+        [RK_OP_JOBSET_RESULTS] = rk_jobset_results_start,
+        [RK_OP_JOBSET_LIST] = rk_jobset_list_start,
         [RK_OP_MESSAGE_USAGE] = rk_job_start,
     };
     enum rk_on_redis support = rk_op_info(op)->redis;
@@ -417,7 +423,7 @@ static void run(struct rk_ask *call)
 void rk_queues_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
-    if (rk_op_info(request->op)->group != RK_GROUP_TOPIC)
+    if (rk_op_info(request->op)->group != RK_GROUP_TOPIC || request->op == RK_OP_JOBSET_LIST)
         handler_of(request->op)(call);
     else if (request->op == RK_OP_QUEUE_STATS && request->topic.size == 0)
         rk_figures_start(call);

@@ -237,8 +237,7 @@ static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
     uint64_t left = is_found ? 0 : rk_answer_number(reply, RK_TAKEN_LEFT);
     bool waits = call->wait_ms > rk_store_now();
     if (waits && left == 0) return false;
-    if (rk_answer_number(reply, RK_REPLY_UNLISTED) != 0 && !is_found)
-        rk_topic_announce(store, topic);
+    if (!is_found) rk_topic_follow(store, topic, reply);
     bool is_served = waits && !call->is_dropped;
     call->is_looking = false;
     topic->looks--;

@@ -42,13 +42,17 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
     uint64_t outbox = rk_answer_number(reply, RK_INFO_OUTBOX);
     uint64_t unrouted = rk_answer_number(reply, RK_INFO_UNROUTED);
     uint64_t jobs_bytes = rk_answer_number(reply, RK_INFO_JOBS_BYTES);
+    uint64_t sets = rk_answer_number(reply, RK_INFO_SETS);
     rk_buf_printf(line, "%" PRIu64, rk_answer_number(reply, RK_REPLY_TIME_US));
     for (size_t i = 0; i < sizeof(numbers); i++)
         rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, numbers[i]));
-    if (outbox + unrouted + jobs_bytes != 0)
+    if (outbox + unrouted + jobs_bytes + sets != 0)
         rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64, outbox,
                       rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
-    if (jobs_bytes != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
+    if (jobs_bytes + sets != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
+    if (sets != 0)
+        rk_buf_printf(line, " %" PRIu64 " %" PRIu64, rk_answer_number(reply, RK_INFO_SETS_OPEN),
+                      rk_answer_number(reply, RK_INFO_SETS_RUNNING));
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
@@ -67,7 +71,7 @@ static void swept(struct rk_ask *job, const struct redisReply *reply)
 {
     struct rk_topic_line line;
     rk_stats_read(reply, &line);
-    if (line.stats.outbox != 0 ||
+    if (line.stats.outbox != 0 || rk_answer_number(reply, RK_INFO_SETS) != 0 ||
         (line.stats.dead_topic.size != 0 && line.stats.in_flight != 0))
         rk_watch_repair(job->store, job->topic->name);
     numbered(job, reply);

@@ -52,6 +52,7 @@ struct rk_store_topic {
     uint32_t looks;  /* scripts under way for consumers who wait, or came to wait */
     bool is_woken;   /* while a look was under way */
     bool is_dead;    /* holds dead letters */
+    bool runs_tasks; /* see lua/queue_tasks.lua */
     uint16_t slot;
     struct rk_list parked; /* struct rk_ask, first come first */
     uint32_t parked_count;
@@ -244,6 +245,23 @@ void rk_publish_left(struct rk_ask *call);
 void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_in *in,
                      struct rk_buf *scratch);
 
+/* Sets RK_FOLLOW_UP_JOBSET at that position, for a set of the call's topic. */
+void rk_args_joining(struct rk_args *args, uint32_t at, const struct rk_ask *call,
+                     struct rk_slice name);
+
+/* --- queues_jobsets.c */
+
+/* The results borrow from the line, and lack the topic. False: it is malformed. */
+bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *line);
+bool rk_member_line_read(struct rk_member_line *out, const struct redisReply *line);
+/* Adds a next step, which may be NULL. */
+void rk_args_step(struct rk_args *args, const struct rk_message_in *step,
+                  struct rk_buf *scratch);
+void rk_jobset_open_start(struct rk_ask *call);
+void rk_jobset_start(struct rk_ask *call); /* seal, cancel, info */
+void rk_jobset_results_start(struct rk_ask *call);
+void rk_jobset_list_start(struct rk_ask *call);
+
 /* --- queues_outbox.c */
 
 void rk_routes_start(struct rk_ask *call);
@@ -311,7 +329,9 @@ void rk_walk_start(struct rk_ask *call); /* list, table */
 /* A question of the store's own about a topic, which it holds. NULL: no memory. */
 struct rk_ask *rk_topic_job(struct rk_store *store, struct rk_slice name,
                             void (*finished)(struct rk_ask *, const struct rk_reply *));
-void rk_topic_announce(struct rk_store *store, const struct rk_store_topic *topic);
+/* Starts the background work that a script's reply asks for. The topic may be NULL. */
+void rk_topic_follow(struct rk_store *store, const struct rk_store_topic *topic,
+                     const struct redisReply *reply);
 void rk_sweep(struct rk_store *store, uint64_t now);
 
 /* --- queues_usage.c */
@@ -358,6 +378,7 @@ bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply);
 uint64_t rk_answer_number(const struct redisReply *reply, size_t at);
 struct rk_slice rk_answer_text(const struct redisReply *reply);
 struct rk_slice rk_answer_text_at(const struct redisReply *reply, size_t at);
+struct rk_value rk_answer_value(const struct redisReply *reply); /* after its encoding */
 /* The number of elements from a position on. */
 size_t rk_answer_rest(const struct redisReply *reply, size_t from);
 /* Appends the body of a message as Redis keeps it, and returns the message's cost. */

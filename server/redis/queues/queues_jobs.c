@@ -2,13 +2,6 @@
  * number is in its ID. */
 #include "redis/queues/queues_internal.h"
 
-static struct rk_value value_read(const struct redisReply *reply)
-{
-    struct rk_slice text = rk_answer_text(reply);
-    if (text.size == 0) return (struct rk_value){.encoding = RK_ENCODING_NONE};
-    return (struct rk_value){rk_slice_of(text.data + 1, text.size - 1), text.data[0]};
-}
-
 static void job_read(const struct redisReply *reply, struct rk_job_out *out)
 {
     *out = (struct rk_job_out){
@@ -21,8 +14,8 @@ static void job_read(const struct redisReply *reply, struct rk_job_out *out)
         .consumer = rk_answer_text(reply->element[RK_JOB_OUT_CONSUMER]),
         .taken_at = rk_answer_number(reply, RK_JOB_OUT_TAKEN),
         .ended_at = rk_answer_number(reply, RK_JOB_OUT_ENDED),
-        .progress = value_read(reply->element[RK_JOB_OUT_PROGRESS]),
-        .result = value_read(reply->element[RK_JOB_OUT_RESULT]),
+        .progress = rk_answer_value(reply->element[RK_JOB_OUT_PROGRESS]),
+        .result = rk_answer_value(reply->element[RK_JOB_OUT_RESULT]),
     };
 }
 
@@ -76,6 +69,7 @@ static void usage_read(struct rk_ask *call, const struct redisReply *reply)
     if (!rk_script_ok(call, reply)) return;
     out.found = reply->elements >= RK_COST_END;
     out.topic = rk_answer_text_at(reply, RK_COST_TOPIC);
+    out.ok = rk_answer_number(reply, RK_COST_IS_MEMBER) != 0;
     out.count = rk_answer_number(reply, RK_COST_BYTES);
     rk_ask_answer(call, &out);
 }
@@ -116,12 +110,14 @@ bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
     if (payload.data[0] == EMPTIED)
         io->emptied(io->context, rk_slice_of(payload.data + 1, payload.size - 1));
     if (payload.data[0] != ENDED) return payload.data[0] == EMPTIED;
+    enum rk_ending ending = RK_ENDING_NONE; /* older scripts do not name it */
     for (size_t start = 1, end = 1; end <= payload.size; end++) {
         struct rk_delivery_id id;
         if (end < payload.size && payload.data[end] != ' ') continue;
-        if (rk_delivery_id_parse(&id, rk_slice_of(payload.data + start, end - start)) ==
-            RK_OK)
-            io->job_ended(io->context, &id, RK_ENDING_NONE);
+        const struct rk_slice word = rk_slice_of(payload.data + start, end - start);
+        for (enum rk_ending i = RK_ENDING_DONE; start == 1 && i < RK_ENDINGS; i++)
+            if (rk_slice_is_equal(word, rk_ending_text(i))) ending = i;
+        if (rk_delivery_id_parse(&id, word) == RK_OK) io->job_ended(io->context, &id, ending);
         start = end + 1;
     }
     return true;

@@ -3,6 +3,8 @@
 
 #include "base/crc32c.h"
 
+#include <inttypes.h>
+
 enum { PREPARED_MS = 10000 }; /* less than a topic stays on the watch list */
 
 /* --- the order of publishes ---
@@ -163,6 +165,35 @@ static void set_id_head(struct rk_args *args, struct rk_store *store,
     rk_args_number(args, RK_ENTER_ID_BIT_COUNT, bits % 5);
 }
 
+void rk_args_joining(struct rk_args *args, uint32_t at, const struct rk_ask *call,
+                     struct rk_slice name)
+{
+    static const uint8_t parts[] = {RK_ENTER_ID_HEAD, RK_ENTER_ID_CRC, RK_ENTER_ID_BITS,
+                                    RK_ENTER_ID_BIT_COUNT};
+    struct rk_buf *text = &call->store->scratch;
+    struct rk_args enter;
+    rk_args_init(&enter, args->arena, RK_ENTER_END, 0);
+    set_id_head(&enter, call->store, call->topic);
+    if (enter.items == NULL) args->items = NULL;
+    rk_buf_reset(text);
+    for (size_t i = 0; enter.items != NULL && i < sizeof(parts); i++) {
+        rk_buf_append_slice(text, enter.items[parts[i]]);
+        rk_buf_u8(text, ' ');
+    }
+    rk_buf_append_slice(text, name);
+    rk_args_buf(args, at, text);
+}
+
+static void set_jobset(struct rk_args *args, const struct rk_request *request,
+                       struct rk_buf *text)
+{
+    rk_buf_reset(text);
+    if (RK_HAS(request, JOBSET_OFFSET)) rk_buf_printf(text, "%" PRIu64, request->added);
+    rk_buf_printf(text, " %" PRIu64 " %" PRIu64 " ", request->checksum, request->incarnation);
+    rk_buf_append_slice(text, request->jobset);
+    rk_args_buf(args, RK_ENTER_JOBSET, text);
+}
+
 void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_in *in,
                      struct rk_buf *scratch)
 {
@@ -216,6 +247,7 @@ void rk_publish_start(struct rk_ask *call)
     rk_args_set(&args, RK_ENTER_FENCE_NAME, request->fence_name);
     rk_args_number(&args, RK_ENTER_FENCE_MS, RK_TOPIC_FENCE_IDLE_MS);
     rk_args_number(&args, RK_ENTER_IS_CHECKED, call->begins != 0);
+    if (request->jobset.size != 0) set_jobset(&args, request, &call->store->scratch);
     for (uint32_t i = 0; i < request->message_count; i++) {
         uint32_t at = rk_args_grow(&args, each);
         rk_args_message(&args, at, &request->messages[i], &call->store->scratch);

@@ -23,6 +23,13 @@ struct rk_slice rk_answer_text_at(const struct redisReply *reply, size_t at)
     return at < reply->elements ? rk_answer_text(reply->element[at]) : RK_SLICE_EMPTY;
 }
 
+struct rk_value rk_answer_value(const struct redisReply *reply)
+{
+    struct rk_slice text = rk_answer_text(reply);
+    if (text.size == 0) return (struct rk_value){.encoding = RK_ENCODING_NONE};
+    return (struct rk_value){rk_slice_of(text.data + 1, text.size - 1), text.data[0]};
+}
+
 size_t rk_answer_rest(const struct redisReply *reply, size_t from)
 {
     return reply->elements > from ? reply->elements - from : 0;
@@ -35,6 +42,7 @@ static void refused(struct rk_ask *call, const struct redisReply *reply, int64_t
     out.field = rk_answer_text_at(reply, RK_REFUSAL_FIELD);
     if (text.size > sizeof(out.text) - 1) text.size = sizeof(out.text) - 1;
     if (text.size != 0) memcpy(out.text, text.data, text.size);
+    if (status == RK_EFULL) out.retry_after_ms = 1000;
     if (status == RK_EFENCE) out.fence = rk_answer_number(reply, RK_REFUSAL_NUMBER);
     rk_ask_answer(call, &out);
 }
@@ -47,8 +55,7 @@ bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply)
         return false;
     }
     int64_t status = reply->element[RK_REPLY_STATUS]->integer;
-    if (rk_answer_number(reply, RK_REPLY_UNLISTED) != 0)
-        rk_topic_announce(call->store, call->topic);
+    rk_topic_follow(call->store, call->topic, reply);
     if (status == RK_NEEDS_LISTING)
         rk_topic_list_first(call);
     else if (status == RK_NEEDS_HISTORY)
@@ -176,6 +183,8 @@ void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)
         .unrouted = rk_answer_number(reply, RK_INFO_UNROUTED),
         .subscriptions = rk_answer_number(reply, RK_INFO_SUBSCRIPTIONS),
         .tenants = rk_answer_number(reply, RK_INFO_TENANTS),
+        .jobsets_open = rk_answer_number(reply, RK_INFO_SETS_OPEN),
+        .jobsets_running = rk_answer_number(reply, RK_INFO_SETS_RUNNING),
         .dead_topic = rk_answer_text_at(reply, RK_INFO_DEAD_TOPIC),
     };
     size_t at = RK_INFO_END;

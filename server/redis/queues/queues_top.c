@@ -8,6 +8,7 @@
 
 enum { FIND_LOOKS = 2000, /* names in one call: about a millisecond of Redis */ SUMS = 11 };
 enum { LINE = 13, MORE = 3 /* numbers that follow either, unless they are 0 */ };
+enum { SETS = 2 }; /* numbers after those, and in a line after the size of its jobs */
 
 /* --- lines --------------------------------------------------------------------------- */
 
@@ -28,7 +29,7 @@ static uint32_t numbers_read(const struct redisReply *reply, size_t at, uint64_t
 
 /* A topic's line and the line of sums have their counters in the same places. */
 static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
-                                      const uint64_t more[MORE])
+                                      const uint64_t more[MORE], const uint64_t sets[SETS])
 {
     return (struct rk_topic_stats){
         .ready = numbers[1],
@@ -44,16 +45,18 @@ static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
         .outbox = more[0],
         .outbox_bytes = more[1],
         .unrouted = more[2],
+        .jobsets_open = sets[0],
+        .jobsets_running = sets[1],
     };
 }
 
 bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
 {
-    uint64_t numbers[LINE + MORE] = {0};
+    uint64_t numbers[LINE + MORE + 1 + SETS] = {0};
     uint64_t now_ms = rk_answer_number(reply, RK_FIGURES_TIME_US) / 1000;
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, at, numbers, LINE + MORE) < LINE) return false;
-    out->stats = stats_of(numbers, numbers + LINE);
+    if (numbers_read(reply, at, numbers, LINE + MORE + 1 + SETS) < LINE) return false;
+    out->stats = stats_of(numbers, numbers + LINE, numbers + LINE + MORE + 1);
     out->stats.paused = numbers[11] != 0;
     if (numbers[12] != 0 && numbers[12] < now_ms) out->oldest_ms = now_ms - numbers[12];
     return true;
@@ -61,10 +64,10 @@ bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_
 
 uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *out)
 {
-    uint64_t sums[SUMS + MORE] = {0};
+    uint64_t sums[SUMS + MORE + SETS] = {0};
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, RK_FIGURES_SUMS, sums, SUMS + MORE) < SUMS) return 0;
-    *out = stats_of(sums, sums + SUMS);
+    if (numbers_read(reply, RK_FIGURES_SUMS, sums, SUMS + MORE + SETS) < SUMS) return 0;
+    *out = stats_of(sums, sums + SUMS, sums + SUMS + MORE);
     return sums[0];
 }
 

@@ -167,11 +167,11 @@ static void announced(struct rk_ask *job, uint64_t number)
 }
 
 /* Dead letters came to be: their topic is listed under a number like every other. */
-void rk_topic_announce(struct rk_store *store, const struct rk_store_topic *topic)
+static void announce(struct rk_store *store, const struct rk_store_topic *topic)
 {
     struct rk_slice suffix = RK_TOPIC_DEAD_SUFFIX;
     uint8_t name[2 * RK_NAME_MAX];
-    if (topic == NULL || topic->name.size + suffix.size > sizeof(name)) return;
+    if (topic->name.size + suffix.size > sizeof(name)) return;
     size_t size = topic->name.size;
     memcpy(name, topic->name.data, size);
     if (!topic->is_dead) {
@@ -180,6 +180,53 @@ void rk_topic_announce(struct rk_store *store, const struct rk_store_topic *topi
     }
     struct rk_ask *job = rk_topic_job(store, rk_slice_of(name, size), NULL);
     if (job != NULL) rk_topic_list(job, job->topic->name, announced);
+}
+
+static void tasks_step(struct rk_ask *job);
+
+static void tasks_stepped(struct rk_ask *job, const struct redisReply *reply)
+{
+    if (!rk_script_ok(job, reply)) return;
+    rk_topic_changed(job->store, job->topic);
+    if ((rk_answer_number(reply, RK_REPLY_UNLISTED) & RK_JOBS_UNFINISHED) != 0)
+        tasks_step(job);
+    else
+        rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
+}
+
+static void tasks_step(struct rk_ask *job)
+{
+    struct rk_args args;
+    job->deadline_ms = rk_store_now() + SWEEP_DEADLINE_MS;
+    rk_args_begin(&args, job, "tasks", RK_ADMIN_END, 0);
+    rk_args_eval(&args, job, RK_SCRIPT_ADMIN, NULL, tasks_stepped);
+}
+
+static void tasks_ended(struct rk_ask *job, const struct rk_reply *reply)
+{
+    (void)reply; /* after an error, the topic's next reply starts them again */
+    job->topic->runs_tasks = false;
+}
+
+static void tasks_run(struct rk_store *store, struct rk_slice name)
+{
+    struct rk_ask *job = rk_topic_job(store, name, tasks_ended);
+    if (job == NULL) return;
+    if (job->topic->runs_tasks) {
+        rk_ask_free(job);
+        return;
+    }
+    job->topic->runs_tasks = true;
+    tasks_step(job);
+}
+
+void rk_topic_follow(struct rk_store *store, const struct rk_store_topic *topic,
+                     const struct redisReply *reply)
+{
+    uint64_t flags = topic != NULL ? rk_answer_number(reply, RK_REPLY_UNLISTED) : 0;
+    if (flags % RK_JOBS_UNFINISHED != 0) announce(store, topic);
+    if ((flags & RK_JOBS_UNWATCHED) != 0) rk_watch_repair(store, rk_topic_base(topic->name));
+    if ((flags & RK_JOBS_UNFINISHED) != 0) tasks_run(store, rk_topic_base(topic->name));
 }
 
 /* --- the sweep --------------------------------------------------------------------- */

@@ -19,7 +19,7 @@ enum {
 extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[],
     rk_lua_queue_batch[], rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[],
     rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[], rk_lua_watch[],
-    rk_lua_grace[], rk_lua_consumers[];
+    rk_lua_grace[], rk_lua_consumers[], rk_lua_jobsets[];
 
 struct embedded {
     const char *name;
@@ -40,6 +40,7 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, false},
     [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace, true},
     [RK_SCRIPT_CONSUMERS] = {"consumers", rk_lua_consumers, true},
+    [RK_SCRIPT_JOBSETS] = {"jobsets", rk_lua_jobsets, true},
 };
 
 uint64_t rk_store_now(void)
@@ -117,6 +118,8 @@ static void say_refusal(struct rk_store *store)
 
 static uint64_t format_wanted(const struct rk_store *store)
 {
+    if (store->io.has_jobsets != NULL && store->io.has_jobsets(store->io.context))
+        return RK_STORE_FORMAT_JOBSETS;
     if (store->io.has_tables != NULL && store->io.has_tables(store->io.context))
         return RK_STORE_FORMAT_TABLES;
     bool can_pack = store->io.can_pack != NULL && store->io.can_pack(store->io.context);
@@ -151,11 +154,11 @@ static void meta_known(struct rk_store *store, const struct meta *meta)
     const char *held = meta->cluster.size != 0 ? (const char *)meta->cluster.data : "?";
     uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
-    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_TABLES)
+    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_JOBSETS)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
-                       format, RK_STORE_FORMAT_TABLES);
+                       format, RK_STORE_FORMAT_JOBSETS);
     else if (strcmp(held, RK_STORE_UNFINISHED) == 0)
         (void)snprintf(
             store->refusal, sizeof(store->refusal),

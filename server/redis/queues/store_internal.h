@@ -35,6 +35,7 @@ enum rk_store_script_id {
     RK_SCRIPT_WATCH,
     RK_SCRIPT_GRACE,
     RK_SCRIPT_CONSUMERS,
+    RK_SCRIPT_JOBSETS,
     RK_SCRIPT_COUNT
 };
 

@@ -64,8 +64,8 @@ return function(a, last, base, s, _, is_waited)
     if s[RK_SUMMARY_COUNT] == 0 then
         s[RK_SUMMARY_DUE_AT], s[RK_SUMMARY_HAS_STATES] = math.huge, 0
     end
-    -- These jobs have no record and no unique key, so this is all that job_end would do.
-    if is_waited then ended_announce(a, ids) end
+    -- These jobs have no record, unique key or set, so this is all that job_end would do.
+    if is_waited then ended_announce(a, 'done', ids) end
     local response = {RK_OK, now_us, 0, RK_OK}
     for i = 2, n do response[RK_REPLY_END + i] = RK_OK end
     return response, true
