@@ -386,7 +386,9 @@ static void probe(struct consume *consume)
                         !consume->request.is_kept;
     for (uint32_t i = 0; i < consume->source_count; i++) {
         struct source *source = &consume->sources[i];
-        uint32_t at = has_store ? 0 : is_by_group ? rk_broker_group_of_topic(broker, source->topic) : i;
+        uint32_t at = has_store     ? 0
+                      : is_by_group ? rk_broker_group_of_topic(broker, source->topic)
+                                    : i;
         consume->probes_open += lists[at] == NULL;
         source->next_probed = lists[at];
         lists[at] = source;

@@ -31,7 +31,7 @@ struct consume {
     struct rk_request request;
     uint64_t wait_end_ms, deadline_ms;
     uint64_t list_hash, history;
-    uint32_t first; /* the source at which the order starts */
+    uint32_t first;     /* the source at which the order starts */
     struct rk_buf list; /* of the topics, as the last probe has sent it */
     bool owes_seq;      /* Redis has yet to learn that this request takes messages */
     uint32_t probes_open;

@@ -8,7 +8,6 @@ import msgpack
 import pytest
 
 from harness.rukun_cluster import RpcError, wait_until
-from harness.stores import ENGINE
 from test_api_calls import unique
 
 HOUR_MS = 3_600_000
@@ -151,8 +150,8 @@ def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
     busy, ids = new_topic(rpc, *range(10_000))
     topic = unique("results")
     rpc.call("queue.configure", topic=topic, keep_ms=HOUR_MS)
-    # On Redis Cluster, the event may have to pass through a shard that the writes do not use.
-    writes_max = 3000 if ENGINE == "redis-cluster" else 30
+    # The event can pass through any master of a Redis Cluster, so the writes use all three.
+    others = [f"{{{tag}}}{busy}" for tag in "abc"]
     with contextlib.ExitStack() as stack:
         for at in range(0, len(ids), 500):
             other = stack.enter_context(cluster["n1"].connect())
@@ -164,9 +163,9 @@ def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
             waiting = rpc.send("queue.job", id=message, wait_ms=600_000)
             rpc.call("queue.job", id=message, wait_ms=200)
             rpc.call("queue.ack", id=take(rpc, topic)["id"], value=result)
-            for _ in range(writes_max):
+            for number in range(30):
                 if waiting not in rpc.replies:
-                    rpc.call("queue.publish", topic=busy, data="later")
+                    rpc.call("queue.publish", topic=others[number % 3], data="later")
             assert waiting in rpc.replies and rpc.wait(waiting)["result"] == result
 
 

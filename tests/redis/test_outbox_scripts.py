@@ -148,7 +148,7 @@ def test_no_script_appends_to_a_topic_that_is_not_watched(topics):
     assert topics.status == UNWATCHED
     topics.at(topics.now + 100)
     topics.routes("t", "a", dead_topic="d")
-    follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "next")
+    follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "next", "")
     for op, *args in (("consume", 1, "", 1 << 20, "c", ""),
                       ("nack", "", 1, 0, "", "", *delivery),
                       ("extend", "", 0, 100, "", "", *delivery),
@@ -229,7 +229,7 @@ def test_a_full_redis_takes_follow_ups_until_the_outboxes_hold_much(topics):
     topics.publish("t", BODY, BODY)
     topics.watch("t")
     topics.redis("CONFIG", "SET", "maxmemory", 1)
-    ack = ("ack", "t", "", 0, 1, "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0, "", "", "next")
+    ack = ("ack", "t", "", 0, 1, "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0, "", "", "next", "")
     first, second = topics.take("t"), topics.take("t")
     assert topics.run(*ack, *first) == [0]
     with pytest.raises(RedisError, match="OOM"):

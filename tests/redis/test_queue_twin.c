@@ -357,9 +357,9 @@ static void do_read(struct dice *dice)
 
 static void do_set(struct dice *dice)
 {
-    static const enum rk_op ops[] = {RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN,
-                                     RK_OP_JOBSET_SEAL, RK_OP_JOBSET_INFO, RK_OP_JOBSET_LIST,
-                                     RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS};
+    static const enum rk_op ops[] = {
+        RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN,    RK_OP_JOBSET_SEAL,
+        RK_OP_JOBSET_INFO, RK_OP_JOBSET_LIST, RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS};
     struct rk_request request =
         request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 8)]);
     struct rk_message_in steps[2];
@@ -496,7 +496,8 @@ static void run(uint64_t seed)
                                  TENANTS | TENANT_RATES,
                                  TENANTS,
                                  RELAY | DEAD_TOPICS,
- SETS | RELAY, SETS | TENANTS | RELAY | DEAD_TOPICS};
+                                 SETS | RELAY,
+                                 SETS | TENANTS | RELAY | DEAD_TOPICS};
     dice->features = features[seed % SEEDS];
     for (int i = 0; i < 4 && (dice->features & TENANT_RATES) != 0; i++)
         limit_tenants(dice, text_slice(topics[i]));

@@ -376,7 +376,8 @@ static void returns_across(const struct bench *bench, struct rk_request *request
         if (headers->count == 0) continue;
         size_t size = headers->count * sizeof(*headers->items);
         headers->items = memcpy(rk_arena_alloc(&twin->arena, size), headers->items, size);
-        if (id.size != 0) headers->items[headers->count - 1].value = id_across(bench, id, 0);
+        if (id.size != 0)
+            headers->items[headers->count - 1].value = id_across(bench, id, 0);
         twin_tag_across(*headers, &twin->arena);
         if (rk_is_notice(&messages[i]))
             messages[i].data.bytes = notice_across(request->topic, messages[i].data.bytes);

@@ -85,7 +85,8 @@ static void notice_across(struct rk_slice numbers, struct rk_slice *ids)
     for (size_t start = 0, end = 0; end <= ids->size; end++) {
         struct rk_delivery_id id;
         if (end < ids->size && ids->data[end] != ' ') continue;
-        RK_ASSERT(rk_delivery_id_parse(&id, rk_slice_of(ids->data + start, end - start)) == RK_OK);
+        RK_ASSERT(rk_delivery_id_parse(&id, rk_slice_of(ids->data + start, end - start)) ==
+                  RK_OK);
         sum -= rk_hash_mix(id.message, 1);
         start = end + 1;
     }

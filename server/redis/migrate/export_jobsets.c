@@ -26,8 +26,8 @@ static enum rk_status step_encode(struct rk_slice *out, const struct redisReply 
         .unique_key = rk_answer_text_at(line, RK_MSG_UNIQUE),
         .tenant = rk_answer_text_at(line, RK_MSG_TENANT),
         .topic = rk_answer_text_at(line, RK_FOLLOW_UP_TOPIC)};
-    enum rk_status status =
-        rk_body_decode(&step.data, &step.headers, rk_answer_text_at(line, RK_MSG_BODY), arena);
+    enum rk_status status = rk_body_decode(&step.data, &step.headers,
+                                           rk_answer_text_at(line, RK_MSG_BODY), arena);
     if (status != RK_OK) return status;
     rk_buf_reset(scratch);
     rk_message_encode(scratch, &step);
@@ -57,8 +57,9 @@ static enum rk_status set_give(struct rk_export *export, const struct redisReply
     struct rk_arena arena;
     rk_arena_init(&arena);
     for (int i = 0; status == RK_OK && i < RK_JOBSET_STEPS; i++)
-        status = step_encode(&content.jobset.steps[i],
-                             reply->element[RK_SET_PAGE_ON_COMPLETE + i], &export->text, &arena);
+        status =
+            step_encode(&content.jobset.steps[i],
+                        reply->element[RK_SET_PAGE_ON_COMPLETE + i], &export->text, &arena);
     if (status == RK_OK) rk_export_give(export, &content, RK_SLICE_EMPTY);
     rk_arena_fini(&arena);
     return status;
@@ -69,7 +70,8 @@ static enum rk_status row_give(struct rk_export *export, const struct redisReply
 {
     struct rk_member_line member;
     struct rk_delivery_id id;
-    if (!rk_member_line_read(&member, line) || rk_delivery_id_parse(&id, member.id) != RK_OK)
+    if (!rk_member_line_read(&member, line) ||
+        rk_delivery_id_parse(&id, member.id) != RK_OK)
         return RK_ECORRUPT;
     if (member.reason.size != 0)
         member.result = (struct rk_value){member.reason, RK_ENCODING_RAW};

@@ -6,7 +6,8 @@ static enum rk_status format_raise(struct rk_import *import)
 {
     const struct rk_slice args[] = {
         RK_SLICE_LITERAL("HSET"), rk_import_plain_key(import, "rukun:meta"),
-        RK_SLICE_LITERAL("format"), rk_number_text(&import->arena, RK_STORE_FORMAT_JOBSETS)};
+        RK_SLICE_LITERAL("format"),
+        rk_number_text(&import->arena, RK_STORE_FORMAT_JOBSETS)};
     const struct rk_redis_command command = {.args = args, .arg_count = 4, .key = args[1]};
     if (import->keys.is_failed || args[3].size == 0) return rk_import_memory(import);
     return rk_offline_send(import->offline, &command, rk_import_on_number, import);

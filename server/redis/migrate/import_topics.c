@@ -115,7 +115,7 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
 }
 
 size_t rk_import_id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_SIZE],
-                       struct rk_slice name, uint64_t number)
+                          struct rk_slice name, uint64_t number)
 {
     const struct rk_import_name *maker = maker_of(import, name);
     if (maker == NULL) return 0;

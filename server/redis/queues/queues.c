@@ -423,7 +423,8 @@ static void run(struct rk_ask *call)
 void rk_queues_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
-    if (rk_op_info(request->op)->group != RK_GROUP_TOPIC || request->op == RK_OP_JOBSET_LIST)
+    if (rk_op_info(request->op)->group != RK_GROUP_TOPIC ||
+        request->op == RK_OP_JOBSET_LIST)
         handler_of(request->op)(call);
     else if (request->op == RK_OP_QUEUE_STATS && request->topic.size == 0)
         rk_figures_start(call);

@@ -397,8 +397,7 @@ static void look(struct rk_ask *call)
                     rk_slice_of(call->client, call->client_size));
     call->is_awaiting = call->wait_ms > rk_store_now() ||
                         (call->whole != NULL && call->whole->request.wait_ms != 0);
-    if (call->is_awaiting)
-        rk_args_number(&args, RK_CONSUME_AWAIT_MS, AWAITED_MS);
+    if (call->is_awaiting) rk_args_number(&args, RK_CONSUME_AWAIT_MS, AWAITED_MS);
     char flags[4];
     rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     uint64_t size = is_watch(call) ? 0 : max * call->topic->body_size;

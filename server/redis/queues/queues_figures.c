@@ -51,7 +51,8 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
                       rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
     if (jobs_bytes + sets != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
     if (sets != 0)
-        rk_buf_printf(line, " %" PRIu64 " %" PRIu64, rk_answer_number(reply, RK_INFO_SETS_OPEN),
+        rk_buf_printf(line, " %" PRIu64 " %" PRIu64,
+                      rk_answer_number(reply, RK_INFO_SETS_OPEN),
                       rk_answer_number(reply, RK_INFO_SETS_RUNNING));
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }

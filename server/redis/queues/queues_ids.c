@@ -126,7 +126,8 @@ static void settle(struct rk_ask *call)
         rk_args_message(&args, at, &request->messages[i], text);
         rk_args_set(&args, at + RK_FOLLOW_UP_TOPIC, request->messages[i].topic);
         if (request->messages[i].jobset.size != 0)
-            rk_args_joining(&args, at + RK_FOLLOW_UP_JOBSET, call, request->messages[i].jobset);
+            rk_args_joining(&args, at + RK_FOLLOW_UP_JOBSET, call,
+                            request->messages[i].jobset);
     }
     for (uint32_t i = 0; i < settling->count; i++)
         if (settling->lines[i].topic != 0) add_receipt(&args, &settling->lines[i]);

@@ -136,7 +136,7 @@ struct rk_queue_store {
     struct rk_redis_subscription wake;
     bool is_subscribed;
     struct rk_slice channel;
-    struct rk_slice consumers_key; /* of consumers.lua, except in a Cluster */
+    struct rk_slice consumers_key;  /* of consumers.lua, except in a Cluster */
     struct rk_slice topics_keys[3]; /* of the list of topics: name, number, order */
     struct rk_slice figures_keys[RK_FIGURES_KEYS];
     struct rk_buf keys; /* where those stand */

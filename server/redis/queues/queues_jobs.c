@@ -117,7 +117,8 @@ bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
         const struct rk_slice word = rk_slice_of(payload.data + start, end - start);
         for (enum rk_ending i = RK_ENDING_DONE; start == 1 && i < RK_ENDINGS; i++)
             if (rk_slice_is_equal(word, rk_ending_text(i))) ending = i;
-        if (rk_delivery_id_parse(&id, word) == RK_OK) io->job_ended(io->context, &id, ending);
+        if (rk_delivery_id_parse(&id, word) == RK_OK)
+            io->job_ended(io->context, &id, ending);
         start = end + 1;
     }
     return true;

@@ -31,10 +31,10 @@ bool rk_member_line_read(struct rk_member_line *out, const struct redisReply *li
 {
     uint64_t ending = rk_answer_number(line, RK_ROW_OUT_ENDING);
     if (line->elements != RK_ROW_OUT_END || ending >= RK_ENDINGS) return false;
-    *out = (struct rk_member_line){
-        .id = rk_answer_text_at(line, RK_ROW_OUT_ID),
-        .state = rk_ending_text((enum rk_ending)ending),
-        .index = (int32_t)line->element[RK_ROW_OUT_INDEX]->integer};
+    *out =
+        (struct rk_member_line){.id = rk_answer_text_at(line, RK_ROW_OUT_ID),
+                                .state = rk_ending_text((enum rk_ending)ending),
+                                .index = (int32_t)line->element[RK_ROW_OUT_INDEX]->integer};
     if (ending == RK_ENDING_DONE)
         out->result = rk_answer_value(line->element[RK_ROW_OUT_VALUE]);
     else
@@ -85,7 +85,8 @@ void rk_jobset_open_start(struct rk_ask *call)
     const struct rk_delivery_id event = rk_jobset_event_id(request->topic, request->name);
     struct rk_args args;
     if (!rk_jobset_topic_is_valid(request->topic)) {
-        rk_ask_fail(call, RK_EINVAL, "topic", "a topic with this name cannot have job sets");
+        rk_ask_fail(call, RK_EINVAL, "topic",
+                    "a topic with this name cannot have job sets");
         return;
     }
     args_begin(&args, call, RK_OPEN_END);
@@ -138,7 +139,8 @@ void rk_jobset_results_start(struct rk_ask *call)
         first = first * 10 + (uint8_t)(after.data[i] - '0');
         if (after.data[i] >= '0' && after.data[i] <= '9' && first <= RK_JOBSET_JOBS_MAX)
             continue;
-        rk_ask_fail(call, RK_EINVAL, "after", "the cursor of subscriptions is invalid"); /* BAD_CURSOR */
+        rk_ask_fail(call, RK_EINVAL, "after",
+                    "the cursor of subscriptions is invalid"); /* BAD_CURSOR */
         return;
     }
     args_begin(&args, call, RK_ROWS_END);
@@ -164,8 +166,7 @@ static void list_respond(struct rk_ask *call)
 {
     struct listing *listing = call->gathered;
     uint8_t cursor[RK_JOBSET_KEY_MAX];
-    struct rk_reply out = {
-        .jobsets = listing->lines, .jobset_count = listing->count};
+    struct rk_reply out = {.jobsets = listing->lines, .jobset_count = listing->count};
     if (listing->count > limit_of(call)) {
         const struct rk_jobset_line *last = &listing->lines[--out.jobset_count - 1];
         out.after = rk_jobset_key(cursor, last->topic, last->name);
@@ -177,8 +178,8 @@ static void sets_read(struct rk_ask *call, const struct redisReply *reply)
 {
     struct listing *listing = call->gathered;
     if (!rk_script_ok(call, reply)) return;
-    for (size_t at = RK_RESULT_END; at < reply->elements && listing->count <= limit_of(call);
-         at++) {
+    for (size_t at = RK_RESULT_END;
+         at < reply->elements && listing->count <= limit_of(call); at++) {
         struct rk_jobset_line *line = &listing->lines[listing->count++];
         bool is_valid = rk_jobset_line_read(line, reply->element[at]);
         line->topic = listing->topics[listing->next - 1];

@@ -1,8 +1,8 @@
 /* internal.topic_watch with `value`: what the topics of one consume have.
  *
  * Asking a topic costs a script, which also finds the response to an earlier attempt. With
- * wait_ms, the node uses its recent readings instead, if it can prove that there was no such
- * attempt. For that, each master stores the highest seq with which a client has taken
+ * wait_ms, the node uses its recent readings instead, if it can prove that there was no
+ * such attempt. For that, each master stores the highest seq with which a client has taken
  * messages. The proof needs a lower seq on the masters of all topics, so a master that is
  * missing or has lost its data only makes the node ask every topic.
  *

@@ -189,7 +189,8 @@ static void set_jobset(struct rk_args *args, const struct rk_request *request,
 {
     rk_buf_reset(text);
     if (RK_HAS(request, JOBSET_OFFSET)) rk_buf_printf(text, "%" PRIu64, request->added);
-    rk_buf_printf(text, " %" PRIu64 " %" PRIu64 " ", request->checksum, request->incarnation);
+    rk_buf_printf(text, " %" PRIu64 " %" PRIu64 " ", request->checksum,
+                  request->incarnation);
     rk_buf_append_slice(text, request->jobset);
     rk_args_buf(args, RK_ENTER_JOBSET, text);
 }

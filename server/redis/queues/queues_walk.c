@@ -225,7 +225,8 @@ void rk_topic_follow(struct rk_store *store, const struct rk_store_topic *topic,
 {
     uint64_t flags = topic != NULL ? rk_answer_number(reply, RK_REPLY_UNLISTED) : 0;
     if (flags % RK_JOBS_UNFINISHED != 0) announce(store, topic);
-    if ((flags & RK_JOBS_UNWATCHED) != 0) rk_watch_repair(store, rk_topic_base(topic->name));
+    if ((flags & RK_JOBS_UNWATCHED) != 0)
+        rk_watch_repair(store, rk_topic_base(topic->name));
     if ((flags & RK_JOBS_UNFINISHED) != 0) tasks_run(store, rk_topic_base(topic->name));
 }
 

@@ -17,8 +17,8 @@
 struct rk_store;
 
 enum {
-    RK_STORE_FORMAT = 1,                 /* of the keys; stands in rukun:meta */
-    RK_STORE_FORMAT_PACKED = 2,          /* each format includes the earlier ones */
+    RK_STORE_FORMAT = 1,        /* of the keys; stands in rukun:meta */
+    RK_STORE_FORMAT_PACKED = 2, /* each format includes the earlier ones */
     RK_STORE_FORMAT_TABLES = 3,
     RK_STORE_FORMAT_JOBSETS = 4,         /* the newest one */
     RK_STORE_CALLS_MAX = 1 << 17,        /* under way at once; more are refused (busy) */

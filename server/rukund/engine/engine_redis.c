@@ -448,8 +448,8 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
                on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms, can_pack, has_tables, has_lifecycle, has_jobsets, on_job_ended,
-               on_emptied},
+               has_worker_forms, can_pack, has_tables, has_lifecycle, has_jobsets,
+               on_job_ended, on_emptied},
     };
     return rk_store_new(&engine->store, &options);
 }
