@@ -52,7 +52,11 @@ local function record_confirms(a, found)
     if not found.kept or a[RK_ARG_FIRST_UNANSWERED] + 0 <= found.kept then return false end
     if a[RK_ARG_OP] ~= 'consume' or a[RK_CONSUME_AWAIT_MS] == '' then return true end
     if found.live then return #found.packed > 8 + #found.live end
-    return call('HLEN', found.key) > 1
+    if call('HLEN', found.key) > 64 then return true end -- this client is not idle
+    for _, field in ipairs(call('HKEYS', found.key)) do
+        if (tonumber(field) or math.huge) < a[RK_ARG_FIRST_UNANSWERED] + 0 then return true end
+    end
+    return false
 end
 
 local function records_delete(key, from, below)
