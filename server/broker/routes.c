@@ -10,7 +10,7 @@
  * retries. A retry therefore spares a queue that was created in the meantime. */
 #include "broker/routes.h"
 
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 #include "base/alloc.h"
 #include "base/list.h"
 

@@ -17,7 +17,7 @@ IDS = {"id", "ids", "message_id", "session", "fence"}
 # Times, secrets and properties of the machine: only the type must agree.
 VARYING = re.compile(r".*_at|at|(lease_left|waited|held|oldest|clock)_ms|.*version|token|hash|"
                      r"from|.*access_key.*|history|cluster|http|rpc|peer|(memory|disk)_.*|term|"
-                     r"behind")
+                     r"behind|incarnation")
 COUNTDOWNS = {"cache.get", "cache.find"}  # their ttl_ms is the remaining time
 
 # Each step runs the operation's example, in the state that the earlier steps left.
@@ -93,6 +93,14 @@ def run_locks(runner):
     runner.run("audit", "list")
 
 
+def run_job_sets(runner):
+    do = runner.api.do
+    runner.run("jobset", "open")
+    do("queue.publish", topic="parts", jobset="import-42", messages=[{"data": 1}, {"data": 2}])
+    do("queue.ack", id=do("queue.consume", topic="parts")["id"], value=50)
+    runner.run("jobset", "seal info results list cancel")
+
+
 def run_observations(runner):
     """Consumers are listed, and statistics sampled, a little after the fact."""
     runner.api.do("queue.consume", topic="mail", consumer="mailer")
@@ -118,6 +126,7 @@ def test_every_example_returns_the_documented_response(api):
     runner.run("limit", "take")
     runner.run("quota", "set list delete")
     runner.run("token", "create list access_key rotate revoke")
+    run_job_sets(runner)
     runner.run("role", "set list delete")
     runner.run("cluster", "info transfer add promote replace remove")
     assert runner.done == set(api.bodies)

@@ -93,7 +93,7 @@ def comparable(value, name, key=""):
     if isinstance(value, list):
         return [comparable(item, name, key) for item in value]
     if re.fullmatch(r"(message_)?ids?|fence|version|session|token|hash|after|detail|.*_at|"
-                    r".*ttl_ms|(oldest|held)_ms|bytes", key):
+                    r".*ttl_ms|(oldest|held)_ms|bytes|incarnation", key):
         return type(value)
     if key == "lease_left_ms":
         return value > LONG_MS / 2
@@ -178,7 +178,8 @@ def limits(schema, valid):
         yield from (({"h": text}, is_in)
                     for text, is_in in limits(schema["additionalProperties"], ""))
     for name, inner in schema.get("properties", {}).items():
-        yield from ((valid | {name: value}, is_in) for value, is_in in limits(inner, None))
+        yield from ((valid | {name: value}, is_in)
+                    for value, is_in in limits(inner, {"key": "u"} if name == "unique" else None))
     if schema.get("items", {}).get("type") == "string":
         yield from (([text], is_in) for text, is_in in limits(schema["items"], ""))
 
@@ -308,6 +309,24 @@ def use_reports(api):
         api.do("queue.consume", topic=topic, visibility_ms=100, wait_ms=15000, report_failures=True,
                **form)
     api.do("queue.peek", topic=topic, report_failures=True)
+
+
+def use_job_sets(api):
+    topic = next(api.names)
+    for name in "ab":
+        api.do("jobset.open", topic=topic, name=name)
+    api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3)
+    api.do("jobset.seal", topic=topic, name="a")
+    for verb in "stats", "info", "peek":
+        api.do(f"queue.{verb}", topic=topic)
+    api.do("queue.ack", id=api.do("queue.consume", topic=topic)["id"], value=1)
+    second, third = api.do("queue.consume", topic=topic, max=2)["messages"]
+    api.do("queue.ack", id=second["id"], value_base64="/w==")
+    api.do("queue.nack", id=third["id"], dead=True, reason="failed")
+    api.do("jobset.open", topic=topic, name="a")
+    for limit in 1, 3:
+        api.do("jobset.results", topic=topic, name="a", limit=limit)
+        api.do("jobset.list", topic=topic, limit=limit)
 
 
 def consume_without_json_form(api):
@@ -487,7 +506,7 @@ def use_tls(api, folder):
 @needs_events
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
-                use_raw_routes, use_other_routes, search_many_topics, list_consumers,
+                use_raw_routes, use_other_routes, search_many_topics, list_consumers, use_job_sets,
                 consume_with_details, time_out_a_job, consume_without_json_form, change_members):
         use(api)
     if ENGINE == "embedded":

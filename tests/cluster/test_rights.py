@@ -86,6 +86,10 @@ NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.de
 # These also need queue.publish; test_job_permissions.py has their rules with prefixes.
 NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}
 READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "queue.watch", "cache.top"}
+NAMED |= {f"jobset.{verb}": lambda name: {"topic": name, "name": "set"}
+          for verb in ("open", "seal", "cancel", "info", "results")}
+NAMED["jobset.list"] = lambda name: {"prefix": name}
+READS |= {"jobset.info", "jobset.results", "jobset.list"}
 
 ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN,
          "observer": EVERYBODY | READS,

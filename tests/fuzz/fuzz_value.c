@@ -3,7 +3,7 @@
  * engines can read, and to the same ones from either encoding. */
 #include "fuzz.h"
 
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 
 static enum rk_encoding other_of(enum rk_encoding encoding)
 {

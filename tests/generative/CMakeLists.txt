@@ -1,7 +1,7 @@
 # The generative test of the state machine: docs/internals/testing.md.
 add_executable(generative main.c history.c mix.c requests.c snapshots.c deadlocks.c caches.c allocations.c
     broker.c queues.c quotas.c)
-target_link_libraries(generative PRIVATE rk_flags rk_memory_store)
+target_link_libraries(generative PRIVATE rk_flags rk_memory_store rk_jobset_check)
 target_include_directories(generative PRIVATE ${PROJECT_SOURCE_DIR}/server)
 foreach(function rk_malloc rk_calloc rk_realloc rk_realloc_array rk_memdup)
     target_link_options(generative PRIVATE LINKER:--wrap=${function})
@@ -16,6 +16,9 @@ set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 900 COST 90
 
 # Late acks, unique keys and the order of groups, with and without a dead_topic.
 rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
+
+# Every way in which a member of a job set can end.
+rk_test(generative_job_sets SOURCES job_sets.c DEPENDS rk_cold_bench rk_jobset_check)
 
 # The differential test of cold messages.
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)

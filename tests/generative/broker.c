@@ -3,6 +3,7 @@
 #include "generator.h"
 
 #include "state/definitions.h"
+#include "state/jobsets/jobsets.h"
 #include "state/outbox/outboxes.h"
 #include "state/routes.h"
 #include "state/schedules/schedules_internal.h"
@@ -126,10 +127,51 @@ static void aim_at_definition(struct generator *generator, struct rk_request *re
         request->if_version = found == NULL ? 0 : found->version;
 }
 
+static void aim_publish_at_set(struct generator *generator, struct rk_request *request)
+{
+    const struct rk_jobset *set = any_object(generator, RK_OBJECT_JOBSET);
+    bool joins =
+        set != NULL && chance(generator->random, set->state == RK_JOBSET_OPEN ? 60 : 3);
+    request->jobset = (struct rk_slice){0};
+    request->added = request->checksum = request->incarnation = 0;
+    RK_UNSET(request, JOBSET);
+    RK_UNSET(request, JOBSET_CHECKSUM);
+    RK_UNSET(request, JOBSET_INCARNATION);
+    if (!joins) {
+        RK_UNSET(request, JOBSET_OFFSET);
+        return;
+    }
+    RK_SET(request, JOBSET);
+    request->topic = rk_arena_copy(&generator->arena, set->topic);
+    request->jobset = rk_arena_copy(&generator->arena, set->name);
+    if (RK_HAS(request, JOBSET_OFFSET)) request->added = set->added;
+}
+
+static void aim_at_set(struct generator *generator, struct rk_request *request)
+{
+    const struct rk_jobset *set = any_object(generator, RK_OBJECT_JOBSET);
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        struct rk_message_in *in = &request->messages[i];
+        if (set == NULL) in->jobset = (struct rk_slice){0};
+        if (set == NULL || in->jobset.size == 0) continue;
+        in->topic = rk_arena_copy(&generator->arena, set->topic);
+        in->jobset = rk_arena_copy(&generator->arena, set->name);
+    }
+    if (set == NULL || request->op == RK_OP_QUEUE_ACK) return;
+    request->topic = rk_arena_copy(&generator->arena, set->topic);
+    request->name = rk_arena_copy(&generator->arena, set->name);
+    if (RK_HAS(request, ADDED)) request->added = set->added;
+    if (RK_HAS(request, INCARNATION)) request->incarnation = set->incarnation;
+}
+
 void broker_make_plausible(struct generator *generator, struct rk_request *request)
 {
     rk_buf_reset(&generator->encoded);
     switch (request->op) {
+    case RK_OP_QUEUE_PUBLISH: aim_publish_at_set(generator, request); break;
+    case RK_OP_QUEUE_ACK:
+    case RK_OP_JOBSET_SEAL:
+    case RK_OP_JOBSET_RESULTS: aim_at_set(generator, request); break;
     case RK_OP_ROUTES: draw_routes(generator, request); break;
     case RK_OP_OUTBOX_READ:
     case RK_OP_OUTBOX_CONVERT:

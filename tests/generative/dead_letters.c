@@ -5,14 +5,13 @@
 #include "../unit/state/backlog/cold_bench.h"
 
 #include "api/dead_letter.h"
-#include "api/outbox.h"
 #include "api/table.h"
 #include "base/random.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { STEPS = 400, SEEDS = 60, TWIN_SEEDS = 4, JOBS_IN_TOPIC = 8, RELAY_BATCH = 3 };
+enum { STEPS = 400, SEEDS = 60, TWIN_SEEDS = 4, JOBS_IN_TOPIC = 8 };
 
 struct job {
     uint32_t group, key; /* 0: none */
@@ -231,42 +230,9 @@ static struct job *do_settle(struct model *model)
     return what == 3 ? job : NULL;
 }
 
-/* Moves the head of an outbox. False: it is empty. */
 static bool relay(struct model *model, const char *from, const char *to)
 {
-    struct rk_message_in messages[RELAY_BATCH];
-    struct rk_request read, deliver;
-    struct rk_reader reader;
-    struct rk_arena arena;
-    if (!has_dead_topic(model)) return false;
-    rk_request_init(&read, RK_OP_OUTBOX_READ);
-    read.topic = text_slice(from);
-    read.to = text_slice(to);
-    read.limit = RELAY_BATCH;
-    RK_SET(&read, TOPIC);
-    RK_SET(&read, TO);
-    RK_SET(&read, LIMIT);
-    const struct rk_reply *reply = bench_query(model->bench, &read);
-    uint32_t count = (uint32_t)reply->count;
-    if (count == 0) return false;
-    rk_arena_init(&arena);
-    rk_reader_init(&reader, rk_arena_copy(&arena, reply->value.bytes));
-    for (uint32_t i = 0; i < count; i++)
-        assert_int_equal(rk_message_decode(&messages[i], &reader, &arena), RK_OK);
-    rk_request_init(&deliver, RK_OP_DELIVER);
-    deliver.topic = read.to;
-    deliver.messages = messages;
-    deliver.message_count = count;
-    RK_SET(&deliver, TOPIC);
-    RK_SET(&deliver, MESSAGES);
-    assert_int_equal(bench_call(model->bench, &deliver)->count, count);
-    read.op = RK_OP_OUTBOX_TRIM;
-    read.number = messages[count - 1].origin.seq;
-    RK_SET(&read, NUMBER);
-    RK_UNSET(&read, LIMIT);
-    assert_int_equal(bench_call(model->bench, &read)->status, RK_OK);
-    rk_arena_fini(&arena);
-    return true;
+    return has_dead_topic(model) && q_relay(model->bench, from, to);
 }
 
 /* Once the relay has caught up, each unfinished job is in exactly one place. */
@@ -293,26 +259,13 @@ static void check_dead_letters(struct model *model)
 
 static void set_up(struct model *model)
 {
-    struct rk_request request;
-    struct rk_buf routes;
     assert_true(q_json(model->bench, RK_OP_QUEUE_CONFIGURE,
                        "{'topic':'t','deliveries_max':%u,'keep_ms':%u}",
                        model->deliveries_max, model->keep_ms)
                     ->ok);
     assert_true(
         q_json(model->bench, RK_OP_QUEUE_CONFIGURE, "{'topic':'%s'}", model->dead)->ok);
-    if (!has_dead_topic(model)) return;
-    rk_buf_init(&routes);
-    rk_routes_encode(&routes, &(struct rk_routes){.dead_topic = text_slice(model->dead)});
-    rk_request_init(&request, RK_OP_ROUTES);
-    request.topic = text_slice("t");
-    request.number = 1;
-    request.value = (struct rk_value){rk_buf_slice(&routes), RK_ENCODING_RAW};
-    RK_SET(&request, TOPIC);
-    RK_SET(&request, NUMBER);
-    RK_SET(&request, VALUE);
-    assert_true(bench_call(model->bench, &request)->ok);
-    rk_buf_fini(&routes);
+    if (has_dead_topic(model)) q_set_dead_topic(model->bench, model->dead);
 }
 
 static void step(struct model *model)
@@ -410,6 +363,53 @@ static void test_a_dead_topic_allows_late_acks_for_an_hour(void **state)
     assert_int_equal(q_info(model->bench, "failed")->ready, 1);
     cold_fini(&model->cold);
     free(model);
+}
+
+/* Job 1 times out, and its dead letter in "failed" moves to disk. */
+static void bury(struct cold_bench *cold, const struct rk_request *consume, id_text id)
+{
+    struct rk_request request = *consume;
+    struct bench *bench = cold->bench;
+    assert_true(q_json(bench, RK_OP_QUEUE_CONFIGURE,
+                       "{'topic':'t','deliveries_max':1,'keep_ms':60000}")
+                    ->ok);
+    q_set_dead_topic(bench, "failed");
+    q_put(bench, "1");
+    q_keep(id, bench_call_as(bench, &request, 1000, 1)->messages[0].id);
+    bench_pass(bench, q_info(bench, "t")->settings.visibility_ms);
+    assert_true(q_relay(bench, "t", "failed"));
+    if (bench_twin() != NULL) return;
+    cold_spill_all(cold, 1 << 20);
+    assert_int_equal(cold_totals(cold).all.cold_count, 1);
+    cold_restore(cold);
+}
+
+static void test_a_refund_recalls_a_letter_from_disk(void **state)
+{
+    struct bench *bench = ((struct cold_bench *)*state)->bench;
+    struct rk_request request = q_consume_request("t", 1);
+    id_text id;
+    bury(*state, &request, id);
+    assert_int_equal(bench_call_as(bench, &request, 1000, 1)->message_count, 0);
+    assert_true(q_relay(bench, "t", "failed"));
+    assert_true(q_relay(bench, "failed", "t"));
+    assert_int_equal(q_info(bench, "failed")->ready, 0);
+    q_take(bench, "t", "1", NULL);
+}
+
+static void test_purging_a_letter_on_disk_removes_its_job(void **state)
+{
+    struct bench *bench = ((struct cold_bench *)*state)->bench;
+    const struct rk_request request = q_consume_request("t", 1);
+    id_text id;
+    bury(*state, &request, id);
+    assert_true(
+        is_text(q_json(bench, RK_OP_QUEUE_JOB, "{'id':'%s'}", id)->job->state, "dead"));
+    assert_int_equal(q_simple(bench, RK_OP_QUEUE_PURGE, "failed"), RK_OK);
+    bench_pass(bench, 1);
+    assert_true(q_relay(bench, "failed", "t"));
+    assert_true(
+        is_text(q_json(bench, RK_OP_QUEUE_JOB, "{'id':'%s'}", id)->job->state, "removed"));
 }
 
 /* Delays a message past its TTL, with a publish, a snooze or a nack. */
@@ -535,6 +535,8 @@ int main(void)
         cmocka_unit_test(test_with_a_dead_topic),
         cmocka_unit_test(test_an_unreceived_delivery_uses_no_attempt),
         cmocka_unit_test(test_a_snooze_goes_behind_the_jobs_that_were_ready_first),
+        COLD_TEST(test_a_refund_recalls_a_letter_from_disk),
+        COLD_TEST(test_purging_a_letter_on_disk_removes_its_job),
         cmocka_unit_test(test_a_delay_ends_with_the_ttl),
         cmocka_unit_test(test_a_dead_topic_allows_late_acks_for_an_hour)};
     return cmocka_run_group_tests(tests, NULL, NULL);

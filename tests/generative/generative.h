@@ -99,7 +99,8 @@ void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine 
 /* Fails if the response to that entry exceeds a limit on delivery. */
 void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply,
                       uint64_t now);
-/* Fails if the derived state of tenants or outboxes is wrong, or would stay forever. */
+/* Fails if the derived state of tenants, outboxes or job sets is wrong, or would stay
+ * forever. */
 void check_queues(const struct rk_machine *machine);
 
 /* --- quotas.c */

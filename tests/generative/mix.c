@@ -165,6 +165,8 @@ static void pick_operations(struct generator *generator)
     while (focus == NULL || !is_drawn(generator->machine, focus) ||
            focus->group == RK_GROUP_NONE || focus->is_internal)
         focus = rk_op_info((enum rk_op)below(random, RK_OP_MAX));
+    bool has_sets = strncmp(focus->name, "jobset.", focus->area_size + 1) == 0;
+    if (has_sets) focus = rk_op_info(RK_OP_QUEUE_PUBLISH);
     for (uint32_t i = 0; i < RK_OP_MAX; i++) {
         const struct rk_op_info *op = rk_op_info((enum rk_op)i);
         if (!is_drawn(generator->machine, op)) continue;
@@ -176,6 +178,7 @@ static void pick_operations(struct generator *generator)
             op->role == RK_ROLE_CREDENTIALS)
             weight += 2;
         if (is_focus && op->is_write) weight *= 5;
+        if (has_sets && op->op == RK_OP_JOBSET_OPEN) weight = 30;
         if (op->op == RK_OP_DELIVER || op->op == RK_OP_OUTBOX_TRIM) weight *= 3;
         if (op->op == RK_OP_LOCK_ACQUIRE || op->op == RK_OP_QUEUE_PUBLISH ||
             op->op == RK_OP_QUEUE_CONSUME || op->op == RK_OP_CACHE_PUT)

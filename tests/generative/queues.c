@@ -1,11 +1,13 @@
 /* Checks tenants, limits on delivery and outboxes against slow, obvious computations. */
 #include "generative.h"
 
+#include "api/dead_letter.h"
 #include "base/hash.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/outbox_queue.h"
+#include "support/jobset_check.h"
 
 enum { SCAN_MAX = 300 }; /* larger topics are too slow to check against every tenant */
 
@@ -195,7 +197,7 @@ static void check_tenants(const struct rk_topic *topic)
 }
 
 struct outbox_sum {
-    uint64_t count, bytes, seq;
+    uint64_t count, bytes, seq, notices;
 };
 
 static enum rk_status add_entry(void *context, const struct rk_message_in *message,
@@ -208,6 +210,8 @@ static enum rk_status add_entry(void *context, const struct rk_message_in *messa
     bare.origin = (struct rk_origin){0};
     sum->seq = message->origin.seq;
     sum->count++;
+    sum->notices += message->headers.count != 0 &&
+                    rk_slice_is_equal(message->headers.items[0].name, RK_HEADER_NOTICE);
     sum->bytes += rk_publish_cost(&bare);
     return RK_OK;
 }
@@ -225,6 +229,10 @@ static void check_outbox(const struct rk_machine *machine, struct rk_outbox *out
     if (sum.seq > outbox->source->seq) fail("an outbox is ahead of its topic");
     if (sum.count != outbox->entry_count || sum.bytes != outbox->bytes)
         fail("the entries do not add up to their outbox");
+    /* A drop reports the end of the topic's dead letters. */
+    if (sum.notices != sum.count &&
+        rk_topic_find(machine, outbox->source->name_node.name) == NULL)
+        fail("an outbox outlives its topic");
 }
 
 /* Returns the bytes of the entries that stay only for a backup. */
@@ -258,9 +266,11 @@ static uint64_t check_source(const struct rk_machine *machine,
     if (count != source->entry_count || bytes != source->bytes ||
         retained != source->retained.bytes)
         fail("the outboxes do not add up to their topic");
-    if (rk_source_is_used(source) ? rk_topic_find(machine, source->name_node.name) == NULL
-                                  : !rk_timer_is_armed(&source->object))
-        fail("routes or outboxes outlive their topic");
+    if (!rk_source_is_used(source) && !rk_timer_is_armed(&source->object))
+        fail("an unused source stays");
+    if ((source->routes.count != 0 || source->routes.dead_topic.size != 0) &&
+        rk_topic_find(machine, source->name_node.name) == NULL)
+        fail("routes outlive their topic");
     return count;
 }
 
@@ -279,4 +289,6 @@ void check_queues(const struct rk_machine *machine)
     }
     if (entry_count != machine->outboxes->entry_count)
         fail("the total of outboxes is wrong");
+    const char *problem = jobsets_problem(machine);
+    if (problem != NULL) fail("%s", problem);
 }

@@ -277,6 +277,13 @@ static void draw_field(struct generator *generator, struct rk_request *request,
         *(struct rk_strings *)at = draw_strings(generator, request, rule);
     } else if (info->kind == RK_KIND_HEADERS) {
         *(struct rk_headers *)at = draw_headers(generator, rule, count);
+    } else if (info->kind == RK_KIND_MESSAGE) {
+        const struct rk_rules rules = rk_item_rules(rule);
+        struct rk_message_in **message = at;
+        *message = must(rk_arena_calloc(&generator->arena, 1, sizeof(**message)));
+        for (uint32_t i = 0; i < rules.count; i++)
+            if (is_given(generator, &rules.rules[i]))
+                draw_field(generator, request, &rules.rules[i], *message, 2);
     } else if (info->kind == RK_KIND_UNIQUE) {
         for (uint32_t i = 0; i < rk_rules_unique.count; i++)
             draw_field(generator, request, &rk_rules_unique.rules[i], base, count);

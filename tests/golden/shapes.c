@@ -157,6 +157,22 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_CONSUME, "{\"topics\":[\"$t\",\"u\"],\"order\":\"round_robin\"}"},
     {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"publish\":[{\"topic\":\"u\",\"data\":$n,"
                       "\"publish_id\":\"p$n\",\"delay_ms\":$N}]}"},
+    {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"ttl_ms\":9$N,\"keep_ms\":9$N,"
+                        "\"on_complete\":{\"topic\":\"u\",\"data\":1},"
+                        "\"on_success\":{\"topic\":\"u\",\"data\":2}}"},
+    {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"all\"}"},
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"all\",\"data\":$n}"},
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"s$n\",\"data\":$n,"
+                          "\"jobset_offset\":0,\"jobset_checksum\":$N}"},
+    {RK_OP_QUEUE_PUBLISH,
+     "{\"topic\":\"$t\",\"jobset\":\"all\",\"data\":1,\"jobset_incarnation\":$N}"},
+    {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"value\":\"" HASH HASH HASH HASH "\"}"},
+    {RK_OP_QUEUE_ACK,
+     "{\"id\":\"$d\",\"publish\":[{\"topic\":\"t1\",\"data\":1,\"jobset\":\"all\"}]}"},
+    {RK_OP_JOBSET_SEAL, "{\"topic\":\"$t\",\"name\":\"s$n\"}"},
+    {RK_OP_JOBSET_SEAL,
+     "{\"topic\":\"$t\",\"name\":\"s$n\",\"added\":1,\"incarnation\":$N}"},
+    {RK_OP_JOBSET_CANCEL, "{\"topic\":\"$t\",\"name\":\"s$n\"}"},
     {RK_OP_ROUTES, NULL},
     {RK_OP_OUTBOX_TRIM, NULL},
     {RK_OP_DELIVER, NULL},

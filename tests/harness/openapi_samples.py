@@ -38,6 +38,10 @@ class Sample:
                retry_ms=LONG_MS, retry_max_ms=LONG_MS)
             do("queue.publish", topic=name, messages=[{"data": n} for n in range(3)])
             known["id"] = do("queue.consume", topic=name)["id"]
+        if "jobset" in fields or self.area == "jobset" and self.operation != "jobset.open":
+            known["incarnation"] = do("jobset.open", topic=name, name=name)["incarnation"]
+        if self.operation == "jobset.info":  # A wait ends at once.
+            do("jobset.seal", topic=name, name=name)
         if self.area == "cache":
             known["if_version"] = do("cache.put", cache=name, key="k", value=1)["version"]
         if self.operation in ("token.rotate", "token.revoke", "token.access_key"):
@@ -48,6 +52,7 @@ class Sample:
             do("role.set", name=name, rules=["lock.info"])
 
     def value(self, field, schema):
+        step = {"topic": f"{self.name}-next", "data": 1}
         values = {
             "owner": "a", "key": "k", "k": "k", "keys": ["k"], "ids": [self.known.get("id")],
             "resources": [{"resource": self.name}], "unique": {"key": "u"}, "role": "app",
@@ -55,7 +60,7 @@ class Sample:
             "rules": ["lock.info"], "limits": "calls=100", "hash": "ab" * 32, "wait_ms": 1,
             "topics": [self.name], "publish": [{"topic": f"{self.name}-next", "data": 1}],
             "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
-            "timezone": "UTC",
+            "timezone": "UTC", "on_complete": step, "on_success": step,
         } | self.known
         if self.operation.endswith("subscribe"):
             values["to"] = f"{self.name}-copy"

@@ -2,14 +2,14 @@
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c mistakes.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
-    segments.c segment_faults.c situations.c scripts.c
-    overload/admin.c overload/checks.c overload/client.c
+    segments.c segment_faults.c situations.c scripts.c jobsets.c
+    overload/admin.c overload/checks.c overload/client.c overload/jobsets.c
     overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
     overload/impaired.c overload/sites.c overload/teams.c)
 foreach(function malloc malloc_spare calloc realloc realloc_array memdup strdup free machine_new)
     target_link_options(sim PRIVATE LINKER:--wrap=rk_${function})
 endforeach()
-target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs)
+target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs rk_jobset_check)
 if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.
     set(seeds 1-250)

@@ -440,7 +440,7 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
         return;
     }
     if (locks_go_on(client) || queues_go_on(client) || fan_out_next(client) ||
-        backlog_next(client))
+        jobsets_next(client) || backlog_next(client))
         return;
     if (sim->is_draining) {
         if (queues_drain(client)) return;
@@ -484,6 +484,7 @@ void sim_clients_start(struct sim *sim)
     queues_init(sim);
     caches_init(sim);
     fan_out_init(sim);
+    jobsets_init(sim);
     backlog_init(sim);
     schedules_init(sim);
     for (uint32_t i = 0; i < callers(sim); i++) {
@@ -514,6 +515,7 @@ void sim_clients_free(struct sim *sim)
     queues_free(sim);
     caches_free(sim);
     free(sim->fan_out);
+    free(sim->jobsets);
     free(sim->backlog);
     free(sim->schedules);
     free(sim->clients);
@@ -521,7 +523,8 @@ void sim_clients_free(struct sim *sim)
 
 bool sim_clients_are_done(struct sim *sim)
 {
-    if (!queues_are_empty(sim) || !fan_out_is_done(sim) || !backlog_is_done(sim))
+    if (!queues_are_empty(sim) || !fan_out_is_done(sim) || !jobsets_are_done(sim) ||
+        !backlog_is_done(sim))
         return false;
     for (uint32_t i = 0; i < sim->config.clients; i++)
         if (sim->clients[i].op != NULL || sim->clients[i].drained < 12) return false;
@@ -530,6 +533,7 @@ bool sim_clients_are_done(struct sim *sim)
 
 void sim_clients_end(struct sim *sim)
 {
+    if (!jobsets_are_done(sim)) sim_fail(sim, "a job set never ends");
     fan_out_end(sim);
     backlog_end(sim);
     queues_end(sim);
@@ -547,6 +551,7 @@ void sim_clients_left(struct sim *sim)
 {
     locks_left(sim);
     fan_out_left(sim);
+    jobsets_left(sim);
     schedules_left(sim);
 }
 

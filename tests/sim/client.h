@@ -129,6 +129,11 @@ bool fan_out_is_done(const struct sim *sim);
 void fan_out_end(struct sim *sim);
 void fan_out_left(struct sim *sim);
 
+void jobsets_init(struct sim *sim);
+bool jobsets_next(struct sim_client *client); /* also while draining */
+bool jobsets_are_done(const struct sim *sim);
+void jobsets_left(struct sim *sim);
+
 void backlog_init(struct sim *sim);
 bool backlog_next(struct sim_client *client); /* also while draining */
 bool backlog_is_done(const struct sim *sim);

@@ -338,6 +338,7 @@ struct sim {
     struct sim_caches *caches;
     struct sim_schedules *schedules;
     struct sim_fan_out *fan_out;   /* NULL: the seed has none */
+    struct sim_jobsets *jobsets;   /* likewise */
     struct sim_backlog *backlog;   /* likewise */
     struct sim_soak *soak;         /* NULL: none */
     struct sim_overload *overload; /* likewise */

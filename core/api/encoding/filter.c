@@ -1,4 +1,4 @@
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 
 #include "api/encoding/in.h"
 #include "api/fault.h"

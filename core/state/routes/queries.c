@@ -1,7 +1,7 @@
 /* Reading the routes: the listing, the compiled form and the search for cycles. */
 #include "state/routes/routes_internal.h"
 
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 #include "state/calendar.h"
 
 #include <stdio.h>

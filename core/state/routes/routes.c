@@ -1,7 +1,7 @@
 /* The operations that change routes. */
 #include "state/routes/routes_internal.h"
 
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 #include "base/slot.h"
 #include "state/definitions.h"
 

@@ -1,7 +1,7 @@
 /* Source topics and subscriptions as objects and as snapshot records. */
 #include "state/routes/routes_internal.h"
 
-#include "api/filter.h"
+#include "api/encoding/filter.h"
 #include "base/alloc.h"
 
 enum { SOURCE_BYTES = 256, SUBSCRIPTION_BYTES = 192 }; /* logical sizes without names */

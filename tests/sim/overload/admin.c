@@ -180,7 +180,8 @@ void admin_empty_topics(struct sim *sim, enum rk_op op)
     for (uint32_t group = 1, count; group <= sim->config.groups; group++) {
         const struct rk_outbox_line *lines = topics_outboxes(sim, group, &count);
         for (uint32_t i = 0; i < count; i++)
-            names_add(&names, lines[i].to);
+            if (!rk_slice_is_equal(lines[i].to, NEXT_STEPS_TOPIC))
+                names_add(&names, lines[i].to);
     }
     send_for_each(sim, &names, op, false);
     if (op != RK_OP_QUEUE_PURGE) return;

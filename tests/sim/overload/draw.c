@@ -98,6 +98,13 @@ static void draw_field(struct load_client *client, const struct rk_field_rule *r
         *(struct rk_strings *)at = (struct rk_strings){item, 1};
     } else if (info->kind == RK_KIND_HEADERS) {
         *(struct rk_headers *)at = (struct rk_headers){&header, 1};
+    } else if (info->kind == RK_KIND_MESSAGE) {
+        const struct rk_rules rules = rk_item_rules(rule);
+        struct rk_message_in **message = at;
+        *message = rk_arena_calloc(&client->arena, 1, sizeof(**message));
+        for (uint32_t i = 0; i < rules.count; i++)
+            if ((rules.rules[i].flags & RK_RULE_REQUIRED) != 0)
+                draw_field(client, &rules.rules[i], *message);
     } else if (info->kind == RK_KIND_UNIQUE) {
         for (uint32_t i = 0; i < rk_rules_unique.count; i++)
             draw_field(client, &rk_rules_unique.rules[i], base);

@@ -149,6 +149,7 @@ struct sim_overload {
     struct load_client clients[LOAD_CLIENTS_MAX];
     uint32_t client_count;
     struct load_client *admins[TEAM_COUNT];
+    struct load_client *sets_client;
     uint8_t *filler; /* the bytes of every value */
     uint64_t serial; /* makes keys and IDs unique */
     uint64_t accepted_bytes;
@@ -205,6 +206,11 @@ bool load_is_rejection(enum rk_status status);
 /* teams.c and light.c */
 void teams_start(struct sim *sim);
 void light_start(struct sim *sim);
+
+/* jobsets.c */
+#define NEXT_STEPS_TOPIC RK_SLICE_LITERAL("sets/next") /* no remedy empties it */
+void sets_start(struct sim *sim);
+void sets_check(struct sim *sim);
 
 /* draw.c */
 /* Whether a team, or else only an admin, may send the operation in this mode. */

@@ -108,6 +108,7 @@ static void overload(struct sim *sim)
     sim->overload->phase = PHASE_LOAD;
     teams_start(sim);
     light_start(sim);
+    sets_start(sim);
     run_for(sim, plan->fault_us);
     check_accounts(sim);
     faults_begin(sim);
@@ -205,6 +206,7 @@ void overload_run(struct sim *sim)
     }
     overload(sim);
     recover(sim);
+    sets_check(sim);
     sim_say(sim, "phase: cleanup");
     faults_end(sim);
     admin_remove_everything(sim);

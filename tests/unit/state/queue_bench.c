@@ -1,5 +1,7 @@
 #include "queue_bench.h"
 
+#include "api/outbox.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -121,6 +123,60 @@ struct rk_request q_configure_request(const char *topic)
 uint64_t q_ready(struct bench *bench, const char *topic)
 {
     return rk_machine_ready_count(bench->machine, text_slice(topic));
+}
+
+void q_set_dead_topic(struct bench *bench, const char *dead)
+{
+    struct rk_request request;
+    struct rk_buf routes;
+    rk_buf_init(&routes);
+    rk_routes_encode(&routes, &(struct rk_routes){.dead_topic = text_slice(dead)});
+    rk_request_init(&request, RK_OP_ROUTES);
+    request.topic = text_slice("t");
+    request.number = 1;
+    request.value = (struct rk_value){rk_buf_slice(&routes), RK_ENCODING_RAW};
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, NUMBER);
+    RK_SET(&request, VALUE);
+    assert_true(bench_call(bench, &request)->ok);
+    rk_buf_fini(&routes);
+}
+
+bool q_relay(struct bench *bench, const char *from, const char *to)
+{
+    enum { RELAY_BATCH = 3 };
+    struct rk_message_in messages[RELAY_BATCH];
+    struct rk_request read, deliver;
+    struct rk_reader reader;
+    struct rk_arena arena;
+    rk_request_init(&read, RK_OP_OUTBOX_READ);
+    read.topic = text_slice(from);
+    read.to = text_slice(to);
+    read.limit = RELAY_BATCH;
+    RK_SET(&read, TOPIC);
+    RK_SET(&read, TO);
+    RK_SET(&read, LIMIT);
+    const struct rk_reply *reply = bench_query(bench, &read);
+    uint32_t count = (uint32_t)reply->count;
+    if (count == 0) return false;
+    rk_arena_init(&arena);
+    rk_reader_init(&reader, rk_arena_copy(&arena, reply->value.bytes));
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(rk_message_decode(&messages[i], &reader, &arena), RK_OK);
+    rk_request_init(&deliver, RK_OP_DELIVER);
+    deliver.topic = read.to;
+    deliver.messages = messages;
+    deliver.message_count = count;
+    RK_SET(&deliver, TOPIC);
+    RK_SET(&deliver, MESSAGES);
+    assert_int_equal(bench_call(bench, &deliver)->count, count);
+    read.op = RK_OP_OUTBOX_TRIM;
+    read.number = messages[count - 1].origin.seq;
+    RK_SET(&read, NUMBER);
+    RK_UNSET(&read, LIMIT);
+    assert_int_equal(bench_call(bench, &read)->status, RK_OK);
+    rk_arena_fini(&arena);
+    return true;
 }
 
 int queue_setup(void **state)

@@ -30,6 +30,10 @@ enum rk_status q_simple(struct bench *bench, enum rk_op op, const char *topic);
 struct rk_request q_configure_request(const char *topic);
 /* How many messages could be handed out. */
 uint64_t q_ready(struct bench *bench, const char *topic);
+/* Sets the dead_topic of "t". */
+void q_set_dead_topic(struct bench *bench, const char *dead);
+/* Moves up to three entries of an outbox, as the relay does. False: it is empty. */
+bool q_relay(struct bench *bench, const char *from, const char *to);
 /* A request as JSON with single quotes, made as by printf. */
 __attribute__((format(printf, 3, 4))) const struct rk_reply *
 q_json(struct bench *bench, enum rk_op op, const char *format, ...);
