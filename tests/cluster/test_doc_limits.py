@@ -118,6 +118,7 @@ def from_constants():
 
 def from_job_constants():
     request, table = constants("core/api/request.h"), constants("core/api/table.h")
+    jobset = constants("core/api/jobset.h")
     schedules = constants("core/state/schedules.h")
     definitions = constants("core/state/definitions.h")
     firings = constants("server/broker/schedules/firings.h")
@@ -128,6 +129,10 @@ def from_job_constants():
             "RK_FANOUT_COPIES_MAX", "RK_FANOUT_SIZE_MAX"),
         "Messages that one `queue.peek` searches": constants("server/broker/search.c")(
             "EXAMINED_MAX", "SEARCHED_MAX"),
+        "Jobs in a job set": jobset("RK_JOBSET_JOBS_MAX"),
+        "Next step of": [*jobset("RK_JOBSET_STEP_SIZE_MAX"),
+                         table("RK_HEADERS_MAX")[0] - jobset("RK_JOBSET_STEP_HEADERS")[0]],
+        "Results in a page": jobset("RK_JOBSET_RESULTS_SIZE"),
         "ID of a job": [constant("core/api/dead_letter.h", "RK_DEAD_JOB_MS")],
         "Late ack": [constant("core/api/dead_letter.h", "RK_LATE_ACK_MS")],
         "Messages that one": [constant("core/state/queues/queues_read.c", "PEEK_LOOKS_MAX")],

@@ -173,7 +173,7 @@ def guarded():
 
 def test_every_operation_has_a_rule():
     assert set(operations()) == ROLES["admin"]
-    areas = ("lock", "queue", "cache", "schedule", "limit")
+    areas = ("lock", "queue", "cache", "schedule", "limit", "jobset")
     assert {name for name in operations() if name.split(".")[0] in areas} == \
         (NAMED.keys() - {"quota.list"}) | NAMELESS | {"lock.cancel"}
 
@@ -204,7 +204,8 @@ def test_matrix_of_names(guarded, door):
                 (True, at.code(operation, fields("ours/1"))),
                 (False, at.code(operation, fields("theirs/1"))),
                 # Of these whoever has a prefix gets what is its own.
-                (operation in ("lock.list", "queue.list", "schedule.list", "quota.list"),
+                (operation in ("lock.list", "queue.list", "schedule.list", "quota.list",
+                               "jobset.list"),
                  at.code(operation, fields("our"))),
                 *[(False, at.code(other, request("ours/1")))
                   for other, request in NAMED.items() if other != operation]]:

@@ -75,27 +75,27 @@ def upgrade(check, cluster, new, engine):
     check.same(f"{engine}: the messages", sorted(received, key=str), wanted)
 
 
-def embedded(check, old, new):
+def embedded(scenario, check, old, new):
     with Cluster(old) as cluster:
-        upgrade(check, cluster, new, "embedded")
+        scenario(check, cluster, new, "embedded")
 
 
-def on_redis(check, old, new):
+def on_redis(scenario, check, old, new):
     with Cluster(old) as cluster:
         redis = Redis(cluster.folder / "redis")
         try:
             cluster.flags += ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{redis.port}"]
-            upgrade(check, cluster, new, "redis")
+            scenario(check, cluster, new, "redis")
         finally:
             cluster.stop()
             redis.close()
 
 
-def main():
+def main(scenario):
     old, new = (pathlib.Path(program).resolve() for program in sys.argv[1:3])
     check = Checks()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        for done in [pool.submit(run, check, old, new) for run in (embedded, on_redis)]:
+        for done in [pool.submit(run, scenario, check, old, new) for run in (embedded, on_redis)]:
             done.result()
     check.end()
 
@@ -103,4 +103,4 @@ def main():
 if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    main()
+    main(upgrade)
