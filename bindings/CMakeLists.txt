@@ -116,7 +116,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     aio/jobset.py jobsets/__init__.py jobsets/steps.py
     handling/__init__.py handling/crashes.py handling/follow_ups.py
     handling/limits.py handling/live.py handling/progress.py handling/scheduler.py
-    handling/acks.py handling/waits.py worker/declarations.py
+    handling/acks.py handling/timeouts.py handling/waits.py worker/declarations.py
     aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py
     records.py schedule.py worker/__init__.py worker/__main__.py worker/loop.py
     outbox/__init__.py outbox/__main__.py outbox/checks.py outbox/drivers.py outbox/relay.py

@@ -36,8 +36,9 @@ type ackBatch struct {
 // ack completes a job whose handler has returned. If its batch does not confirm the ack, it is sent
 // by itself, so that the job gets its own error.
 func (r *runner) ack(ctx context.Context, job *Job) error {
-	// No consume follows a suspect, and perhaps none follows a job with a rate limit.
-	if job.alone || r.routeOf(job.Topic).pace != nil {
+	// No consume follows a suspect, and perhaps none follows a job with a rate limit. A worker with
+	// one slot stays strictly serial.
+	if r.options.Concurrency == 1 || job.alone || r.routeOf(job.Topic).pace != nil {
 		return job.Ack(ctx)
 	}
 	defer r.watchAck(job)()

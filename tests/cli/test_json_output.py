@@ -28,6 +28,9 @@ STEPS = [
     ("queue consumers t", "consumers"), ("queue subscribe t u", "ok"),
     ("queue subscriptions", "subscriptions"), ("queue outbox t", "outboxes"),
     ("queue unsubscribe t u", "ok deleted"), ("queue drop t", "ok count"),
+    ("call jobset.open SET", "created"), ("jobset list", "jobsets"), ("jobset info t s", "total"),
+    ("jobset results t s", "results"), ("jobset redrive t s", "ok count"),
+    ("jobset cancel t s", "state"),
     ("schedule set s t --every 1h", "ok next_at"), ("schedule list", "schedules"),
     ("schedule pause s", "ok"), ("schedule resume s", "ok"), ("schedule run s", "ok id"),
     ("schedule delete s", "ok deleted"), ("limit take l --rate 1", "allowed remaining"),
@@ -88,7 +91,7 @@ def test_the_steps_have_every_verb():
 
 def test_every_verb_prints_json(own_shell, redis_url, tmp_path):
     known = {"LOCK": '{"resource":"held","owner":"a"}', "PEER": f"127.0.0.1:{free_ports(1)[0]}",
-             "REDIS": redis_url}
+             "REDIS": redis_url, "SET": '{"topic":"t","name":"s"}'}
     wrong = []
     for line, keys in STEPS:
         if line.startswith(("snapshot", "migrate")) and ENGINE != "embedded":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import logging
 import math
@@ -16,6 +17,7 @@ from .handling import follow_ups, waits
 from .handling.acks import Acks
 from .handling.limits import Limits
 from .handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Steps, TakeToken, Wait
+from .handling.timeouts import Timeouts
 from .job import BaseJob, Job
 from .settling import Settler
 
@@ -77,9 +79,10 @@ class Runner:
         self._is_terminated = False
         self._cancel = _rukun.cancel()
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
-        self._mutex = threading.RLock()  # guards the scheduler and the threads
+        self._mutex = threading.RLock()  # guards the scheduler, the timeouts and the threads
         self._changed = threading.Condition(self._mutex)
         self._scheduler = Scheduler(limits, concurrency, self._changed.notify_all)
+        self._timeouts = Timeouts()
         self._threads: set[threading.Thread] = set()  # without the abandoned ones
 
     def run(self) -> None:
@@ -115,6 +118,7 @@ class Runner:
 
     def _tick(self) -> None:
         with self._mutex:
+            self._timeouts.tick()
             for interrupt in self._scheduler.tick():
                 interrupt()
 
@@ -277,17 +281,17 @@ class Runner:
 
     def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
         scope = waits.Scope()
-        timer = threading.Timer(timeout, self._abandon,
-                                [job, timeout, threading.current_thread(), scope])
-        timer.daemon = True
         job._limit_keepalive(timeout)
         try:
-            timer.start()
+            with self._mutex:
+                self._timeouts.add(job, timeout, functools.partial(
+                    self._abandon, job, timeout, threading.current_thread(), scope))
             with scope:
                 return self._call_handler(job)
         finally:
             if not job._is_inherited:  # in a child, the locks may be held forever
-                timer.cancel()
+                with self._mutex:
+                    self._timeouts.remove(job)
 
     def _abandon(self, job: Job, timeout: float, thread: threading.Thread,
                  scope: waits.Scope) -> None:

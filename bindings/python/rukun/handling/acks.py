@@ -35,6 +35,8 @@ class Acks:
             self._jobs[number] = job
 
     def close(self) -> None:
+        if self._process != process.current():
+            return
         self._cancel()
         with self._closed, self._closer:
             self._closer.send(b"x")  # a forked child may keep the socket open

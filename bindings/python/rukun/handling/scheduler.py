@@ -144,8 +144,10 @@ class Scheduler:
             self._wake()
 
     def may_batch(self, job: BaseJob) -> bool:
-        """Whether the ack of a successful handler can leave with the next fetch."""
-        return not (self.is_stopping or job.alone or job.topic in self._paces) and job._may_batch()
+        """Whether the ack of a successful handler can leave with the next fetch. A worker with
+        one slot stays strictly serial."""
+        return self.concurrency > 1 and job._may_batch() and not (
+            self.is_stopping or job.alone or job.topic in self._paces)
 
     def note_ack(self, job: BaseJob) -> None:
         """The job's batched ack has started, and may have ended already."""

@@ -343,7 +343,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
           }
           await job.resumeAck(report);
           // No consume follows a suspect, and perhaps none follows a job with a rate limit.
-          job.mayBatch = !job.mustRunAlone && !route.admission;
+          // A worker with one slot stays strictly serial.
+          job.mayBatch = this.settings.concurrency > 1 && !job.mustRunAlone && !route.admission;
         });
       }
     } catch (error) {
