@@ -70,13 +70,11 @@ local function add(topic, field, by) set(topic, field, topic[field] + by) end
 -- Adds the fields that only topics with routes, outboxes, tenants or a later setting have. A topic
 -- with the field `extended` gets them when it is opened, and takes no fast path.
 local function extension_load(topic)
-    for name, default in pairs({
+    setmetatable(topic, {__index = {
         dead_topic = '', subscriptions = 0, routes_version = 0, unrouted = 0, outbox = 0,
         outbox_bytes = 0, seq = 0, watched = 0, watched_at = 0, retired = 0, fair = 0, turn = 0,
         rate_used = 0, rate_at = 0, recheck = 0, outbox_due = 0, RK_LATER_DEFAULTS
-    }) do
-        topic[name] = topic[name] or default
-    end
+    }})
     topic.is_extended, topic.tenants = true, topic.fair ~= 0 and fairness()
     if (topic.sets or 0) ~= 0 then topic.jobsets = jobsets() end
 end
@@ -97,13 +95,12 @@ local function topic_read(base, is_dead)
         delivered = 0, acked = 0, failed = 0, expired = 0, paused = 0, jobs = 0, jobs_bytes = 0,
         order = false, name = '', is_absent = true, has_summary = false, RK_BASIC_DEFAULTS
     }
+    local IS_TEXT = {topic = true, levels = true, history = true, dead_topic = true, needs = true}
     -- HMGET would scan a small hash once per field.
     local fields = call('HGETALL', base .. ':info')
     for i = 1, #fields, 2 do
         local name, value = fields[i], fields[i + 1]
-        local is_text = name == 'topic' or name == 'levels' or name == 'history' or
-            name == 'dead_topic' or name == 'needs'
-        topic[name] = is_text and value or value == '0' and 0 or value + 0
+        topic[name] = IS_TEXT[name] and value or value == '0' and 0 or value + 0
     end
     topic.name, topic.is_absent, topic.order = topic.topic, not topic.order, topic.order or 0
     local summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
@@ -236,18 +233,17 @@ local function message_load(topic, id)
         '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ()'
     local value = call('HGET', topic.base .. ':state', id)
     if not value then return message_unpack(topic, id) end
-    local m = {id = id}
-    local group_size, unique_size, at
-    m.state, m.place, m.settled, m.ghost, m.number, m.lead, m.order, m.priority, m.expires_at,
-        m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope, group_size,
-        unique_size, at = value:match(STATE)
-    m.number, m.order, m.priority = m.number + 0, m.order + 0, m.priority + 0
-    m.expires_at, m.attempt = m.expires_at + 0, m.attempt + 0
-    m.deliveries, m.failures = m.deliveries + 0, m.failures + 0
-    m.cost, m.size, m.lead = m.cost + 0, m.size + 0, tonumber(m.lead) or 0
-    m.group = value:sub(at, at + group_size - 1)
-    m.unique = value:sub(at + group_size, at + group_size + unique_size - 1)
-    m.home = value:sub(at + group_size + unique_size)
+    local state, place, settled, ghost, number, lead, order, priority, expires_at, attempt,
+        deliveries, failures, cost, size, scope, group_size, unique_size, at = value:match(STATE)
+    local unique_at = at + group_size
+    local home_at = unique_at + unique_size
+    local m = {
+        id = id, state = state, place = place, settled = settled, ghost = ghost, scope = scope,
+        number = number + 0, lead = tonumber(lead) or 0, order = order + 0, priority = priority + 0,
+        expires_at = expires_at + 0, attempt = attempt + 0, deliveries = deliveries + 0,
+        failures = failures + 0, cost = cost + 0, size = size + 0, home = value:sub(home_at),
+        group = value:sub(at, unique_at - 1), unique = value:sub(unique_at, home_at - 1),
+    }
     if not m.home:find('\0', 1, true) then return m end
     local home, tenant, source, requeue_order, first_at, timeouts =
         m.home:match('^(%Z*)%z(%Z*)%z(%Z*)%z?(%d*) ?(%d*) ?(%d*)$')
@@ -385,7 +381,7 @@ end
 -- Those who wait look again when the first timer runs out: they have to know of a sooner one.
 local function timer_set(topic, m, at)
     local due = topic.base .. ':due'
-    if is_awaited(topic) and not topic.wakes then
+    if not topic.wakes and is_soon(ARGV, at) and is_awaited(topic) then
         local first = call('ZRANGE', due, 0, 0, 'WITHSCORES')[2]
         if not first or at < first + 0 then topic.wakes = true end
     end

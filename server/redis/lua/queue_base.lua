@@ -25,6 +25,10 @@ local function await_renew(base, none, ttl_ms)
     call('SET', base .. ':awaited', '1', 'PX', ttl_ms)
 end
 
+-- Whether waiting consumers could miss a timer at that time. From format 4 on, their nodes read the
+-- timers at least every 10 s (RK_AWAIT_AGAIN_MS).
+local function is_soon(a, at) return at < now + 11000 or not a[RK_ARG_PREFIX]:find('s', 1, true) end
+
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
 -- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends
 -- with a lead: the ms by which the number was ahead of the clock. With 64 instead of 32, a shorter

@@ -10,7 +10,7 @@ local function due_in(topic, rate_wait_ms)
     local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
     if topic.is_dead then bases[2] = topic.base:sub(1, -6) end
     for _, base in ipairs(bases) do
-        local first = call('ZRANGE', base .. ':due', 0, 0, 'WITHSCORES')[2]
+        local first = call('ZRANGE', base .. ':due', '0', '0', 'WITHSCORES')[2]
         if first and (not least or first + 0 < least) then least = first + 0 end
     end
     return least and math.max(least - now, 0) or -1

@@ -180,7 +180,7 @@ function due_move(topic)
     local left = DUE_MAX
     while left > 0 do
         local due = call('ZRANGEBYSCORE', topic.base .. ':due', '-inf', now_text,
-            'WITHSCORES', 'LIMIT', 0, left)
+            'WITHSCORES', 'LIMIT', '0', text(left))
         if #due == 0 then return end
         begin()
         local messages = {}

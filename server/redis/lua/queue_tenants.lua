@@ -17,7 +17,6 @@ function fairness()
     local TOKEN = 1000     -- a bucket counts thousandths, so it gains `rate` of them per ms
     local WAIT_MIN_MS = 20 -- of a tenant whose bucket is empty
     local STEPS_MAX = 2048 -- tenants that one call releases, or finds to be at a limit
-    local PARTS = {'', ':size', ':ready', ':next', ':held', ':due'}
 
     local function key(topic, part) return topic.base .. ':tenants' .. part end
 
@@ -99,7 +98,7 @@ function fairness()
             return m and m.priority, m and m.id
         end
         local member = call('ZRANGEBYLEX', key(topic, ':ready'), '[' .. name .. '\0',
-            '(' .. name .. '\1', 'LIMIT', 0, 1)[1]
+            '(' .. name .. '\1', 'LIMIT', '0', '1')[1]
         if not member then return nil end
         return 9 - member:sub(#name + 2, #name + 2), member:sub(#name + 19)
     end
@@ -129,7 +128,7 @@ function fairness()
             if is_held or not priority then call('ZREM', key(topic, ':next'), name) end
             if due then call('ZADD', key(topic, ':due'), text(due), name) end
             if priority then
-                local turn = tenant.turns:match(' ' .. priority .. ':(%d+)') or tenant.created
+                local turn = tenant.turns:match(format(' %d:(%%d+)', priority)) or tenant.created
                 local score = text((9 - priority) * 2 ^ 49 + turn)
                 if is_held then
                     call('ZADD', key(topic, ':held'), score, name)
@@ -156,7 +155,9 @@ function fairness()
 
     -- Forgets all tenants, but not their token buckets.
     function tenants.purge(topic)
-        for _, part in ipairs(PARTS) do call('UNLINK', key(topic, part)) end
+        local all = key(topic, '')
+        call('UNLINK', all, all .. ':size', all .. ':ready', all .. ':next', all .. ':held',
+            all .. ':due')
         topic.loaded, topic.unplaced, topic.unsaved, topic.may_end = nil, nil, {}, true
     end
 
@@ -183,8 +184,8 @@ function fairness()
                 call('ZREM', key(topic, ':size'), name)
                 has_left = true
             else
-                records = batch_add(records, name, format('%.0f %.0f %.0f %.0f %s%s', tenant.count,
-                    tenant.delayed, tenant.in_flight, tenant.bytes, tenant.created, tenant.turns))
+                records = batch_add(records, name, format('%d %d %d %s %s%s', tenant.count,
+                    tenant.delayed, tenant.in_flight, text(tenant.bytes), tenant.created, tenant.turns))
                 if tenant.count ~= tenant.saved_count then
                     sizes = batch_add(sizes, text(-tenant.count), name)
                 end
@@ -233,7 +234,7 @@ function fairness()
     -- A message becomes deliverable. False: it has no tenant, and belongs in the topic's lists.
     function tenants.insert(topic, m)
         if touch(topic, m.tenant).name == '' then return false end
-        call('ZADD', key(topic, ':ready'), 0, ready_member(m))
+        call('ZADD', key(topic, ':ready'), '0', ready_member(m))
         return true
     end
 
@@ -242,7 +243,7 @@ function fairness()
     -- Ends the turn of the message's tenant, and takes the tokens for one delivery.
     function tenants.charge(topic, m)
         local tenant, rate = touch(topic, m.tenant), topic.tenant_rate_max
-        local label = ' ' .. m.priority .. ':'
+        local label = format(' %d:', m.priority)
         tenant.turns = tenant.turns:gsub(label .. '%d+', '') .. label .. next_turn(topic)
         tenant.in_flight = tenant.in_flight + 1
         if topic.rate_max ~= 0 then
@@ -291,6 +292,7 @@ function fairness()
 
     function tenants.release_due(topic)
         if topic.recheck ~= 0 then recheck_step(topic) end
+        if topic.tenant_rate_max == 0 then return end
         local due = key(topic, ':due')
         local names = call('ZRANGEBYSCORE', due, '-inf', now_text, 'LIMIT', 0, STEPS_MAX)
         if #names > 0 then call('ZREM', due, unpack(names)) end
@@ -301,7 +303,7 @@ function fairness()
     function tenants.first(topic)
         for _ = 1, STEPS_MAX do
             place_all(topic)
-            local name = call('ZRANGE', key(topic, ':next'), 0, 0)[1]
+            local name = call('ZRANGE', key(topic, ':next'), '0', '0')[1]
             if not name then return nil end
             local tenant = load(topic, name)
             local _, id = first_of(topic, tenant)
@@ -317,7 +319,8 @@ function fairness()
     -- How many consumers can get a message now, and else in how many ms a rate allows one.
     function tenants.outlook(topic)
         local count = tenants.allowance(topic)
-        if count > 0 and not tenants.first(topic) then count = 0 end
+        local may_hold = topic.tenant_in_flight_max + topic.tenant_rate_max + topic.recheck ~= 0
+        if count > 0 and may_hold and not tenants.first(topic) then count = 0 end
         if count > 0 then
             local has_limits = topic.tenant_in_flight_max + topic.tenant_rate_max ~= 0
             return has_limits and math.min(count, call('ZCARD', key(topic, ':next'))) or count

@@ -127,7 +127,9 @@ return function(a, last, base, s, is_awaited)
             from = i
         end
     end
-    if is_awaited and until_ms < first_timer(base) then call('PUBLISH', a[RK_ARG_CHANNEL], base) end
+    if is_awaited and is_soon(a, until_ms) and until_ms < first_timer(base) then
+        call('PUBLISH', a[RK_ARG_CHANNEL], base)
+    end
     hand_out(a, last, base, ids, until_ms)
     if orders then call('ZADD', base .. ':order', unpack(orders)) end
     if states then
