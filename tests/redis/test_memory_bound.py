@@ -138,6 +138,12 @@ def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
     assert call.fill("x" * 50) >= 47500
 
 
+def test_a_large_publish_counts_its_own_size(call: Bounded) -> None:
+    call.redis("SETRANGE", "other data", 9 << 20, "x")
+    assert call("queue.publish", topic="t", messages=[{"data": "x" * 1_000_000}] * 4) is None
+    assert wait_until(lambda: call("queue.publish", topic="t", data=1))
+
+
 @SLOW
 @with_reserves
 @pytest.mark.parametrize("size", [1, 15])
