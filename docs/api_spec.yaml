@@ -7673,7 +7673,8 @@ components:
           enum:
             - "strict"
             - "round_robin"
-          description: "How `topics` are served. `strict`: a topic is used only if those before it have no ready message. `round_robin`: the topics take turns."
+            - "rotate"
+          description: "How `topics` are served. `strict`: a topic is used only if those before it have no ready message. `round_robin`: the topics take turns. `rotate`: they take turns with a whole batch each, which costs less."
           default: "strict"
         consumer:
           type: "string"

@@ -48,7 +48,7 @@ enum rk_unique_scope {
     RK_UNIQUE_WINDOW
 };
 
-enum rk_topic_order { RK_ORDER_STRICT = 0, RK_ORDER_ROUND_ROBIN };
+enum rk_topic_order { RK_ORDER_STRICT = 0, RK_ORDER_ROUND_ROBIN, RK_ORDER_ROTATE };
 
 enum rk_state_filter {
     RK_STATE_ANY = 0,

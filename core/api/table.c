@@ -11,7 +11,7 @@ static const char *const rk_words_consistency[] = {"", "local", "linearizable", 
 static const char *const rk_words_scope[] = {"", "queued", "acked", "window", NULL};
 static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delayed",
                                             "dead", "bytes", NULL};
-static const char *const rk_words_order[] = {"strict", "round_robin", NULL};
+static const char *const rk_words_order[] = {"strict", "round_robin", "rotate", NULL};
 static const char *const rk_words_state[] = {"", "ready", "delayed", "in_flight", NULL};
 static const char *const rk_words_ending[] = {"", "done", "dead", "removed", NULL};
 static const char *const rk_words_missed[] = {"once", "skip", "all", NULL};

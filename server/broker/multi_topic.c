@@ -56,6 +56,11 @@ static bool has_request_id(const struct consume *consume)
     return consume->request.client.size != 0;
 }
 
+static bool takes_turns(const struct consume *consume)
+{
+    return consume->request.order != RK_ORDER_STRICT;
+}
+
 /* A list that displaces another starts anywhere, so that collisions favor no topic. */
 static struct cursor *cursor_of(const struct consume *consume)
 {
@@ -368,7 +373,7 @@ static bool probe_group(struct source *first)
     list_request_init(&request, consume);
     /* A consume that waits still gets a message that the node has not heard of yet. */
     request.wait_ms = rk_broker_has_store(consume->topics->broker) &&
-                      is_round_robin(consume) && consume->request.wait_ms != 0;
+                      takes_turns(consume) && consume->request.wait_ms != 0;
     if (request.wait_ms != 0 && consume->owes_seq)
         request.target_client = consume->request.client;
     return send_for(first, &request, on_watched);
@@ -382,7 +387,7 @@ static void probe(struct consume *consume)
     bool has_store = rk_broker_has_store(broker);
     bool is_by_group = has_store || rk_broker_version(broker) >= RK_LIFECYCLE_VERSION;
     consume->owes_seq = has_store && rk_broker_version(broker) >= RK_JOBSETS_VERSION &&
-                        is_round_robin(consume) && has_request_id(consume) &&
+                        takes_turns(consume) && has_request_id(consume) &&
                         !consume->request.is_kept;
     for (uint32_t i = 0; i < consume->source_count; i++) {
         struct source *source = &consume->sources[i];
@@ -446,13 +451,14 @@ static struct source *choose(struct consume *consume, uint64_t *out_count)
     }
     if (used >= max || consume->taken_bytes + consume->asked_bytes >= BATCH_BYTES)
         return NULL;
-    bool starts_round = is_round_robin(consume) && used == 0;
+    bool starts_round = takes_turns(consume) && used == 0;
     if (starts_round) consume->first = cursor_of(consume)->next % consume->source_count;
     for (uint32_t turn = 0; turn < consume->source_count; turn++) {
         struct source *source = source_at(consume, turn);
         if (source->ready == 0) continue;
         /* Moving the cursor now spreads concurrent requests over the topics. */
-        if (starts_round) cursor_pass(consume, source);
+        if (starts_round || consume->request.order == RK_ORDER_ROTATE)
+            cursor_pass(consume, source);
         *out_count = is_round_robin(consume) ? turns_of(source, max - used) : max - used;
         return source;
     }

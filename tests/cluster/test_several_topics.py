@@ -64,6 +64,15 @@ def test_round_robin_is_fair_across_requests_and_within_a_batch(rpc):
     assert collections.Counter(rest) == {0: 9, 1: 9, 2: 2}
 
 
+def test_rotate_fills_each_batch_from_the_next_topic(rpc):
+    topics = new_topics(3)
+    for topic in topics:
+        publish(rpc, topic, 6)
+    batches = [consume(rpc, topics, max=4, order="rotate") for _ in range(5)]
+    assert sorted(batches[:3]) == [[0] * 4, [1] * 4, [2] * 4]
+    assert batches[3:] == [sorted(batches[0][:2] + batches[1][:2]), batches[2][:2]]
+
+
 def test_a_long_poll_wakes_for_any_topic(cluster, rpc):
     topics = new_topics(5)
     for node, topic in zip(cluster, reversed(topics)):

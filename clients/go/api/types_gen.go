@@ -1766,8 +1766,8 @@ type QueueConsumeRequest struct {
 	// Several topics to consume from in one request, instead of `topic`.
 	Topics []string `msgpack:"topics,omitempty"`
 	// How `topics` are served. `strict`: a topic is used only if those before it have no ready
-	// message. `round_robin`: the topics take turns. Default: `strict`. Values: `strict`,
-	// `round_robin`.
+	// message. `round_robin`: the topics take turns. `rotate`: they take turns with a whole batch
+	// each, which costs less. Default: `strict`. Values: `strict`, `round_robin`, `rotate`.
 	Order string `msgpack:"order,omitempty"`
 	// Name of the consumer, which `queue.job` reports. Default: the client ID.
 	Consumer string `msgpack:"consumer,omitempty"`

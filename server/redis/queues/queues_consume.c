@@ -190,7 +190,8 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
 static void look_if_woken(struct rk_store *store, struct rk_store_topic *topic)
 {
     if (topic->looks != 0) return;
-    rk_topic_look_by(store, topic, rk_store_now() + (topic->is_woken ? 0 : RK_AWAIT_AGAIN_MS));
+    rk_topic_look_by(store, topic,
+                     rk_store_now() + (topic->is_woken ? 0 : RK_AWAIT_AGAIN_MS));
     topic->is_woken = false;
 }
 

@@ -1888,9 +1888,10 @@ export interface QueueConsumeRequest {
   topics?: readonly string[] | undefined;
   /**
    * How `topics` are served. `strict`: a topic is used only if those before it have no ready
-   * message. `round_robin`: the topics take turns. Default: `strict`.
+   * message. `round_robin`: the topics take turns. `rotate`: they take turns with a whole batch
+   * each, which costs less. Default: `strict`.
    */
-  order?: "strict" | "round_robin" | undefined;
+  order?: "strict" | "round_robin" | "rotate" | undefined;
   /** Name of the consumer, which `queue.job` reports. Default: the client ID. */
   consumer?: string | undefined;
   /**
