@@ -87,6 +87,8 @@ foreach(name IN LISTS names)
     endif()
 endforeach()
 string(CONFIGURE "${script}" script @ONLY)
+# The text of a script counts toward maxmemory.
+string(REGEX REPLACE "\n +" "\n" script "${script}")
 file(WRITE ${OUTPUT}.lua "${script}")
 
 if(NAME)
