@@ -369,6 +369,7 @@ static void do_set(struct dice *dice)
         for (int i = 0; i < 2; i++) {
             any_message(dice, &steps[i], &headers[i]);
             steps[i].topic = text_slice(topics[0]);
+            steps[i].ttl_ms = 0; /* Redis counts it from when it runs a late timer */
         }
         if (!once_in(dice, 4)) request.on_complete = &steps[0];
         if (!once_in(dice, 4)) request.on_success = &steps[1];

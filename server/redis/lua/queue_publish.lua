@@ -46,8 +46,9 @@ local function publish(topic)
 end
 
 local function main()
-    local answer = repeated_answer() or
-        not_ready(topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1'))
+    local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
+    local lacks_set = ARGV[RK_ENTER_JOBSET] ~= '' and not topic.jobsets -- nothing will be stored
+    local answer = repeated_answer() or not lacks_set and not_ready(topic)
     if answer then return answer end
     begin(true)
     return remember(publish(topic_begin()))

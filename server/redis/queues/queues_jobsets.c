@@ -132,19 +132,9 @@ static void results_read(struct rk_ask *call, const struct redisReply *reply)
 
 void rk_jobset_results_start(struct rk_ask *call)
 {
-    const struct rk_slice after = call->request.after;
     struct rk_args args;
-    uint64_t first = 0;
-    for (size_t i = 0; i < after.size; i++) {
-        first = first * 10 + (uint8_t)(after.data[i] - '0');
-        if (after.data[i] >= '0' && after.data[i] <= '9' && first <= RK_JOBSET_JOBS_MAX)
-            continue;
-        rk_ask_fail(call, RK_EINVAL, "after",
-                    "the cursor of subscriptions is invalid"); /* BAD_CURSOR */
-        return;
-    }
     args_begin(&args, call, RK_ROWS_END);
-    rk_args_number(&args, RK_ROWS_FIRST, first);
+    rk_args_set(&args, RK_ROWS_FIRST, call->request.after);
     rk_args_number(&args, RK_ROWS_LIMIT, limit_of(call));
     rk_args_number(&args, RK_ROWS_ENDING, call->request.ending);
     call->reply_size = RK_JOBSET_RESULTS_SIZE;

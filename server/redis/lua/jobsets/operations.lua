@@ -59,10 +59,14 @@ end
 -- The number is the cursor.
 function operations.results(_, jobset)
     if not jobset then return unknown() end
+    local cursor = ARGV[RK_ROWS_FIRST]
+    if #cursor > 9 or cursor:find('%D') then
+        return refuse(RK_EINVAL, 'after', 'the cursor of subscriptions is invalid') -- BAD_CURSOR
+    end
     local answer, ending = answer_of(0), ARGV[RK_ROWS_ENDING] + 0
     local count = ending == 0 and jobset.total - jobset.pending or jobset[sets.COUNTERS[ending]]
     if count > 0 then
-        answer[RK_RESULT_VALUE] = rows_show(answer, jobset, ARGV[RK_ROWS_FIRST] + 0,
+        answer[RK_RESULT_VALUE] = rows_show(answer, jobset, tonumber(cursor) or 0,
             ARGV[RK_ROWS_LIMIT] + 0, ending == 0 and {true, true, true} or {[ending] = true})
     end
     return answer
