@@ -20,15 +20,11 @@ rk_library(rk_api
         encoding/out.c encoding/real.c encoding/base64.c encoding/value.c encoding/position.c
         encoding/request_read.c encoding/request_check.c encoding/request_write.c
         encoding/reply_read.c encoding/reply_write.c encoding/found.c encoding/filter.c
+        codec/read_request.c codec/write_reply.c
         docs/schema.c docs/schema_documents.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c
     DEPENDS rk_base PkgConfig::JANSSON rk_msgpack m)
-
-# clang needs minutes to optimize this file's unrolled loops once they are instrumented.
-if(RK_FUZZ)
-    set_source_files_properties(table.c PROPERTIES COMPILE_OPTIONS -O0)
-endif()
 
 add_executable(rk_api_docs docs/api_docs.c)
 target_link_libraries(rk_api_docs PRIVATE rk_flags rk_api)

@@ -6,13 +6,17 @@
  *
  * In version 2, a list states how many parts its lines have, so that lines can grow. It is
  * written only if a line has a value that version 1 lacks. */
-#include "api/table.h"
+#include "api/codec/codec.h"
+#include "api/codec/reply_shapes.h"
 #include "base/assert.h"
 
 #include <stddef.h>
 #include <stdio.h>
 
 enum { LOG_VERSION = 2, LINES_MAX = 65536 };
+
+const struct rk_shape rk_shape_reply_log = {
+    "reply", reply_log_parts, COUNT_OF(reply_log_parts), sizeof(struct rk_reply), 0};
 
 static void *at_of(const struct rk_part *part, const void *base)
 {
@@ -31,26 +35,9 @@ static void *pointer_of(const struct rk_part *part, const void *base)
     return pointer;
 }
 
-/* Most parts of most replies are not set. That is seen in the eight bytes that have what
- * decides it, or has it beside others. */
-static bool is_surely_unset(const struct rk_part *part, const void *base)
-{
-    static const uint8_t deciding[RK_PART_LINE + 1] = {
-        [RK_PART_TEXT] = offsetof(struct rk_slice, size),
-        [RK_PART_VALUE] = offsetof(struct rk_value, encoding),
-        [RK_PART_STRINGS] = offsetof(struct rk_strings, count),
-    };
-    if (part->kind == RK_PART_FURTHER) return false;
-    size_t at = part->kind == RK_PART_LIST ? part->count_offset
-                                           : (size_t)part->offset + deciding[part->kind];
-    uint64_t word;
-    memcpy(&word, (const uint8_t *)base + at / sizeof(word) * sizeof(word), sizeof(word));
-    return word == 0;
-}
-
 static uint64_t further_parts(const void *reply);
 
-static inline bool is_set(const struct rk_part *part, const void *base)
+RK_TEMPLATE bool is_set(const struct rk_part *part, const void *base)
 {
     const void *at = at_of(part, base);
     switch (part->kind) {
@@ -69,18 +56,21 @@ static inline bool is_set(const struct rk_part *part, const void *base)
     }
 }
 
-static const struct rk_shape *further_shape(void)
+/* Bit i is set if part i is. */
+RK_TEMPLATE uint64_t set_parts(const struct rk_part *parts, uint32_t count,
+                               const void *base)
 {
-    return rk_shape_reply_log.parts[rk_shape_reply_log.count - 1].shape;
+    uint64_t set = 0;
+    RK_UNROLLED
+    for (uint32_t i = 0; i < count; i++)
+        if (__builtin_expect(is_set(&parts[i], base), false)) set |= UINT64_C(1) << i;
+    return set;
 }
 
 static uint64_t further_parts(const void *reply)
 {
-    const struct rk_shape *shape = further_shape();
-    uint64_t parts = 0;
-    for (uint32_t i = 0; i < shape->count; i++)
-        if (is_set(&shape->parts[i], reply)) parts |= UINT64_C(1) << i;
-    return parts;
+    const struct rk_shape *shape = reply_log_parts[COUNT_OF(reply_log_parts) - 1].shape;
+    return set_parts(shape->parts, shape->count, reply);
 }
 
 static void put_value(struct rk_buf *out, const struct rk_value *value)
@@ -110,12 +100,23 @@ static uint32_t line_count_of(const struct rk_part *part, const void *base)
     return part->kind == RK_PART_LIST ? *count_of(part, base) : 1;
 }
 
+static uint32_t delivery_parts_needed(const struct rk_reply *reply)
+{
+    const struct rk_shape *shape = &shape_log_delivery;
+    uint32_t first = shape->count - shape->added_count;
+    uint64_t added = 0;
+    for (uint32_t i = 0; i < reply->message_count; i++)
+        added |= set_parts(shape->parts + first, shape->added_count, &reply->messages[i]);
+    return first + (added != 0 ? 64 - (uint32_t)__builtin_clzll(added) : 0);
+}
+
 /* How many parts of each line must be written so that no value is lost. */
 static uint32_t parts_needed(const struct rk_part *part, const void *base)
 {
     const struct rk_shape *shape = part->shape;
     const uint8_t *items = pointer_of(part, base);
     uint32_t needed = shape->count - shape->added_count;
+    if (shape == &shape_log_delivery) return delivery_parts_needed(base);
     for (uint32_t i = 0; needed < shape->count && i < line_count_of(part, base); i++)
         for (uint32_t j = needed; j < shape->count; j++)
             if (is_set(&shape->parts[j], items + (size_t)i * shape->item_size))
@@ -135,8 +136,8 @@ static uint8_t version_needed(const struct rk_reply *reply, uint64_t parts)
     return 1;
 }
 
-static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *part,
-                     const void *base, bool is_line)
+RK_TEMPLATE void put_scalar(struct rk_buf *out, const struct rk_part *part,
+                            const void *base, bool is_line)
 {
     const void *at = at_of(part, base);
     switch (part->kind) {
@@ -154,14 +155,27 @@ static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *
     case RK_PART_VALUE: put_value(out, at); return;
     case RK_PART_STRINGS: put_strings(out, at); return;
     case RK_PART_HEADERS: put_headers(out, at); return;
-    case RK_PART_FURTHER:
-        rk_buf_varint(out, further_parts(base));
-        for (uint64_t parts = further_parts(base); parts != 0; parts &= parts - 1)
-            put_part(out, version, &part->shape->parts[__builtin_ctzll(parts)], base,
-                     false);
-        return;
     case RK_PART_STATUS: rk_buf_zigzag(out, *(const enum rk_status *)at); return;
-    default: break;
+    default: RK_ASSERT(false);
+    }
+}
+
+static void put_delivery(struct rk_buf *out, const void *line, uint32_t part_count)
+{
+    RK_UNROLLED
+    for (uint32_t i = 0; i < COUNT_OF(parts_log_delivery); i++)
+        if (i < part_count) put_scalar(out, &parts_log_delivery[i], line, true);
+}
+
+static void put_parts(struct rk_buf *out, uint8_t version, const struct rk_shape *shape,
+                      uint64_t parts, const void *reply);
+
+static void put_nested(struct rk_buf *out, uint8_t version, const struct rk_part *part,
+                       const void *base)
+{
+    if (part->kind == RK_PART_FURTHER) {
+        put_parts(out, version, part->shape, further_parts(base), base);
+        return;
     }
     RK_ASSERT(part->kind == RK_PART_LIST || part->kind == RK_PART_INLINE);
     uint32_t lines = line_count_of(part, base);
@@ -171,11 +185,26 @@ static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *
         rk_buf_varint(out, part_count);
     }
     if (part->kind == RK_PART_LIST) rk_buf_varint(out, lines);
-    const uint8_t *items = pointer_of(part, base);
-    for (uint32_t i = 0; i < lines; i++)
-        for (uint32_t j = 0; j < part_count; j++)
-            put_part(out, version, &part->shape->parts[j],
-                     items + (size_t)i * part->shape->item_size, true);
+    const uint8_t *line = pointer_of(part, base);
+    for (; lines > 0; lines--, line += part->shape->item_size) {
+        if (part->shape == &shape_log_delivery)
+            put_delivery(out, line, part_count);
+        else
+            for (uint32_t i = 0; i < part_count; i++)
+                put_scalar(out, &part->shape->parts[i], line, true);
+    }
+}
+
+static void put_parts(struct rk_buf *out, uint8_t version, const struct rk_shape *shape,
+                      uint64_t parts, const void *reply)
+{
+    for (rk_buf_varint(out, parts); parts != 0; parts &= parts - 1) {
+        const struct rk_part *part = &shape->parts[__builtin_ctzll(parts)];
+        if (part->shape != NULL)
+            put_nested(out, version, part, reply);
+        else
+            put_scalar(out, part, reply, false);
+    }
 }
 
 void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply)
@@ -188,20 +217,12 @@ void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply)
         return;
     }
     const struct rk_shape *shape = &rk_shape_reply_log;
-    uint64_t parts = 0;
-#ifndef __clang__
-#pragma GCC unroll 64 /* where the table is seen, a comparison for each part is left */
-#endif
-    for (uint32_t i = 0; i < shape->count; i++)
-        if (!is_surely_unset(&shape->parts[i], reply) && is_set(&shape->parts[i], reply))
-            parts |= UINT64_C(1) << i;
+    uint64_t parts = set_parts(reply_log_parts, COUNT_OF(reply_log_parts), reply);
     uint8_t version = version_needed(reply, parts);
     rk_buf_u8(out, version);
     rk_buf_u8(out, (uint8_t)reply->op);
     rk_buf_zigzag(out, reply->status);
-    rk_buf_varint(out, parts);
-    for (; parts != 0; parts &= parts - 1)
-        put_part(out, version, &shape->parts[__builtin_ctzll(parts)], reply, false);
+    put_parts(out, version, shape, parts, reply);
 }
 
 static void *take_items(struct rk_reader *reader, struct rk_arena *arena, size_t item_size,

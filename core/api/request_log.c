@@ -190,13 +190,8 @@ static uint64_t node_fields(enum rk_op op)
 
 void rk_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
-    const struct rk_op_info *info = rk_op_info(request->op);
     uint64_t fields[RK_FIELD_WORDS] = {request->present & node_fields(request->op)};
-    for (uint64_t left = rk_op_rules_in_use(request); left != 0; left &= left - 1) {
-        uint16_t field = info->rules[__builtin_ctzll(left)].field;
-        if (rk_field_is_tracked(field) && rk_request_carries(request, field))
-            rk_fields_add(fields, field);
-    }
+    rk_op_add_carried(fields, request);
     if (!request->is_bulk) fields[0] &= ~singles_of(fields[0]);
     uint32_t word_count = 1;
     uint8_t flags = request->is_bulk ? FLAG_BULK : 0;
@@ -439,8 +434,9 @@ enum rk_op rk_request_op(struct rk_slice bytes)
     return bytes.size >= 2 ? (enum rk_op)bytes.data[1] : RK_OP_NONE;
 }
 
-enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
-                                 struct rk_arena *arena)
+/* Inlining everything keeps the reader in registers. */
+__attribute__((flatten)) enum rk_status
+rk_request_decode(struct rk_request *out, struct rk_slice bytes, struct rk_arena *arena)
 {
     struct rk_reader reader;
     rk_reader_init(&reader, bytes);

@@ -14,6 +14,8 @@ bool rk_field_is_number(const struct rk_field_info *info);
 bool rk_field_is_valued(const struct rk_field_info *info, const void *base);
 /* Whether the request has the field, as a bit in `given` or as a value. */
 bool rk_request_carries(const struct rk_request *request, enum rk_field field);
+/* Adds each field of its operation that the request carries to a set. */
+void rk_op_add_carried(uint64_t out[RK_FIELD_WORDS], const struct rk_request *request);
 /* A request uses few of its operation's rules. These functions return a set of rules, with
  * bit i for rule i, so that loops can skip the others: those of optional fields that are
  * absent and have no default. For an operation, the fields of its single message count as
@@ -40,4 +42,21 @@ enum rk_status rk_check_number(const struct rk_place *place,
                                uint64_t number);
 enum rk_status rk_check_text(const struct rk_place *place, const struct rk_field_rule *rule,
                              struct rk_slice text);
+enum rk_status rk_check_headers(const struct rk_place *place,
+                                const struct rk_field_rule *rule,
+                                const struct rk_headers *headers);
+/* The checks that involve several fields. */
+enum rk_status rk_check_together(const struct rk_place *place, struct rk_request *request);
+
+enum {
+    RK_PLURAL_FIELDS = RK_FIELD_BIT_IDS | RK_FIELD_BIT_KEYS | RK_FIELD_BIT_MESSAGES |
+                       RK_FIELD_BIT_RESOURCES
+};
+
+/* Whether the fields that a reader has just stored ask for a response in the plural. */
+static inline bool rk_request_has_plural(const struct rk_request *request)
+{
+    return (request->present & RK_PLURAL_FIELDS) != 0 ||
+           (request->op == RK_OP_QUEUE_CONSUME && RK_HAS(request, MAX));
+}
 #endif

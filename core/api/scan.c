@@ -25,6 +25,24 @@ static const struct {
     {3, 2, 1}, {5, 4, 1}, {3, 2, 2}, {5, 4, 2},              /* array, map */
 };
 
+/* The sizes of the most frequent items, by their first byte. Other items have 0. */
+#define TIMES_4(n, step) (n), (n) + (step), (n) + 2 * (step), (n) + 3 * (step)
+#define TIMES_16(n, step)                                                                  \
+    TIMES_4(n, step), TIMES_4((n) + 4 * (step), step), TIMES_4((n) + 8 * (step), step),    \
+        TIMES_4((n) + 12 * (step), step)
+#define TIMES_32(n, step) TIMES_16(n, step), TIMES_16((n) + 16 * (step), step)
+static const uint8_t scalar_sizes[256] = {
+    TIMES_32(1, 0),
+    TIMES_32(1, 0),
+    TIMES_32(1, 0),
+    TIMES_32(1, 0),          /* positive fixint */
+    [0xa0] = TIMES_32(1, 1), /* fixstr */
+    [0xcc] = 2,
+    [0xcd] = 3,
+    [0xce] = 5,
+    [0xcf] = 9, /* uint */
+};
+
 /* Reads only the header, so the size may exceed `left`, which is not 0. RK_EBUSY: the
  * header is incomplete. RK_EINVAL: the code is reserved. */
 static inline __attribute__((always_inline)) enum rk_status
@@ -61,6 +79,12 @@ enum rk_status rk_msgpack_scan(struct rk_msgpack_scan *scan, struct rk_slice in,
     uint32_t seen = scan->seen;
     enum rk_status status = RK_EBUSY;
     for (; items > 0 && at < end; seen++) {
+        size_t size = scalar_sizes[in.data[at]];
+        if (__builtin_expect(size - 1 < end - at, true)) {
+            at += size;
+            items--;
+            continue;
+        }
         struct item item;
         enum rk_status head = item_read(&item, in.data + at, in.size - at);
         if (head != RK_OK) {

@@ -1,33 +1,12 @@
 #include "api/table.h"
 
+#include "api/codec/codec.h"
+#include "api/codec/request_rules.h"
 #include "api/request_parts.h"
 #include "api/rights.h"
 #include "base/near.h"
 
 #include <stddef.h>
-
-static const char *const rk_words_mode[] = {"exclusive", "shared", NULL};
-static const char *const rk_words_consistency[] = {"", "local", "linearizable", NULL};
-static const char *const rk_words_scope[] = {"", "queued", "acked", "window", NULL};
-static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delayed",
-                                            "dead", "bytes", NULL};
-static const char *const rk_words_order[] = {"strict", "round_robin", "rotate", NULL};
-static const char *const rk_words_state[] = {"", "ready", "delayed", "in_flight", NULL};
-static const char *const rk_words_ending[] = {"", "done", "dead", "removed", NULL};
-static const char *const rk_words_missed[] = {"once", "skip", "all", NULL};
-static const char *const rk_words_overlap[] = {"allow", "skip", NULL};
-/* In the order of enum rk_cache_policy. */
-static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
-
-#define FIELD_INFO(id, owner, member, kind_, wire, alias_, words_)                         \
-    [RK_FIELD_##id] = {.name = (wire),                                                     \
-                       .alias = (alias_),                                                  \
-                       .words = (words_),                                                  \
-                       .offset = offsetof(struct owner, member),                           \
-                       .name_size = sizeof(wire) - 1,                                      \
-                       .alias_size = sizeof(alias_) - 1,                                   \
-                       .kind = RK_KIND_##kind_,                                            \
-                       .field = RK_FIELD_##id},
 
 const struct rk_field_info rk_field_infos[RK_FIELD_END] = {
 #define RK_FIELD(id, number, ...) FIELD_INFO(id, __VA_ARGS__)
@@ -41,67 +20,7 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
     return &rk_field_infos[field];
 }
 
-#define RK_UINT(name, flags_, min_, max_, fallback_, ...)                                  \
-    {                                                                                      \
-        .field = RK_FIELD_##name, .flags = (flags_), .min = (uint64_t)(min_),              \
-        .max = (uint64_t)(max_), .fallback = (uint64_t)(fallback_), __VA_ARGS__            \
-    }
-#define RK_INT                              RK_UINT
-#define RK_TEXT(name, flags, min, max, ...) RK_UINT(name, flags, min, max, 0, __VA_ARGS__)
-#define RK_BYTES                            RK_TEXT
-#define RK_LIST                             RK_TEXT
-#define RK_NAME(name, flags, ...)           RK_TEXT(name, flags, 1, RK_NAME_MAX, __VA_ARGS__)
-#define RK_BOOL(name, flags, ...)           RK_UINT(name, flags, 0, 1, __VA_ARGS__)
-#define RK_WORD(name, flags, ...)           RK_UINT(name, flags, 0, UINT8_MAX, __VA_ARGS__)
-
-#define RULE_RANGE(min_, max_)              .min = (min_), .max = (max_)
-#define RULE_SINCE(setting, zero)                                                          \
-    .version = (zero) > 1 ? (zero) : 0, .is_zero_new = (zero) != (setting)
-#define RK_SETTING_RULE(FIELD, name, unit, initial, range, since, ...)                     \
-    {.field = RK_FIELD_##FIELD, RULE_##range, RULE_##since},
-
-#define RK_MESSAGE_OPTIONS RK_MESSAGE_OPTIONS_WITH(RK_HEADERS_MAX)
-#define RK_MESSAGE_OPTIONS_WITH(headers_max)                                               \
-    RK_NAME(PUBLISH_ID, 0), {.field = RK_FIELD_UNIQUE},                                    \
-        RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0),                                   \
-        RK_UINT(DELIVER_AT, 0, 0, RK_EXACT_MAX, 0), RK_UINT(MESSAGE_PRIORITY, 0, 0, 9, 0), \
-        RK_NAME(MESSAGE_GROUP, 0), RK_UINT(MESSAGE_TTL_MS, 0, 0, RK_YEAR_MS, 0),           \
-        RK_LIST(HEADERS, 0, 0, headers_max), RK_NAME(TENANT, 0, .version = 8)
-
-#define COUNT_OF(array)   (sizeof(array) / sizeof((array)[0]))
 #define RULES(name, list) const struct rk_rules name = {list, COUNT_OF(list)}
-
-static const struct rk_field_rule call_rules[] = {
-    RK_TEXT(CLIENT, 0, 1, RK_CLIENT_MAX),
-    RK_UINT(SEQ, 0, 1, RK_EXACT_MAX, 0),
-    RK_UINT(FIRST_UNANSWERED, 0, 0, RK_EXACT_MAX, 0),
-    RK_UINT(DEADLINE_MS, 0, 0, RK_DEADLINE_MAX_MS, 0),
-    RK_TEXT(POSITION, 0, 0, RK_POSITION_TEXT_MAX),
-    RK_BOOL(FORWARD, 0, true),
-};
-static const struct rk_field_rule message_rules[] = {
-    RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
-    RK_MESSAGE_OPTIONS,
-};
-static const struct rk_field_rule follow_up_rules[] = {
-    RK_NAME(MESSAGE_TOPIC, RK_RULE_REQUIRED),
-    RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
-    RK_NAME(MESSAGE_JOBSET, 0, .version = 17),
-    RK_MESSAGE_OPTIONS,
-};
-static const struct rk_field_rule next_step_rules[] = {
-    RK_NAME(MESSAGE_TOPIC, RK_RULE_REQUIRED),
-    RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_JOBSET_STEP_SIZE_MAX),
-    RK_MESSAGE_OPTIONS_WITH(RK_HEADERS_MAX - RK_JOBSET_STEP_HEADERS),
-};
-static const struct rk_field_rule resource_rules[] = {
-    RK_NAME(ITEM_RESOURCE, RK_RULE_REQUIRED),
-    RK_WORD(ITEM_MODE, 0, RK_MODE_EXCLUSIVE),
-};
-static const struct rk_field_rule unique_rules[] = {
-    RK_NAME(UNIQUE_KEY, RK_RULE_REQUIRED),
-    RK_WORD(UNIQUE_SCOPE, 0, RK_UNIQUE_QUEUED),
-};
 RULES(rk_rules_call, call_rules);
 RULES(rk_rules_message, message_rules);
 RULES(rk_rules_resource, resource_rules);
@@ -115,15 +34,6 @@ struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
         return (struct rk_rules){next_step_rules, COUNT_OF(next_step_rules)};
     return rule->field == RK_FIELD_MESSAGES ? rk_rules_message : rk_rules_resource;
 }
-
-#define UNWRAP(...) __VA_ARGS__
-#define RK_OPERATION(id, number, area, verb, since, effect, route, permission, audit,      \
-                     engines, fields, reply)                                               \
-    _Static_assert((number) > RK_OP_NONE && (number) < RK_OP_MAX &&                        \
-                       (number) != RK_RIGHT_METRICS && (number) != RK_RIGHT_BACKUP,        \
-                   "number of " #id);                                                      \
-    static const struct rk_field_rule rules_##id[] = {UNWRAP fields};
-#include "api/operations.def"
 
 /* Each column is pasted to its own prefix, so it compiles only in its own position. */
 #define VERSION_SINCE(number) .version = (number)
@@ -208,9 +118,8 @@ const struct rk_op_info *rk_op_near(struct rk_slice text)
 
 /* These functions are called with constant lists of rules. The compiler unrolls their loops
  * and keeps about one comparison for each rule. */
-#define FOLDED static inline __attribute__((always_inline))
 
-FOLDED bool is_valued(const struct rk_field_info *info, const void *base)
+RK_TEMPLATE bool is_valued(const struct rk_field_info *info, const void *base)
 {
     const void *at = (const uint8_t *)base + info->offset;
     const struct rk_request *request = base;
@@ -233,12 +142,12 @@ FOLDED bool is_valued(const struct rk_field_info *info, const void *base)
     }
 }
 
-FOLDED uint64_t rules_in_use(const struct rk_field_rule *rules, uint32_t count,
-                             enum rk_owner owner, const void *base)
+RK_TEMPLATE uint64_t rules_in_use(const struct rk_field_rule *rules, uint32_t count,
+                                  enum rk_owner owner, const void *base)
 {
     const struct rk_request *request = base;
     uint64_t used = 0;
-#pragma GCC unroll 32
+    RK_UNROLLED
     for (uint32_t i = 0; i < count; i++) {
         const struct rk_field_rule *rule = &rules[i];
         if (rule->flags != 0 || rule->fallback != 0 ||
@@ -261,6 +170,38 @@ uint64_t rk_op_rules_in_use(const struct rk_request *request)
     }
 }
 
+RK_TEMPLATE void add_carried(uint64_t out[RK_FIELD_WORDS],
+                             const struct rk_field_rule *rules, uint32_t count,
+                             const struct rk_request *request)
+{
+    uint64_t known[RK_FIELD_WORDS] = {0}, valued[RK_FIELD_WORDS] = {0};
+    RK_UNROLLED
+    for (uint32_t i = 0; i < count; i++) {
+        if (!rk_field_is_tracked(rules[i].field)) continue;
+        rk_fields_add(known, rules[i].field);
+        if (is_valued(rk_rule_info(&rules[i]), request))
+            rk_fields_add(valued, rules[i].field);
+    }
+    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++)
+        out[i] |= valued[i] | (known[i] & request->given[i]);
+}
+
+void rk_op_add_carried(uint64_t out[RK_FIELD_WORDS], const struct rk_request *request)
+{
+    const struct rk_op_info *info = &op_infos[request->op];
+#define CASE(id)                                                                           \
+    case RK_OP_##id: add_carried(out, rules_##id, COUNT_OF(rules_##id), request); return;
+    switch (request->op) {
+        RK_CODEC_OPERATIONS(CASE)
+    default: break;
+    }
+    for (uint32_t i = 0; i < info->rule_count; i++) {
+        uint16_t field = info->rules[i].field;
+        if (rk_field_is_tracked(field) && rk_request_carries(request, field))
+            rk_fields_add(out, field);
+    }
+}
+
 uint64_t rk_rules_in_use(struct rk_rules list, const void *base)
 {
     if (list.rules == call_rules)
@@ -270,12 +211,12 @@ uint64_t rk_rules_in_use(struct rk_rules list, const void *base)
     return (UINT64_C(1) << list.count) - 1;
 }
 
-FOLDED enum rk_status check_fields(const struct rk_field_rule *rules, uint32_t count,
-                                   const uint64_t fields[RK_FIELD_WORDS])
+RK_TEMPLATE enum rk_status check_fields(const struct rk_field_rule *rules, uint32_t count,
+                                        const uint64_t fields[RK_FIELD_WORDS])
 {
     uint64_t known[RK_FIELD_WORDS] = {0}, unknown = 0;
     uint8_t found = 0, missing = 0; /* RK_RULE_* */
-#pragma GCC unroll 32
+    RK_UNROLLED
     for (uint32_t i = 0; i < count; i++) {
         if (!rk_field_is_tracked(rules[i].field)) continue;
         rk_fields_add(known, rules[i].field);

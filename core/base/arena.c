@@ -21,7 +21,7 @@ static void use_block(struct rk_arena *arena, struct rk_arena_block *block)
 }
 
 /* A new block with room for size bytes becomes the current one. */
-static bool grow(struct rk_arena *arena, size_t size)
+__attribute__((noinline)) static bool grow(struct rk_arena *arena, size_t size)
 {
     size_t block_size = ARENA_BLOCK_MIN;
     if (arena->blocks != NULL) block_size = arena->blocks->size * 2;
@@ -55,10 +55,9 @@ void rk_arena_fini(struct rk_arena *arena)
     rk_arena_init(arena);
 }
 
-void rk_arena_reset(struct rk_arena *arena)
+__attribute__((noinline)) static void keep_oldest_block(struct rk_arena *arena)
 {
     struct rk_arena_block *block = arena->blocks;
-    if (block == NULL) return;
     while (block->next != NULL) {
         struct rk_arena_block *next = block->next;
         rk_free(block);
@@ -67,6 +66,16 @@ void rk_arena_reset(struct rk_arena *arena)
     arena->blocks = block;
     arena->total = block->size;
     use_block(arena, block);
+}
+
+void rk_arena_reset(struct rk_arena *arena)
+{
+    struct rk_arena_block *block = arena->blocks;
+    if (block == NULL) return;
+    if (block->next != NULL)
+        keep_oldest_block(arena);
+    else
+        arena->at = block->data;
 }
 
 void *rk_arena_alloc(struct rk_arena *arena, size_t size)

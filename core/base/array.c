@@ -49,15 +49,20 @@ void rk_array_fini(struct rk_array *array)
     *array = (struct rk_array){0};
 }
 
-enum rk_status rk_array_reserve(struct rk_array *array, size_t count, size_t item_size)
+__attribute__((noinline)) static enum rk_status grow(struct rk_array *array, size_t count,
+                                                     size_t item_size)
 {
     enum rk_status status = RK_OK;
-    if (count <= array->capacity) return RK_OK;
     if (count > PTRDIFF_MAX / item_size) return RK_ENOMEM;
     if (array->capacity < RK_ARRAY_PAGE) status = grow_first(array, count, item_size);
     while (status == RK_OK && array->capacity < count)
         status = add_page(array, item_size);
     return status;
+}
+
+enum rk_status rk_array_reserve(struct rk_array *array, size_t count, size_t item_size)
+{
+    return count <= array->capacity ? RK_OK : grow(array, count, item_size);
 }
 
 void rk_array_shift(struct rk_array *array)

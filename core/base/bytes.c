@@ -124,10 +124,20 @@ static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
     return at + 1;
 }
 
+/* With growth in a function of its own, the usual case saves no registers. */
+__attribute__((noinline)) static void grow_for_varint(struct rk_buf *buf, uint64_t value)
+{
+    uint8_t *at = rk_buf_extend(buf, rk_varint_size(value));
+    if (at != NULL) put_varint(at, value);
+}
+
 void rk_buf_varint_long(struct rk_buf *buf, uint64_t value)
 {
-    uint8_t *at = rk_buf_extend(buf, (size_t)(70 - __builtin_clzll(value)) / 7);
-    if (at != NULL) put_varint(at, value);
+    uint8_t *data = buf->data;
+    if (buf->is_failed || buf->capacity - buf->size < VARINT_SIZE_MAX)
+        grow_for_varint(buf, value);
+    else
+        buf->size = (size_t)(put_varint(data + buf->size, value) - data);
 }
 
 void rk_buf_zigzag(struct rk_buf *buf, int64_t value)
@@ -136,17 +146,31 @@ void rk_buf_zigzag(struct rk_buf *buf, int64_t value)
     rk_buf_varint(buf, ((uint64_t)value << 1) ^ sign);
 }
 
-void rk_buf_blob(struct rk_buf *buf, struct rk_slice slice)
+static inline void put_blob(struct rk_buf *buf, struct rk_slice slice)
+{
+    uint8_t *data = buf->data, *at = put_varint(data + buf->size, slice.size);
+    buf->size = (size_t)(at - data) + slice.size;
+    if (slice.size != 0) memcpy(at, slice.data, slice.size);
+}
+
+__attribute__((noinline)) static void grow_for_blob(struct rk_buf *buf,
+                                                    struct rk_slice slice)
 {
     /* Both or neither: a size without its bytes would be worse than nothing. */
     if (buf->is_failed || slice.size > SIZE_MAX / 2 ||
-        rk_buf_reserve(buf, slice.size + VARINT_SIZE_MAX) != RK_OK) {
+        rk_buf_reserve(buf, slice.size + VARINT_SIZE_MAX) != RK_OK)
         buf->is_failed = true;
-        return;
-    }
-    uint8_t *at = put_varint(buf->data + buf->size, slice.size);
-    buf->size = (size_t)(at - buf->data) + slice.size;
-    if (slice.size != 0) memcpy(at, slice.data, slice.size);
+    else
+        put_blob(buf, slice);
+}
+
+void rk_buf_blob(struct rk_buf *buf, struct rk_slice slice)
+{
+    if (buf->is_failed || slice.size > SIZE_MAX / 2 ||
+        buf->capacity - buf->size < slice.size + VARINT_SIZE_MAX)
+        grow_for_blob(buf, slice);
+    else
+        put_blob(buf, slice);
 }
 
 enum rk_status rk_buf_check(const struct rk_buf *buf)

@@ -1,5 +1,7 @@
 #include "fuzz_request.h"
 
+#include "../unit/api/codec_check.h"
+
 static void print(const struct rk_reply *reply, struct rk_arena *arena, bool is_msgpack)
 {
     struct rk_buf out;
@@ -29,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         rk_buf_fini(&first);
         print(&reply, &arena, false);
         print(&reply, &arena, true);
+        (void)codec_check_reply(&reply, 64 + 3 * size, &arena);
     }
     rk_arena_fini(&arena);
     return 0;

@@ -1,5 +1,7 @@
 #include "fuzz_request.h"
 
+#include "../unit/api/codec_check.h"
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) return 0;
@@ -7,6 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct rk_request request;
     struct rk_api_error error;
     rk_arena_init(&arena);
+    (void)codec_check_request((enum rk_op)data[0], rk_slice_of(data + 1, size - 1), &arena);
     enum rk_status status = rk_request_from_msgpack(
         &request, (enum rk_op)data[0], rk_slice_of(data + 1, size - 1), &arena, &error);
     if (status == RK_OK) {

@@ -1,5 +1,7 @@
 #include "api/table.h"
 
+enum { DECIMAL_SIZE_MAX = 20 };
+
 /* The value of each digit plus one. Other bytes have 0. */
 static const uint8_t digit_values[256] = {
     ['0'] = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, ['a'] = 11, 12, 13, 14, 15, 16,
@@ -11,7 +13,12 @@ static inline __attribute__((always_inline)) bool take_number(struct rk_slice *t
 {
     size_t used = 0;
     uint64_t value = 0;
-    for (; used < text->size; used++) {
+    /* Sixteen digits cannot overflow. */
+    size_t safe = text->size < 16 ? text->size : 16;
+    for (uint32_t digit;
+         used < safe && (digit = digit_values[text->data[used]] - 1u) < base; used++)
+        value = value * base + digit;
+    for (; used >= 16 && used < text->size; used++) {
         uint8_t c = text->data[used];
         uint32_t digit = digit_values[c] - 1u;
         if (digit >= base) break;
@@ -60,26 +67,46 @@ enum rk_status rk_position_parse(struct rk_position *out, struct rk_slice text,
     return RK_OK;
 }
 
-/* Nearly every answer has a position: printf would cost as much as the rest of it. */
-static inline void put_number(struct rk_buf *out, uint64_t value, uint32_t base,
-                              char behind)
+/* Nearly every response has a position, and printf would cost as much as the rest of it. */
+static uint8_t *put_decimal(uint8_t *at, uint64_t value)
 {
-    char text[24];
-    size_t at = sizeof(text);
-    if (behind != '\0') text[--at] = behind;
-    do {
-        text[--at] = "0123456789abcdef"[value % base];
-        value /= base;
-    } while (value > 0);
-    rk_buf_append(out, text + at, sizeof(text) - at);
+    uint8_t text[2 * DECIMAL_SIZE_MAX] = {0}, *first = text + DECIMAL_SIZE_MAX;
+    do
+        *--first = (uint8_t)('0' + value % 10);
+    while ((value /= 10) != 0);
+    memcpy(at, first, DECIMAL_SIZE_MAX);
+    return at + (text + DECIMAL_SIZE_MAX - first);
+}
+
+/* Spreads the nibbles over eight bytes, and converts all of them at once. */
+static void put_eight_hex(uint8_t *at, uint32_t value)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t bytes = value;
+    bytes = (bytes | bytes << 16) & UINT64_C(0x0000ffff0000ffff);
+    bytes = (bytes | bytes << 8) & UINT64_C(0x00ff00ff00ff00ff);
+    bytes = (bytes | bytes << 4) & 0x0f * ones;
+    uint64_t letters = (bytes + 6 * ones) >> 4 & ones;
+    rk_put_u64(at, __builtin_bswap64(bytes + '0' * ones + ('a' - '0' - 10) * letters));
 }
 
 void rk_position_print(struct rk_buf *out, const struct rk_position *position)
 {
     if (position->history == 0) return;
-    put_number(out, position->history, 16, ':');
+    uint8_t *at =
+        rk_buf_extend(out, (DECIMAL_SIZE_MAX + 1) * (1 + 2 * (size_t)position->count));
+    if (at == NULL) return;
+    int zeros = __builtin_clzll(position->history) / 4;
+    uint64_t digits = position->history << 4 * zeros;
+    put_eight_hex(at, (uint32_t)(digits >> 32));
+    put_eight_hex(at + 8, (uint32_t)digits);
+    at += 16 - zeros;
+    *at++ = ':';
     for (uint32_t i = 0; i < position->count; i++) {
-        put_number(out, position->items[i].group, 10, '=');
-        put_number(out, position->items[i].index, 10, i + 1 < position->count ? ',' : '\0');
+        if (i > 0) *at++ = ',';
+        at = put_decimal(at, position->items[i].group);
+        *at++ = '=';
+        at = put_decimal(at, position->items[i].index);
     }
+    out->size = (size_t)(at - out->data);
 }

@@ -1,66 +1,10 @@
 /* Replies as JSON or msgpack, straight into the output buffer. */
 #include "api/encoding/out.h"
-#include "api/table.h"
+#include "api/codec/reply_parts.h"
 #include "base/assert.h"
 #include "base/token.h"
 
 #include <stdio.h>
-
-static const void *at_of(const struct rk_part *part, const void *base)
-{
-    return (const uint8_t *)base + part->offset;
-}
-
-static uint32_t count_of(const struct rk_part *part, const void *base)
-{
-    return *(const uint32_t *)(const void *)((const uint8_t *)base + part->count_offset);
-}
-
-static const void *pointer_of(const struct rk_part *part, const void *base)
-{
-    const void *pointer;
-    memcpy(&pointer, at_of(part, base), sizeof(pointer));
-    return pointer;
-}
-
-static bool is_set(const struct rk_part *part, const void *base)
-{
-    const void *at = at_of(part, base);
-    switch (part->kind) {
-    case RK_PART_BOOL: return *(const bool *)at;
-    case RK_PART_U8:
-    case RK_PART_MODE: return *(const uint8_t *)at != 0;
-    case RK_PART_U32:
-    case RK_PART_I32:
-    case RK_PART_IS_OK:
-    case RK_PART_CODE: return *(const uint32_t *)at != 0;
-    case RK_PART_U64:
-    case RK_PART_I64: return *(const uint64_t *)at != 0;
-    case RK_PART_TEXT: return ((const struct rk_slice *)at)->size > 0;
-    case RK_PART_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
-    case RK_PART_STRINGS: return ((const struct rk_strings *)at)->count > 0;
-    case RK_PART_HEADERS: return ((const struct rk_headers *)at)->count > 0;
-    case RK_PART_LIST:
-    case RK_PART_FIRST: return count_of(part, base) > 0;
-    case RK_PART_INLINE: return pointer_of(part, base) != NULL;
-    default: return true;
-    }
-}
-
-static bool is_shown(const struct rk_part *part, const struct rk_reply *reply,
-                     const void *base)
-{
-    switch (part->when) {
-    case RK_WHEN_ALWAYS: return true;
-    case RK_WHEN_SET: return is_set(part, base);
-    case RK_WHEN_SINGLE: return !reply->is_bulk;
-    case RK_WHEN_BULK: return reply->is_bulk;
-    case RK_WHEN_FOUND: return reply->found && !reply->is_bulk;
-    case RK_WHEN_IF_HELD: return reply->holder_count > 0;
-    case RK_WHEN_LINE_FOUND: return ((const struct rk_entry_out *)base)->found;
-    default: return true;
-    }
-}
 
 static struct rk_slice mode_text(uint8_t mode)
 {
@@ -68,22 +12,12 @@ static struct rk_slice mode_text(uint8_t mode)
                                   : RK_SLICE_LITERAL("exclusive");
 }
 
-/* Older versions stored headers that no decoder accepts. One of them would make a whole
- * batch unreadable. */
-static bool is_readable(const struct rk_headers *headers, uint32_t at)
-{
-    const struct rk_header *header = &headers->items[at];
-    for (uint32_t i = 0; i < at; i++)
-        if (rk_slice_is_equal(headers->items[i].name, header->name)) return false;
-    return rk_slice_is_utf8(header->name) && rk_slice_is_utf8(header->value);
-}
-
 static void write_headers(struct rk_out *out, const struct rk_headers *headers)
 {
     struct rk_out_map map;
     rk_out_map_begin(out, &map, true);
     for (uint32_t i = 0; i < headers->count; i++) {
-        if (!is_readable(headers, i)) continue;
+        if (!rk_header_is_readable(headers, i)) continue;
         rk_out_user_key(out, &map, headers->items[i].name);
         rk_out_text(out, headers->items[i].value);
     }
@@ -92,7 +26,7 @@ static void write_headers(struct rk_out *out, const struct rk_headers *headers)
 
 static void write_scalar(struct rk_out *out, const struct rk_part *part, const void *base)
 {
-    const void *at = at_of(part, base);
+    const void *at = rk_part_member(part, base);
     switch (part->kind) {
     case RK_PART_BOOL: rk_out_bool(out, *(const bool *)at); return;
     case RK_PART_U8: rk_out_uint(out, *(const uint8_t *)at); return;
@@ -149,8 +83,8 @@ static void write_lines(struct rk_out *out, const struct rk_part *part,
 static void write_first(struct rk_out *out, struct rk_out_map *map,
                         const struct rk_part *part, const struct rk_reply *reply)
 {
-    if (count_of(part, reply) > 0) {
-        write_parts(out, map, part->shape, reply, pointer_of(part, reply));
+    if (rk_part_count(part, reply) > 0) {
+        write_parts(out, map, part->shape, reply, rk_part_pointer(part, reply));
         return;
     }
     rk_out_key(out, map, "message", 7);
@@ -163,11 +97,11 @@ static void write_parts(struct rk_out *out, struct rk_out_map *map,
 {
     for (uint32_t i = 0; i < shape->count; i++) {
         const struct rk_part *part = &shape->parts[i];
-        if (!is_shown(part, reply, base)) continue;
+        if (!rk_part_is_shown(part, reply, base)) continue;
         switch (part->kind) {
         case RK_PART_FIRST: write_first(out, map, part, reply); break;
         case RK_PART_INLINE:
-            write_parts(out, map, part->shape, reply, pointer_of(part, base));
+            write_parts(out, map, part->shape, reply, rk_part_pointer(part, base));
             break;
         case RK_PART_VALUE:
             if (out->lines_at != NULL) {
@@ -176,11 +110,12 @@ static void write_parts(struct rk_out *out, struct rk_out_map *map,
                 break;
             }
             rk_out_value(out, map, part->name, part->name_size,
-                         *(const struct rk_value *)at_of(part, base));
+                         *(const struct rk_value *)rk_part_member(part, base));
             break;
         case RK_PART_LIST:
             rk_out_key(out, map, part->name, part->name_size);
-            write_lines(out, part, reply, pointer_of(part, base), count_of(part, base));
+            write_lines(out, part, reply, rk_part_pointer(part, base),
+                        rk_part_count(part, base));
             break;
         default:
             rk_out_key(out, map, part->name, part->name_size);
@@ -360,7 +295,7 @@ static const struct rk_part *lines_of(const struct rk_reply *reply)
     const struct rk_shape *shape = rk_reply_shape(reply->op);
     for (uint32_t i = 0; i < shape->count; i++)
         if (shape->parts[i].kind == RK_PART_LIST &&
-            is_shown(&shape->parts[i], reply, reply))
+            rk_part_is_shown(&shape->parts[i], reply, reply))
             return &shape->parts[i];
     return NULL;
 }
@@ -388,7 +323,7 @@ enum rk_status rk_reply_line_write(struct rk_buf *out, const struct rk_reply *re
     size_t start = out->size;
     RK_ASSERT(line < rk_reply_line_count(reply));
     if (part != NULL) {
-        write_line(&writer, part, reply, pointer_of(part, reply), line);
+        write_line(&writer, part, reply, rk_part_pointer(part, reply), line);
     } else {
         bool is_entry = reply->op == RK_OP_CACHE_GET;
         struct rk_out_map map = {.count = 1}; /* something stands before it */
@@ -404,16 +339,24 @@ enum rk_status rk_reply_to_json(struct rk_buf *out, const struct rk_reply *reply
     return write_reply((struct rk_out){.buf = out, .arena = arena}, reply);
 }
 
-enum rk_status rk_reply_to_msgpack(struct rk_buf *out, const struct rk_reply *reply,
-                                   struct rk_arena *arena)
+enum rk_status rk_general_write_reply(struct rk_buf *out, const struct rk_reply *reply,
+                                      struct rk_arena *arena)
 {
     return write_reply((struct rk_out){.buf = out, .arena = arena, .is_msgpack = true},
                        reply);
 }
 
+enum rk_status rk_reply_to_msgpack(struct rk_buf *out, const struct rk_reply *reply,
+                                   struct rk_arena *arena)
+{
+    return rk_codec_write_reply(out, reply) ? RK_OK
+                                            : rk_general_write_reply(out, reply, arena);
+}
+
 enum rk_status rk_reply_to_msgpack_exact(struct rk_buf *out, const struct rk_reply *reply,
                                          struct rk_arena *arena)
 {
+    if (rk_codec_write_reply(out, reply)) return RK_OK;
     return write_reply(
         (struct rk_out){.buf = out, .arena = arena, .is_msgpack = true, .has_json = true},
         reply);

@@ -110,9 +110,9 @@ static enum rk_status check_strings(const struct rk_place *place,
     return status;
 }
 
-static enum rk_status check_headers(const struct rk_place *place,
-                                    const struct rk_field_rule *rule,
-                                    const struct rk_headers *headers)
+enum rk_status rk_check_headers(const struct rk_place *place,
+                                const struct rk_field_rule *rule,
+                                const struct rk_headers *headers)
 {
     enum rk_status status = check_count(place, rule, headers->count, "headers");
     size_t value_max = place->has_wide_limits ? RK_VALUE_MAX : RK_HEADER_VALUE_MAX;
@@ -231,7 +231,7 @@ static enum rk_status check_field(const struct rk_place *place,
     case RK_KIND_TEXT: return rk_check_text(place, rule, *(const struct rk_slice *)at);
     case RK_KIND_VALUE: return check_value(place, rule, at);
     case RK_KIND_STRINGS: return check_strings(place, rule, at);
-    case RK_KIND_HEADERS: return check_headers(place, rule, at);
+    case RK_KIND_HEADERS: return rk_check_headers(place, rule, at);
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES: return check_items(place, base, rule);
     case RK_KIND_MESSAGE:
@@ -394,8 +394,7 @@ static enum rk_status check_duplicates(const struct rk_place *place,
 }
 
 /* What is about more than one field. */
-static enum rk_status check_together(const struct rk_place *place,
-                                     struct rk_request *request)
+enum rk_status rk_check_together(const struct rk_place *place, struct rk_request *request)
 {
     if (request->op == RK_OP_CACHE_PUT && request->soft_ttl_ms > request->ttl_ms &&
         request->ttl_ms != 0)
@@ -444,7 +443,7 @@ enum rk_status rk_request_check_at(const struct rk_place *place, struct rk_reque
     note_plural(request);
     status = check_request_rules(place, info, request);
     if (status != RK_OK) return status;
-    return check_together(place, request);
+    return rk_check_together(place, request);
 }
 
 enum rk_status rk_request_check(struct rk_request *request, struct rk_api_error *error)

@@ -1,4 +1,5 @@
 /* Bodies of clients into a request, by the table. */
+#include "api/codec/codec.h"
 #include "api/encoding/in.h"
 #include "api/encoding/out.h"
 #include "api/request_parts.h"
@@ -463,10 +464,7 @@ static enum rk_status read_body(struct rk_request *out, enum rk_op op,
     enum rk_status status = read_object(&read, in, lists, single);
     if (status != RK_OK) return status;
 
-    const uint64_t plural = RK_FIELD_BIT_IDS | RK_FIELD_BIT_KEYS | RK_FIELD_BIT_MESSAGES |
-                            RK_FIELD_BIT_RESOURCES;
-    out->is_bulk =
-        (out->present & plural) != 0 || (op == RK_OP_QUEUE_CONSUME && RK_HAS(out, MAX));
+    out->is_bulk = rk_request_has_plural(out);
     if (single != NULL) status = take_single(&read, info);
     if (status == RK_OK) status = make_plural(&read);
     return status == RK_OK ? rk_request_check_at(&read.place, out) : status;
@@ -483,7 +481,7 @@ static const struct rk_op_info *begin(struct rk_request *out, enum rk_op op,
     return NULL;
 }
 
-enum rk_status rk_request_from_msgpack(struct rk_request *out, enum rk_op op,
+enum rk_status rk_general_read_request(struct rk_request *out, enum rk_op op,
                                        struct rk_slice body, struct rk_arena *arena,
                                        struct rk_api_error *error)
 {
@@ -495,6 +493,14 @@ enum rk_status rk_request_from_msgpack(struct rk_request *out, enum rk_op op,
     struct rk_in in;
     enum rk_status status = rk_in_open_msgpack(&in, body, error);
     return status == RK_OK ? read_body(out, op, &in, arena, error) : status;
+}
+
+enum rk_status rk_request_from_msgpack(struct rk_request *out, enum rk_op op,
+                                       struct rk_slice body, struct rk_arena *arena,
+                                       struct rk_api_error *error)
+{
+    if (rk_codec_read_request(out, op, body, arena)) return RK_OK;
+    return rk_general_read_request(out, op, body, arena, error);
 }
 
 enum rk_status rk_request_from_json(struct rk_request *out, enum rk_op op,

@@ -27,7 +27,9 @@ void rk_command_encode(struct rk_buf *out, const struct rk_command *command)
     rk_buf_blob(out, command->request);
 }
 
-enum rk_status rk_command_decode(struct rk_command *out, struct rk_slice bytes)
+/* Inlining everything keeps the reader in registers. */
+__attribute__((flatten)) enum rk_status rk_command_decode(struct rk_command *out,
+                                                          struct rk_slice bytes)
 {
     struct rk_reader reader;
     rk_reader_init(&reader, bytes);
