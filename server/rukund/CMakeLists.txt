@@ -22,7 +22,7 @@ endif()
 # The page for operators is compiled in; the later scripts use the earlier ones.
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
 set(ui_scripts text series dom api charts waits topics consumers subscriptions scan messages
-    search message_list jobs schedules locks caches limits nodes audit stuck overview main)
+    search message_list jobs jobsets schedules locks caches limits nodes audit stuck overview main)
 set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css
     ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def)
 foreach(part ${ui_scripts})
@@ -110,7 +110,7 @@ add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund rk_commit)
 set_target_properties(rukund PROPERTIES ENABLE_EXPORTS ON)
 set_target_properties(rukund rk_broker rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
-    rk_cron PROPERTIES RK_IS_OF_NODE TRUE)
+    rk_cron rk_policy PROPERTIES RK_IS_OF_NODE TRUE)
 include(GNUInstallDirs)
 
 # What an installed node comes with, made from the table of settings.

@@ -4,6 +4,7 @@ const views = {
   "": ["Overview", overviewView],
   topics: ["Topics", place => place.parts.length ? topicView(place) : topicsView(place)],
   jobs: ["Job", jobView],
+  jobsets: ["Job sets", place => place.parts.length ? jobSetView(place) : jobSetsView(place)],
   subscriptions: ["Subscriptions", subscriptionsView],
   schedules: ["Schedules", schedulesView],
   locks: ["Locks", place => place.parts.length ? lockView(place) : locksView(place)],
