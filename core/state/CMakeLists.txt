@@ -36,6 +36,6 @@ rk_library(rk_state
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
         locks/locks_relocate.c locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
-        machine/growth.c machine/memories.c machine/retire.c
+        machine/flat_growth.c machine/growth.c machine/memories.c machine/retire.c
     DEPENDS rk_base rk_policy rk_api)
 target_link_libraries(rk_state PRIVATE PkgConfig::LIBCRYPTO)

@@ -62,6 +62,16 @@ struct rk_growth {
 
 void rk_machine_growth(const struct rk_machine *machine, const struct rk_command *command,
                        const struct rk_request *request, struct rk_growth *out);
+/* A simple request concerns one message or lock, so its size usually limits its growth. */
+bool rk_request_is_simple(const struct rk_request *request);
+struct rk_flat_growth {
+    uint64_t bytes, spillable_bytes;
+};
+/* At least the growth of an encoded simple request. All 0: only rk_machine_growth can tell.
+ */
+struct rk_flat_growth rk_machine_flat_growth(const struct rk_machine *machine,
+                                             struct rk_slice client,
+                                             struct rk_slice request);
 /* Whether the request removes as much data as it adds, such as a cache write that replaces
  * a value. This takes more lookups than rk_machine_growth. */
 bool rk_machine_is_neutral(const struct rk_machine *machine,

@@ -18,6 +18,15 @@ _Static_assert(sizeof(modules) / sizeof(modules[0]) <= RK_BROKER_MODULES_MAX,
                "every module has a state");
 _Static_assert(RK_BROKER_MODULES_MAX <= 32, "every module has a bit");
 
+static void add_interceptor(struct rk_broker *broker, size_t index)
+{
+    const enum rk_op *listed = modules[index]->operations;
+    for (size_t op = 0; listed == NULL && op < RK_OP_MAX; op++)
+        broker->intercept_sets[op] |= 1u << index;
+    for (; listed != NULL && *listed != RK_OP_NONE; listed++)
+        broker->intercept_sets[*listed] |= 1u << index;
+}
+
 enum rk_status rk_broker_new(struct rk_broker **out,
                              const struct rk_broker_options *options)
 {
@@ -31,7 +40,7 @@ enum rk_status rk_broker_new(struct rk_broker **out,
     rk_broker_requests_init(broker);
     enum rk_status status = RK_OK;
     for (size_t i = 0; modules[i] != NULL && status == RK_OK; i++) {
-        if (modules[i]->intercept != NULL) broker->intercept_set |= 1u << i;
+        if (modules[i]->intercept != NULL) add_interceptor(broker, i);
         if (modules[i]->responded != NULL) broker->responded_set |= 1u << i;
         if (modules[i]->intercept_response != NULL)
             broker->intercept_response_set |= 1u << i;
@@ -92,7 +101,7 @@ static bool reject_too_new(struct rk_broker *broker, uint64_t number,
 static bool intercept_from(struct rk_broker *broker, size_t first, uint64_t number,
                            const struct rk_request *request)
 {
-    for (uint32_t left = broker->intercept_set >> first << first; left != 0;
+    for (uint32_t left = broker->intercept_sets[request->op] >> first << first; left != 0;
          left &= left - 1) {
         int i = __builtin_ctz(left);
         if (modules[i]->intercept(broker->states[i], number, request)) return true;

@@ -17,7 +17,7 @@ struct rk_broker {
     uint64_t wake_ms; /* the earliest that a module asked for */
     void *states[RK_BROKER_MODULES_MAX];
     /* The modules that have each hook on the path of every request: bit i for states[i]. */
-    uint32_t intercept_set, responded_set, intercept_response_set;
+    uint32_t intercept_sets[RK_OP_MAX], responded_set, intercept_response_set;
 
     struct rk_map requests; /* the modules' own, by ID */
     struct rk_list queued;  /* requests and cancellations that wait for rk_broker_run */

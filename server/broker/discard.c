@@ -286,8 +286,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
 {
     struct discards *discards = state;
     struct rk_reply error;
-    if ((request->op != RK_OP_QUEUE_PURGE && request->op != RK_OP_QUEUE_DROP) ||
-        request->dead || rk_broker_version(discards->broker) < RK_RESOURCES_VERSION)
+    if (request->dead || rk_broker_version(discards->broker) < RK_RESOURCES_VERSION)
         return false;
     struct discard *discard = rk_calloc(1, sizeof(*discard));
     if (discard != NULL) {
@@ -345,6 +344,7 @@ static void close_module(void *state)
 const struct rk_broker_module rk_discard_module = {
     .open = open_module,
     .close = close_module,
+    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_PURGE, RK_OP_QUEUE_DROP),
     .intercept = intercept,
     .intercept_response = intercept_response,
     .dropped = dropped,

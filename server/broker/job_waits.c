@@ -351,6 +351,8 @@ static void close_module(void *state)
 const struct rk_broker_module rk_job_waits_module = {
     .open = open_module,
     .close = close_module,
+    .operations =
+        RK_BROKER_OPERATIONS(RK_OP_QUEUE_WATCH, RK_OP_QUEUE_JOB, RK_OP_JOBSET_INFO),
     .intercept = intercept,
     .dropped = dropped,
     .tick = tick,

@@ -16,8 +16,10 @@ struct rk_broker_module {
     enum rk_status (*open)(void **state, struct rk_broker *broker);
     /* Frees the state. No callback of a request in flight runs afterwards. */
     void (*close)(void *state);
-    /* Sees each client request, which is borrowed, so it must return quickly for those of
-     * other features. True: the module took it, and will call rk_broker_respond or
+    /* The operations that `intercept` sees, ending with RK_OP_NONE. NULL: all. */
+    const enum rk_op *operations;
+    /* Sees each such client request, which is borrowed.
+     * True: the module took it, and will call rk_broker_respond or
      * rk_broker_pass. False: it goes on to the next module, then to the engine. */
     bool (*intercept)(void *state, uint64_t number, const struct rk_request *request);
     /* Any request of a client or a module is about to get this response. */
@@ -28,7 +30,7 @@ struct rk_broker_module {
     /* Any request of a client or a module was dropped. Unless it was cancelled, it may be
      * retried under its request ID. */
     void (*dropped)(void *state, uint64_t number, bool is_cancelled);
-    /* Runs about twice per event loop iteration, once the cluster has RK_BROKER_VERSION.
+    /* Runs at least once per event loop iteration, once the cluster has RK_BROKER_VERSION.
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
     uint64_t (*tick)(void *state);
@@ -36,6 +38,12 @@ struct rk_broker_module {
     bool (*admit)(void *state, uint64_t number, const struct rk_request *request);
     void (*metrics)(void *state, rk_broker_emit emit, void *context);
 };
+
+#define RK_BROKER_OPERATIONS(...)                                                          \
+    (const enum rk_op[])                                                                   \
+    {                                                                                      \
+        __VA_ARGS__, RK_OP_NONE                                                            \
+    }
 
 #define RK_BROKER_MODULE(name) extern const struct rk_broker_module rk_##name##_module;
 #include "broker/modules.def"

@@ -599,6 +599,7 @@ static void close_module(void *state)
 const struct rk_broker_module rk_multi_topic_module = {
     .open = open_module,
     .close = close_module,
+    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_CONSUME),
     .intercept = intercept,
     .dropped = dropped,
     .metrics = report,

@@ -179,7 +179,6 @@ static void on_step_done(void *context, const struct rk_reply *reply)
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
-    if (request->op != RK_OP_QUEUE_REDRIVE) return false;
     struct redrive *redrive = rk_held_new(state, number, request, sizeof(*redrive));
     if (redrive == NULL) return true;
     redrive->step_id_count = request->ids.count;
@@ -216,6 +215,7 @@ static bool intercept_response(void *state, uint64_t number, const struct rk_rep
 const struct rk_broker_module rk_redrive_module = {
     .open = rk_held_open,
     .close = rk_held_close,
+    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_REDRIVE),
     .intercept = intercept,
     .intercept_response = intercept_response,
     .dropped = rk_held_dropped,

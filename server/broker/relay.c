@@ -325,8 +325,16 @@ static uint64_t tick(void *state)
     uint64_t now = rk_broker_now(relay->broker);
     uint64_t wake_ms = UINT64_MAX;
     struct rk_heap_node *top;
-    for (uint32_t id = 1; id <= group_count; id++)
-        wake_ms = earlier(wake_ms, watch_group(relay, id, now));
+    const uint64_t *visits = rk_host_visits(rk_broker_host(relay->broker));
+    for (uint32_t id = 1; id <= group_count; id++) {
+        struct rk_relay_group *group = &relay->groups[id];
+        uint64_t due_ms = group->term != 0 ? group->list_ms : UINT64_MAX;
+        if (group->visits != visits[id] || due_ms <= now) {
+            due_ms = watch_group(relay, id, now);
+            if (due_ms > now) group->visits = visits[id];
+        }
+        wake_ms = earlier(wake_ms, due_ms);
+    }
     if (relay->lanes.count == 0) return wake_ms;
     while ((top = rk_heap_top(&relay->retries)) != NULL &&
            RK_CONTAINER(top, struct rk_relay_lane, retry_node)->retry_ms <= now)

@@ -62,7 +62,8 @@ struct rk_relay_lane {
 struct rk_relay_group {
     /* As a source. */
     struct rk_relay *relay;
-    uint64_t term; /* in which this node leads it, or 0 */
+    uint64_t term;   /* in which this node leads it, or 0 */
+    uint64_t visits; /* of rk_host_visits, when all its news was taken */
     struct rk_list lanes;
     uint64_t list_ms; /* when to list the next page of its outboxes; UINT64_MAX: never */
     uint64_t list_request;

@@ -382,6 +382,8 @@ static void close_routes(void *state)
 const struct rk_broker_module rk_routes_module = {
     .open = open_routes,
     .close = close_routes,
+    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_CONFIGURE, RK_OP_QUEUE_DROP,
+                                       RK_OP_QUEUE_SUBSCRIBE, RK_OP_QUEUE_UNSUBSCRIBE),
     .intercept = intercept,
     .tick = tick,
 };

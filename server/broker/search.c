@@ -236,7 +236,7 @@ static void on_page(void *context, const struct rk_reply *reply)
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
-    if (request->op != RK_OP_QUEUE_PEEK || request->search.size == 0) return false;
+    if (request->search.size == 0) return false;
     struct search *search = rk_held_new(state, number, request, sizeof(*search));
     if (search == NULL) return true;
     struct rk_request *step = &search->held.request;
@@ -279,6 +279,7 @@ static uint64_t tick(void *state)
 const struct rk_broker_module rk_search_module = {
     .open = rk_held_open,
     .close = rk_held_close,
+    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_PEEK),
     .intercept = intercept,
     .dropped = rk_held_dropped,
     .tick = tick,

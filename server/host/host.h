@@ -422,6 +422,12 @@ struct rk_host_metrics {
 };
 const struct rk_host_metrics *rk_host_metrics(const struct rk_host *host);
 
+/* For each group, the number of flushes that visited it. Its state and its leadership
+ * change only in those. */
+const uint64_t *rk_host_visits(const struct rk_host *host);
+/* For tests: a group has work that would wait for the next tick. */
+bool rk_host_has_overlooked_work(const struct rk_host *host);
+
 /* The events of a group, see feed.h; NULL before birth. Those of a turn are there after its
  * flush. */
 const struct rk_feed *rk_host_feed(const struct rk_host *host, uint32_t group);

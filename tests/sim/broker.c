@@ -56,6 +56,7 @@ void sim_broker_close(struct sim_node *node)
 void sim_broker_flush(struct sim_node *node)
 {
     (void)rk_broker_run(node->broker);
+    RK_ASSERT(!rk_host_has_overlooked_work(node->host));
     rk_host_flush(node->host);
     node->has_broker_calls = !node->has_fallen && rk_broker_run(node->broker);
 }

@@ -81,7 +81,7 @@ static void leader_has_old_table(struct sim *sim)
     RUN_UNTIL(sim, (sim_conf_last(sim, 1)->voters & bit) == 0);
     for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
         struct rk_group *group = rk_shard_group(leader_of(sim, 1)->host->shard, 1);
-        (void)!rk_raft_transfer(rk_group_raft(group), outdated->number);
+        (void)!rk_raft_transfer(rk_group_mutable_raft(group), outdated->number);
         run_timeouts(sim, 2);
     }
     outdated->misses_tables = false;

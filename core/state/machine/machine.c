@@ -336,6 +336,11 @@ static uint64_t bytes_max_of(const struct rk_machine *machine, const struct entr
         rk_machine_remembers(machine, entry->command.client, entry->command.seq))
         return UINT64_MAX;
     rk_machine_growth(machine, &entry->command, &entry->request, &growth);
+    struct rk_flat_growth flat =
+        rk_machine_flat_growth(machine, entry->command.client, entry->command.request);
+    RK_ASSERT(
+        !rk_request_is_simple(&entry->request) || flat.bytes == 0 ||
+        (flat.bytes >= growth.bytes && flat.spillable_bytes >= growth.spillable_bytes));
     return machine->bytes + growth.bytes + growth.shared_bytes;
 }
 

@@ -275,8 +275,6 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
 {
     struct calls *calls = state;
     enum rk_op op = request->op;
-    if (op != RK_OP_SCHEDULE_SET && op != RK_OP_SCHEDULE_RESUME && op != RK_OP_SCHEDULE_RUN)
-        return false;
     struct rk_reply error;
     if (op != RK_OP_SCHEDULE_SET || (check_headers(request->messages->headers, &error) &&
                                      check_timing(calls, request, &error))) {
@@ -328,4 +326,9 @@ static void close_calls(void *state)
 }
 
 const struct rk_broker_module rk_schedule_calls_module = {
-    .open = open_calls, .close = close_calls, .intercept = intercept, .dropped = dropped};
+    .open = open_calls,
+    .close = close_calls,
+    .operations =
+        RK_BROKER_OPERATIONS(RK_OP_SCHEDULE_SET, RK_OP_SCHEDULE_RESUME, RK_OP_SCHEDULE_RUN),
+    .intercept = intercept,
+    .dropped = dropped};

@@ -273,3 +273,13 @@ const struct rk_host_metrics *rk_host_metrics(const struct rk_host *host)
 {
     return &host->loop.metrics;
 }
+
+const uint64_t *rk_host_visits(const struct rk_host *host)
+{
+    return rk_shard_visits(host->shard);
+}
+
+bool rk_host_has_overlooked_work(const struct rk_host *host)
+{
+    return !host->loop.is_dead && rk_shard_has_overlooked_work(host->shard);
+}

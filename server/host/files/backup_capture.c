@@ -90,7 +90,7 @@ static void ask(struct rk_backup_capture *capture, struct rk_files_group *group)
     if (capture->request != 0 && now - capture->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
         return;
     uint64_t request = ++loop->read_request;
-    if (rk_raft_read_index(rk_group_raft(group->of), request) != RK_OK) return;
+    if (rk_raft_read_index(rk_group_mutable_raft(group->of), request) != RK_OK) return;
     capture->request = request;
     capture->asked_ms = now;
 }

@@ -70,7 +70,7 @@ static void damaged(struct rk_files *files, const char *why)
                          : "replace it with: rukun cluster replace ",
                 loop->name);
     for (uint32_t id = 0; id <= loop->group_count; id++)
-        rk_raft_forbid_votes(rk_group_raft(files->groups[id].of));
+        rk_raft_forbid_votes(rk_group_mutable_raft(files->groups[id].of));
     /* At once, so that nobody hands a leadership back. */
     rk_node_tell(files->node);
 }
@@ -169,7 +169,7 @@ static void recover_if_repaired(struct rk_files *files)
     rk_loop_log(loop, RK_LOG_WARN,
                 "all snapshots are valid again, and this node votes again; check its disk");
     for (uint32_t id = 0; id <= loop->group_count; id++)
-        rk_raft_allow_votes(rk_group_raft(files->groups[id].of));
+        rk_raft_allow_votes(rk_group_mutable_raft(files->groups[id].of));
     rk_node_tell(files->node);
 }
 

@@ -266,7 +266,7 @@ static void step(struct rk_files_group *group)
          message.from != receive->from->number || message.to != loop->number ||
          message.snapshot->index != receive->id.index))
         status = RK_EPROTO;
-    if (status == RK_OK) status = rk_raft_step(rk_group_raft(group->of), &message);
+    if (status == RK_OK) status = rk_raft_step(rk_group_mutable_raft(group->of), &message);
     if (status != RK_OK) {
         receive_fail(group, status, "Raft rejected the snapshot");
         return;

@@ -31,7 +31,7 @@ static void send_end(struct rk_files_group *group, struct rk_snapshot_send *send
     rk_backlog_pin(group->loop->backlog, group->id, RK_PIN_PEER + to->at, 0);
     if (is_done) group->loop->metrics.snapshots_sent++;
     if (!is_requested)
-        rk_raft_report_snapshot(rk_group_raft(group->of), to->number, is_done);
+        rk_raft_report_snapshot(rk_group_mutable_raft(group->of), to->number, is_done);
 }
 
 void rk_files_snapshot_stop(struct rk_files *files, struct rk_member *to)

@@ -351,9 +351,10 @@ void rk_files_pace(struct rk_files *files)
     struct rk_snapshot_taking *taking = &files->taking;
     struct rk_files_group *group = is_aside_full(files) ? taking->group : NULL;
     if (taking->held == group) return;
-    if (taking->held != NULL) rk_raft_hold_apply(rk_group_raft(taking->held->of), false);
+    if (taking->held != NULL)
+        rk_raft_hold_apply(rk_group_mutable_raft(taking->held->of), false);
     if (group != NULL) {
-        rk_raft_hold_apply(rk_group_raft(group->of), true);
+        rk_raft_hold_apply(rk_group_mutable_raft(group->of), true);
         loop->metrics.snapshot_holds++;
     }
     taking->held = group;

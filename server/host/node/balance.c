@@ -141,7 +141,8 @@ static bool is_caught_up(const struct rk_raft_status *status,
 
 static bool hand_over(struct rk_node_group *group, struct rk_member *to)
 {
-    if (rk_raft_transfer(rk_group_raft(group->of), to->number) != RK_OK) return false;
+    if (rk_raft_transfer(rk_group_mutable_raft(group->of), to->number) != RK_OK)
+        return false;
     group->transfer_ms = rk_loop_now(group->loop);
     rk_loop_log(group->loop, RK_LOG_INFO, "group %u: transferring leadership to %s",
                 group->id, to->name);

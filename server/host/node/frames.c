@@ -113,7 +113,7 @@ void rk_node_send(struct rk_node *node, struct rk_group *group,
 {
     struct rk_member *to = rk_node_member_by_number(node, message->to);
     if (to == NULL && message->type == RK_RAFT_MSG_SNAP)
-        rk_raft_report_snapshot(rk_group_raft(group), message->to, false);
+        rk_raft_report_snapshot(rk_group_mutable_raft(group), message->to, false);
     if (to == NULL || to == node->self) return;
     if (message->type == RK_RAFT_MSG_SNAP) {
         node->outside.snapshot_send(node->outside.context, group, to, message);
@@ -166,9 +166,9 @@ void rk_node_link_down(struct rk_node *node, const char *name, enum rk_host_link
         struct rk_group *group = node->groups[id].of;
         if (is_refused && is_lost(member) &&
             rk_raft_leader(rk_group_raft(group)) == member->number)
-            rk_raft_leader_lost_evidence(rk_group_raft(group));
+            rk_raft_leader_lost_evidence(rk_group_mutable_raft(group));
         if (was_up && rk_group_is_leader(group) && link == RK_LINK_BULK)
-            rk_raft_report_unreachable(rk_group_raft(group), member->number);
+            rk_raft_report_unreachable(rk_group_mutable_raft(group), member->number);
     }
     if (link == RK_LINK_BULK && was_up) {
         member->down_ms = rk_loop_now(loop);

@@ -8,8 +8,9 @@ uint64_t rk_majority_probe(struct rk_node_group *group)
 {
     const struct rk_slice empty = RK_SLICE_EMPTY;
     uint64_t index = 0;
-    return rk_raft_propose(rk_group_raft(group->of), &empty, 1, &index) == RK_OK ? index
-                                                                                 : 0;
+    return rk_raft_propose(rk_group_mutable_raft(group->of), &empty, 1, &index) == RK_OK
+               ? index
+               : 0;
 }
 
 bool rk_majority_counts(const struct rk_majority *check, uint64_t number)

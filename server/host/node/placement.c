@@ -153,7 +153,7 @@ static void set_priorities(struct rk_node *node)
         uint64_t heir = leader == node->self ? 0 : leader->placement.heir;
         enum rk_raft_priority priority =
             heir == node->loop->number ? RK_RAFT_PRIORITY_HIGH : RK_RAFT_PRIORITY_LOW;
-        rk_raft_set_priority(rk_group_raft(group),
+        rk_raft_set_priority(rk_group_mutable_raft(group),
                              heir == 0 ? RK_RAFT_PRIORITY_NORMAL : priority);
     }
 }

@@ -184,7 +184,7 @@ static bool is_proven(struct rk_node_group *group)
         now - proof->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
         return false;
     uint64_t request = ++loop->read_request;
-    if (rk_raft_read_index(rk_group_raft(group->of), request) == RK_OK)
+    if (rk_raft_read_index(rk_group_mutable_raft(group->of), request) == RK_OK)
         *proof = (struct rk_conf_proof){.request = request,
                                         .asked_ms = now,
                                         .asked_version = node->table_version,
@@ -262,7 +262,7 @@ static void group_reconcile(struct rk_node_group *group, struct rk_member_table 
 {
     struct rk_node *node = group->node;
     struct rk_loop *loop = group->loop;
-    struct rk_raft *raft = rk_group_raft(group->of);
+    struct rk_raft *raft = rk_group_mutable_raft(group->of);
     const struct rk_raft_conf_state *conf = rk_group_conf(group->of);
     struct rk_raft_status status;
     struct rk_raft_conf_change change;

@@ -48,6 +48,7 @@ struct rk_shard_account {
     const struct rk_call *admitted;
     struct rk_reservation admitted_needs;
     struct rk_slice admitted_owner;
+    struct rk_slice admitted_topic; /* of a consume; borrowed from its encoded request */
     uint8_t owner_bytes[RK_OWNER_SIZE_MAX];
 };
 

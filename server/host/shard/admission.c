@@ -376,6 +376,38 @@ static enum rk_verdict start_waiting(struct review *review)
     return RK_WAIT;
 }
 
+/* While every account is far from its lowest ceiling, no claim of a simple write can fail.
+ */
+static bool admit_flat(struct rk_call *call)
+{
+    struct rk_group *group = call->group;
+    struct rk_shard_account *account = &group->shard->account;
+    const struct rk_reservation *reserved = &account->reserved,
+                                *applied = &account->applied;
+    uint64_t limit = account->outlook.limit_bytes;
+    uint64_t spillable =
+        account->spillable_bytes + reserved->spillable_bytes + applied->spillable_bytes;
+    if (!call->is_simple || group->waiters.has_any || reserved->route_changes != 0 ||
+        account->outlook.disk != RK_DISK_FREE ||
+        account->outlook.used_bytes + applied->bytes > rk_percent(limit, RK_BUSY) ||
+        account->record_bytes + account->holdings.bytes[RK_HOLDS_JOBS] >
+            account->record_share.bytes / 2 ||
+        reserved->bytes + rk_shard_unwritten_bytes(group->shard) >
+            limit / RK_PROPOSED_DIVISOR / 2 ||
+        spillable > rk_smaller(account->spill_pace, limit / RK_SPILL_DIVISOR))
+        return false;
+    struct rk_flat_growth growth =
+        rk_machine_flat_growth(group->machine, rk_slice_of(call->key, call->client_size),
+                               rk_buf_slice(&call->request));
+    if (growth.bytes == 0) return false;
+    account->admitted = call;
+    account->admitted_needs =
+        (struct rk_reservation){.bytes = growth.bytes + REQUEST_COPIES * call->request.size,
+                                .spillable_bytes = growth.spillable_bytes};
+    account->admitted_owner = RK_SLICE_EMPTY;
+    return true;
+}
+
 enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
 {
     struct rk_group *group = call->group;
@@ -383,6 +415,7 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     struct review review;
     if (is_behind_waiter(call)) return RK_WAIT;
     rk_shard_survey(group->shard);
+    if (admit_flat(call)) return RK_PROCEED;
     review.call = call;
     review.account = account;
     review.unmeasured = review.reserved = rk_group_reserved(group);
@@ -410,6 +443,7 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     if (review.verdict == RK_REJECT) return RK_REJECT;
     account->admitted = call;
     account->admitted_needs = review.needs;
+    account->admitted_topic = review.request.topic;
     account->admitted_owner =
         review.growth.needs_owner ? command_owner(&review) : RK_SLICE_EMPTY;
     return RK_PROCEED;

@@ -39,7 +39,7 @@ static void suspension_end(struct rk_group *group)
 {
     group->loop->metrics.suspended_ms += rk_group_suspended_ms(group);
     group->suspension.index = 0;
-    rk_raft_resume_apply(group->raft);
+    rk_raft_resume_apply(rk_group_mutable_raft(group));
     rk_group_reads_retry(group);
 }
 
@@ -53,7 +53,7 @@ void rk_group_store_poll(struct rk_group *group)
     if (has_arrived) rk_group_reads_retry(group);
     if (suspension->index != 0 &&
         (suspension->is_for_writes ? !rk_backlog_is_behind(backlog) : has_arrived))
-        rk_raft_resume_apply(group->raft);
+        rk_raft_resume_apply(rk_group_mutable_raft(group));
 }
 
 void rk_group_stall_check(struct rk_group *group)
@@ -61,7 +61,7 @@ void rk_group_stall_check(struct rk_group *group)
     struct rk_suspension *suspension = &group->suspension;
     struct rk_loop *loop = group->loop;
     uint64_t waited_ms = rk_group_suspended_ms(group);
-    if (rk_group_awaits_salvage(group)) rk_raft_resume_apply(group->raft);
+    if (rk_group_awaits_salvage(group)) rk_raft_resume_apply(rk_group_mutable_raft(group));
     if (waited_ms >= loop->election_timeout_ms) {
         if (!suspension->is_stalled)
             rk_loop_log(loop, RK_LOG_WARN,
@@ -268,7 +268,7 @@ enum rk_status rk_group_skip(struct rk_group *group, struct rk_machine **machine
                              const struct rk_raft_snapshot *snapshot)
 {
     RK_ASSERT(rk_machine_index(*machine) == snapshot->index);
-    enum rk_status status = rk_raft_skip(group->raft, snapshot);
+    enum rk_status status = rk_raft_skip(rk_group_mutable_raft(group), snapshot);
     if (status != RK_OK) return status;
     *machine = replace(group, *machine, snapshot);
     /* The skipped entries yield no responses, so a leader's requests must be sent again. */

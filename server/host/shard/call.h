@@ -40,6 +40,7 @@ struct rk_call {
     struct rk_call *next_same;  /* others with the same client and seq */
     struct rk_map_node number_node; /* in shard->numbers, unless its key is empty */
     struct rk_heap_node timer;      /* in shard->timers, by wake_ms */
+    struct rk_list unarmed_link;    /* in shard->unarmed */
     struct rk_list link;            /* in the list of its state */
     struct rk_list origin_link;     /* in origin->taken */
     struct rk_list parked_link;     /* in group->parked */
@@ -87,7 +88,8 @@ struct rk_call {
     uint8_t caller_size;
     bool is_write;
     bool is_bulk;
-    bool is_kept; /* see rk_command */
+    bool is_simple; /* see rk_request_is_simple */
+    bool is_kept;   /* see rk_command */
     bool has_wait;
     bool can_forward;
     bool is_dropped;  /* the client went away; the outcome still has to be undone */

@@ -214,8 +214,8 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
     uint64_t now = rk_loop_now(call->group->loop);
     call->group->moves_left++; /* new ones are bounded where they come in */
     call->group->reads_left++;
-    call->deadline_ms = deadline_ms;
-    rk_call_wake_at(call, deadline_ms);
+    rk_group_activate(call->group);
+    rk_call_set_deadline(call, deadline_ms);
     bool may_park = request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_TOPIC_WATCH;
     if ((may_park || call->is_fill) && request->wait_ms > 0)
         call->wait_ms = now + request->wait_ms;
@@ -228,6 +228,7 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
 bool rk_shard_is_too_new(const struct rk_shard *shard, const struct rk_request *request)
 {
     const struct rk_loop *loop = shard->loop;
+    if (shard->is_newest) return false;
     uint32_t version = rk_request_version(request);
     bool is_lock = rk_op_info(request->op)->group == RK_GROUP_ZERO;
     if (version == 1) return false;
@@ -295,8 +296,20 @@ void rk_group_take(struct rk_group *group, uint64_t number,
     rk_call_start(call, request, deadline_ms);
 }
 
+static struct rk_call **slot_of_number(struct rk_shard *shard, uint64_t number)
+{
+    return &shard->numbered[number % RK_HOST_NUMBER_SLOTS];
+}
+
 enum rk_status rk_call_number(struct rk_call *call, uint64_t number)
 {
+    struct rk_call **slot = slot_of_number(call->group->shard, number);
+    if (*slot == NULL) {
+        *slot = call;
+        call->number = number;
+        return RK_OK;
+    }
+    RK_ASSERT((*slot)->number != number);
     rk_put_u64(call->number_key, number);
     call->number_node.key = rk_slice_of(call->number_key, sizeof(number));
     enum rk_status status = rk_map_insert(&call->group->shard->numbers, &call->number_node);
@@ -308,16 +321,28 @@ enum rk_status rk_call_number(struct rk_call *call, uint64_t number)
     return status;
 }
 
+void rk_call_unnumber(struct rk_call *call)
+{
+    struct rk_shard *shard = call->group->shard;
+    struct rk_call **slot = slot_of_number(shard, call->number);
+    if (*slot == call) *slot = NULL;
+    if (call->number_node.key.size != 0) rk_map_remove(&shard->numbers, &call->number_node);
+    call->number_node.key = RK_SLICE_EMPTY;
+    call->number = 0;
+}
+
 struct rk_call *rk_shard_leave(struct rk_shard *shard, uint64_t number)
 {
-    uint8_t key[8];
-    rk_put_u64(key, number);
-    struct rk_map_node *node = rk_map_find(&shard->numbers, rk_slice_of(key, sizeof(key)));
-    if (node == NULL) return NULL;
-    struct rk_call *call = RK_CONTAINER(node, struct rk_call, number_node);
-    rk_map_remove(&shard->numbers, node);
-    node->key = RK_SLICE_EMPTY;
-    call->number = 0;
+    struct rk_call *call = *slot_of_number(shard, number);
+    if (call == NULL || call->number != number) {
+        uint8_t key[8];
+        rk_put_u64(key, number);
+        struct rk_map_node *node =
+            rk_map_find(&shard->numbers, rk_slice_of(key, sizeof(key)));
+        if (node == NULL) return NULL;
+        call = RK_CONTAINER(node, struct rk_call, number_node);
+    }
+    rk_call_unnumber(call);
     return call;
 }
 

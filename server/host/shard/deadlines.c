@@ -52,6 +52,25 @@ static void run_out(struct rk_call *call)
         rk_call_give_up(call, "no response before the deadline");
 }
 
+/* Most calls end before the next tick, and never need a timer. */
+void rk_call_set_deadline(struct rk_call *call, uint64_t deadline_ms)
+{
+    const struct rk_loop *loop = call->group->loop;
+    call->deadline_ms = deadline_ms;
+    if (deadline_ms <= rk_loop_now(loop) + loop->tick_ms)
+        rk_call_wake_at(call, deadline_ms);
+    else
+        rk_list_push_back(&call->group->shard->unarmed, &call->unarmed_link);
+}
+
+void rk_shard_deadlines_arm(struct rk_shard *shard)
+{
+    rk_list_each_safe (link, &shard->unarmed) {
+        struct rk_call *call = RK_CONTAINER(link, struct rk_call, unarmed_link);
+        rk_call_wake_at(call, call->deadline_ms);
+    }
+}
+
 void rk_shard_calls_wake(struct rk_shard *shard)
 {
     struct rk_loop *loop = shard->loop;

@@ -15,7 +15,7 @@ void rk_call_route(struct rk_call *call)
     call->target = NULL;
     call->retry_ms = 0;
     rk_list_push_back(&call->group->routing, &call->link);
-    call->group->is_dirty = true;
+    rk_group_wake(call->group);
     if (call->group->id == 0) rk_loop_expedite(call->group->loop);
 }
 
@@ -152,8 +152,11 @@ static void lead(struct rk_call *call)
         return;
     }
     if (rk_call_awaits_locks(call) || !admit(call)) return;
-    if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER &&
-        !is_membership_change(call)) {
+    if (call->op == RK_OP_QUEUE_CONSUME) {
+        rk_call_consume(call, group->shard->account.admitted_topic);
+        return;
+    }
+    if (call->op != RK_OP_CLUSTER_TRANSFER && !is_membership_change(call)) {
         rk_call_propose(call);
         return;
     }
@@ -161,8 +164,6 @@ static void lead(struct rk_call *call)
         rk_request_decode(&request, rk_buf_slice(&call->request), &loop->arena);
     if (status != RK_OK)
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
-    else if (call->op == RK_OP_QUEUE_CONSUME)
-        rk_call_consume(call, &request);
     else if (is_membership_change(call))
         change_members(call, &request);
     else
@@ -193,7 +194,7 @@ static void send_back(struct rk_call *call)
 bool rk_group_may_step(struct rk_group *group, uint32_t *left)
 {
     if (*left == 0) {
-        group->is_dirty = true;
+        rk_group_wake(group);
         return false;
     }
     --*left;
@@ -229,7 +230,7 @@ static void unled_send_back(struct rk_group *group)
 void rk_group_retry(struct rk_group *group)
 {
     rk_list_splice_back(group->routing.next, &group->tried);
-    group->is_dirty = true;
+    rk_group_wake(group);
 }
 
 void rk_group_dispatch(struct rk_group *group)
@@ -261,7 +262,7 @@ void rk_group_dispatch(struct rk_group *group)
         rk_prefault_end(&group->for_call); /* its call may have ended meanwhile */
         rk_list_splice_back(&group->routing, &group->tried);
     } else {
-        group->is_dirty = true;
+        rk_group_wake(group);
     }
     rk_group_propose(group);
 }

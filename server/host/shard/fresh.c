@@ -13,7 +13,7 @@ static void begin(struct rk_group *group)
     fresh->request = 0;
     /* A history that began from a backup counts from its first entry on. */
     if (rk_machine_history(group->machine) == 0 ||
-        rk_raft_read_index(group->raft, request) != RK_OK)
+        rk_raft_read_index(rk_group_mutable_raft(group), request) != RK_OK)
         return;
     fresh->request = request;
     fresh->running = fresh->asked;

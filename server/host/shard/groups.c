@@ -139,6 +139,7 @@ enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,
         return RK_ENOMEM;
     }
     shard->groups[id] = group;
+    rk_group_activate(group);
     group->machine = start->machine;
     group->conf = start->conf;
     group->log =
@@ -195,7 +196,13 @@ uint32_t rk_group_id(const struct rk_group *group)
     return group->id;
 }
 
-struct rk_raft *rk_group_raft(const struct rk_group *group)
+struct rk_raft *rk_group_mutable_raft(const struct rk_group *group)
+{
+    rk_group_activate(group);
+    return group->raft;
+}
+
+const struct rk_raft *rk_group_raft(const struct rk_group *group)
 {
     return group->raft;
 }
@@ -275,11 +282,13 @@ void rk_group_replay_add(const struct rk_group *group, struct rk_host_replay *to
 void rk_group_watch(struct rk_group *group, bool is_watched)
 {
     group->is_watched = is_watched;
+    rk_group_activate(group);
 }
 
 void rk_group_wake(struct rk_group *group)
 {
     group->is_dirty = true;
+    rk_group_activate(group);
 }
 
 bool rk_group_has_contact(const struct rk_group *group)
@@ -454,7 +463,7 @@ void rk_group_appended(struct rk_group *group, uint64_t *number)
     uint64_t done = *number;
     if (done == 0) return;
     *number = 0;
-    enum rk_status status = rk_raft_persisted(group->raft, done);
+    enum rk_status status = rk_raft_persisted(rk_group_mutable_raft(group), done);
     if (status == RK_ENOMEM && group->collecting == 0) group->collecting = done; /* again */
     if (status != RK_OK && status != RK_ENOMEM)
         rk_loop_fatal(group->loop, status,
@@ -523,7 +532,7 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
         rk_raft_drop_entries(group->raft,
                              group->shard->is_paused || is_disk_behind(group->shard));
     uint64_t last_index = rk_raft_last_index(group->raft);
-    status = rk_raft_step(group->raft, &message);
+    status = rk_raft_step(rk_group_mutable_raft(group), &message);
     if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += bytes.size;
     rk_group_given(group, bytes.size);
     if (status == RK_ECORRUPT)

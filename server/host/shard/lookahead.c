@@ -113,7 +113,7 @@ uint64_t rk_group_salvage(struct rk_group *group, const struct rk_salvage_plan *
     rk_command_encode(&entry, &command);
     const struct rk_slice data = rk_buf_slice(&entry);
     if (rk_buf_check(&request) != RK_OK || rk_buf_check(&entry) != RK_OK ||
-        rk_raft_propose(group->raft, &data, 1, &index) != RK_OK)
+        rk_raft_propose(rk_group_mutable_raft(group), &data, 1, &index) != RK_OK)
         index = 0;
     if (index != 0 && plan->entry != 0) group->lookahead.held_index = plan->entry;
     group->loop->has_more = true;

@@ -108,10 +108,10 @@ static bool needs_log(const struct rk_call *call, struct rk_slice topic)
                            call->seq);
 }
 
-void rk_call_consume(struct rk_call *call, const struct rk_request *request)
+void rk_call_consume(struct rk_call *call, struct rk_slice name)
 {
     struct rk_group *group = call->group;
-    struct rk_topic *topic = topic_make(group, request->topic);
+    struct rk_topic *topic = topic_make(group, name);
     bool waits = call->wait_ms > rk_loop_now(group->loop);
     if (topic == NULL) {
         rk_call_fail(call, RK_ENOMEM, "out of memory");
@@ -123,7 +123,7 @@ void rk_call_consume(struct rk_call *call, const struct rk_request *request)
         into_log(call, topic);
     } else if (waits && !may_have_response(call)) {
         park(call, topic);
-    } else if (call->is_probe || needs_log(call, request->topic)) {
+    } else if (call->is_probe || needs_log(call, name)) {
         into_log(call, topic);
     } else {
         /* A read confirms that there is no message and no earlier attempt. */
@@ -230,6 +230,7 @@ static void wake(struct rk_group *group, struct rk_topic *topic)
 {
     if (rk_list_is_empty(&topic->parked) || rk_list_is_linked(&topic->woken)) return;
     rk_list_push_back(&group->woken, &topic->woken);
+    rk_group_activate(group);
 }
 
 void rk_call_consumed(struct rk_call *call)

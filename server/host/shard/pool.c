@@ -17,6 +17,7 @@ void rk_shard_calls_init(struct rk_shard *shard)
 {
     rk_map_init(&shard->numbers);
     rk_map_init(&shard->crowds);
+    rk_list_init(&shard->unarmed);
     rk_heap_init(&shard->timers, wakes_before);
 }
 
@@ -181,9 +182,11 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->can_forward = request->forward;
     call->has_wait = request->wait_ms > 0;
     call->is_bulk = request->is_bulk;
+    call->is_simple = rk_request_is_simple(request);
     call->is_fill = rk_request_is_fill(request);
     call->state = RK_CALL_ROUTING;
     rk_list_init(&call->link);
+    rk_list_init(&call->unarmed_link);
     rk_list_init(&call->origin_link);
     shard->call_count++;
     rk_request_encode(&call->request, request);
@@ -274,7 +277,8 @@ void rk_call_free(struct rk_call *call)
     rk_call_unpark(call);
     rk_crowd_leave(call);
     map_leave(call);
-    if (call->number_node.key.size != 0) rk_map_remove(&shard->numbers, &call->number_node);
+    rk_call_unnumber(call);
+    rk_list_remove(&call->unarmed_link);
     rk_heap_remove(&shard->timers, &call->timer);
     rk_list_remove(&call->link);
     rk_list_remove(&call->origin_link);
@@ -307,6 +311,7 @@ void rk_call_wake_at(struct rk_call *call, uint64_t boot_ms)
 {
     struct rk_shard *shard = call->group->shard;
     call->wake_ms = boot_ms;
+    rk_list_remove(&call->unarmed_link);
     if (rk_heap_has(&call->timer))
         rk_heap_update(&shard->timers, &call->timer);
     else {

@@ -17,7 +17,7 @@ void rk_group_own(struct rk_group *group, const struct rk_buf *request)
         rk_loop_log(group->loop, RK_LOG_WARN,
                     "group %u: out of memory for internal log entries", group->id);
     }
-    group->is_dirty = true;
+    rk_group_wake(group);
 }
 
 static void own_encode(struct rk_group *group)
@@ -48,7 +48,7 @@ static enum rk_status propose(struct rk_group *group, size_t count)
         slices[i] = rk_slice_of(group->proposals.data + at, size);
         at += size;
     }
-    return rk_raft_propose(group->raft, slices, count, NULL);
+    return rk_raft_propose(rk_group_mutable_raft(group), slices, count, NULL);
 }
 
 void rk_group_propose(struct rk_group *group)

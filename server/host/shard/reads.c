@@ -85,6 +85,7 @@ void rk_call_read(struct rk_call *call)
     call->min_index = UINT64_MAX;
     rk_list_remove(&call->link);
     rk_list_push_back(&call->group->reads_new, &call->link);
+    rk_group_activate(call->group);
 }
 
 bool rk_call_is_plain_read(const struct rk_call *call)
@@ -98,6 +99,7 @@ void rk_call_read_resume(struct rk_call *call)
 {
     struct rk_group *group = call->group;
     rk_list_remove(&call->link);
+    rk_group_activate(group);
     if (call->min_index == UINT64_MAX)
         rk_list_push_back(&group->reads_new, &call->link);
     else if (call->min_index == 0)

@@ -3,6 +3,16 @@
 /* The shard's part of a turn: ticks, timers, then passes over its groups, until none of
  * them has anything left to do or the turn has taken long enough. */
 
+/* The first active group from `id` on, or UINT32_MAX. */
+static uint32_t next_active(const struct rk_shard *shard, uint32_t id)
+{
+    const struct rk_loop *loop = shard->loop;
+    const bool *found =
+        loop->is_running ? memchr(shard->is_active + id, true, loop->group_count + 1 - id)
+                         : NULL;
+    return found != NULL ? (uint32_t)(found - shard->is_active) : UINT32_MAX;
+}
+
 /* --- life ---------------------------------------------------------------------------- */
 
 enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
@@ -75,18 +85,23 @@ static void tick(struct rk_group *group)
 
 void rk_shard_tick(struct rk_shard *shard, uint64_t ticks)
 {
+    shard->is_newest = true;
+    rk_shard_deadlines_arm(shard);
     for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
         for (uint64_t i = 0; i < ticks; i++)
             tick(group);
-        group->is_dirty = true;
+        rk_group_wake(group);
+        shard->is_newest &= rk_machine_version(group->machine) == RK_MACHINE_VERSION;
     }
+    shard->inactive_due_ms = UINT64_MAX;
     if (ticks > 0) rk_shard_homes_check(shard);
 }
 
 void rk_shard_beat(struct rk_shard *shard)
 {
     for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
+        rk_group_activate(shard->groups[id]);
         rk_group_reads_tick(shard->groups[id]);
         rk_group_stall_check(shard->groups[id]);
     }
@@ -100,7 +115,12 @@ void rk_shard_pause(struct rk_shard *shard, bool is_paused)
 void rk_shard_timers(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
-    for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++)
+    if (shard->inactive_due_ms <= rk_loop_now(loop)) {
+        shard->inactive_due_ms = UINT64_MAX;
+        memset(shard->is_active, true, sizeof(shard->is_active));
+    }
+    for (uint32_t id = next_active(shard, 0); id != UINT32_MAX;
+         id = next_active(shard, id + 1))
         rk_group_timers(shard->groups[id]);
     if (loop->is_running) rk_shard_survey(shard);
     if (loop->is_running) rk_shard_evict(shard);
@@ -130,7 +150,9 @@ uint64_t rk_shard_due_ms(const struct rk_shard *shard)
     struct rk_heap_node *top = rk_heap_top(&shard->timers);
     uint64_t next = UINT64_MAX;
     if (top != NULL) next = RK_CONTAINER(top, struct rk_call, timer)->wake_ms;
-    for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
+    if (shard->inactive_due_ms < next) next = shard->inactive_due_ms;
+    for (uint32_t id = next_active(shard, 0); id != UINT32_MAX;
+         id = next_active(shard, id + 1)) {
         uint64_t due = due_ms(shard->groups[id]);
         if (shard->groups[id]->waiters.has_any &&
             rk_loop_now(loop) + WAITERS_CHECK_MS < due)
@@ -153,8 +175,9 @@ static void empty_appends_done(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
     if (loop->writing != NULL || !rk_wal_batch_is_empty(loop->filling)) return;
-    for (uint32_t id = 0; id <= loop->group_count; id++)
-        rk_group_appended(shard->groups[id], &shard->groups[id]->collecting);
+    for (uint32_t id = 0, last = loop->group_count; id <= last; id++)
+        if (shard->groups[id]->collecting != 0)
+            rk_group_appended(shard->groups[id], &shard->groups[id]->collecting);
 }
 
 /* Gives calls to the group; false: they are so large that what follows of them, to disk and
@@ -171,6 +194,7 @@ static bool dispatch(struct rk_group *group)
 static bool group_pass(struct rk_group *group)
 {
     struct rk_keeper *keeper = group->id == 0 ? group->shard->keeper : NULL;
+    rk_group_activate(group);
     rk_group_store_poll(group);
     if (keeper == NULL && rk_group_is_idle(group)) return false;
     if (!dispatch(group)) return true;
@@ -206,11 +230,15 @@ bool rk_shard_pass(struct rk_shard *shard)
     const struct rk_loop *loop = shard->loop;
     bool has_worked = false;
     empty_appends_done(shard);
-    for (uint32_t i = 0; i <= loop->group_count && !rk_loop_is_sated(loop); i++) {
-        struct rk_group *group = shard->groups[shard->pass_at];
-        shard->pass_at = shard->pass_at < loop->group_count ? shard->pass_at + 1 : 0;
-        has_worked |= group_pass(group);
+    uint32_t first = shard->pass_at, count = loop->group_count + 1;
+    for (uint32_t i = first; i < first + count; i++) {
+        uint32_t id = i < count ? i : i - count;
+        if (!shard->is_active[id]) continue;
+        if (rk_loop_is_sated(loop)) break;
+        shard->pass_at = id + 1 < count ? id + 1 : 0;
+        has_worked |= group_pass(shard->groups[id]);
     }
+    if (!rk_loop_is_sated(loop)) shard->pass_at = first;
     if (rk_shard_lock_rounds_run(shard)) has_worked = true;
     return has_worked || rk_loop_is_sated(loop);
 }
@@ -241,14 +269,50 @@ void rk_shard_written(struct rk_shard *shard)
         rk_group_written(shard->groups[id]);
 }
 
+/* Whether the group waits for something that does not activate it. */
+static bool must_poll(const struct rk_group *group)
+{
+    return group->is_held || group->waiters.has_any || group->suspension.index != 0 ||
+           !rk_list_is_empty(&group->reads_paged) ||
+           (group->id == 0 && group->shard->keeper != NULL);
+}
+
+static bool has_overdue_timer(const struct rk_group *group)
+{
+    return group->is_serving && rk_machine_next_due(group->machine) <= rk_group_time(group);
+}
+
 void rk_shard_end_turn(struct rk_shard *shard)
 {
-    const struct rk_loop *loop = shard->loop;
-    for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
+    for (uint32_t id = next_active(shard, 0); id != UINT32_MAX;
+         id = next_active(shard, id + 1)) {
         struct rk_group *group = shard->groups[id];
         rk_entry_log_trim(group->log);
-        group->moves_left = group->wakes_left = group->reads_left = loop->calls_step;
+        group->moves_left = group->wakes_left = group->reads_left = shard->loop->calls_step;
+        shard->visits[id]++;
+        if (must_poll(group) || has_overdue_timer(group) || !rk_group_is_idle(group))
+            continue;
+        shard->is_active[id] = false;
+        shard->inactive_due_ms = rk_smaller(shard->inactive_due_ms, due_ms(group));
     }
+}
+
+const uint64_t *rk_shard_visits(const struct rk_shard *shard)
+{
+    return shard->visits;
+}
+
+bool rk_shard_has_overlooked_work(const struct rk_shard *shard)
+{
+    const struct rk_loop *loop = shard->loop;
+    /* No group counts as idle until it has noticed a full batch. */
+    if (!loop->is_running || rk_wal_batch_size(loop->filling) >= RK_HOST_BATCH_SOFT)
+        return false;
+    for (uint32_t id = 0; id <= loop->group_count; id++)
+        if (!shard->is_active[id] &&
+            (must_poll(shard->groups[id]) || !rk_group_is_idle(shard->groups[id])))
+            return true;
+    return false;
 }
 
 uint64_t rk_shard_bytes(const struct rk_shard *shard)

@@ -196,8 +196,14 @@ uint64_t rk_group_applied_max(const struct rk_group *group);
  * Returns its index, or 0 if that is not possible now. */
 uint64_t rk_group_salvage(struct rk_group *group, const struct rk_salvage_plan *plan);
 
+/* See rk_host_visits and rk_host_has_overlooked_work. */
+const uint64_t *rk_shard_visits(const struct rk_shard *shard);
+bool rk_shard_has_overlooked_work(const struct rk_shard *shard);
+
 uint32_t rk_group_id(const struct rk_group *group);
-struct rk_raft *rk_group_raft(const struct rk_group *group);
+const struct rk_raft *rk_group_raft(const struct rk_group *group);
+/* Also makes the next pass visit the group. */
+struct rk_raft *rk_group_mutable_raft(const struct rk_group *group);
 struct rk_machine *rk_group_machine(const struct rk_group *group);
 struct rk_entry_log *rk_group_log(const struct rk_group *group);
 const struct rk_raft_conf_state *rk_group_conf(const struct rk_group *group);

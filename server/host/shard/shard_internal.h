@@ -30,6 +30,7 @@ enum {
     RK_HOST_DUE_MAX = 500,       /* timers in one entry */
     RK_HOST_DUE_BATCHES = 4,     /* such entries of a group in one turn */
     RK_HOST_DUE_LATE_MS = 2,     /* the clock of a turn is behind calls that come in it */
+    RK_HOST_NUMBER_SLOTS = 1024,
     RK_HOST_TOUCH_MS = 100,
     RK_HOST_SPILLS_PENDING = 4, /* that a node has proposed and not applied */
 };
@@ -214,10 +215,16 @@ struct rk_shard {
     struct rk_loop *loop;
     struct rk_shard_outside outside;
     struct rk_group *groups[RK_HOST_GROUPS_MAX + 1];
-    uint32_t pass_at;                         /* the group that is next */
-    bool had_priority;                        /* see rk_shard_priority_pass */
-    bool is_paused;                           /* see rk_shard_pause */
-    bool has_new_table;                       /* group 0 has applied one */
+    /* An iteration visits only the active groups. Each tick activates all of them. */
+    bool is_active[RK_HOST_GROUPS_MAX + 1];
+    uint64_t visits[RK_HOST_GROUPS_MAX + 1]; /* see rk_host_visits */
+    uint64_t
+        inactive_due_ms; /* no timer of an inactive group is due before this boot time */
+    bool is_newest;      /* all groups had the newest machine version at the last tick */
+    uint32_t pass_at;    /* the group that is next */
+    bool had_priority;   /* see rk_shard_priority_pass */
+    bool is_paused;      /* see rk_shard_pause */
+    bool has_new_table;  /* group 0 has applied one */
     uint64_t uncommitted_bytes, memory_bytes; /* see rk_shard_options */
 
     struct rk_array call_slots; /* see pool.c */
@@ -226,6 +233,9 @@ struct rk_shard {
     uint32_t spare_count; /* of free_calls */
     struct rk_call *free_calls;
     uint32_t call_count;
+    /* Calls by number. The low bits of most numbers are a dense index. The map has the
+     * others. */
+    struct rk_call *numbered[RK_HOST_NUMBER_SLOTS];
     struct rk_map numbers;
     struct rk_map crowds;   /* of calls that wait, by what they wait for */
     uint32_t waiting;       /* of them all */
@@ -237,12 +247,19 @@ struct rk_shard {
     uint64_t eviction_ms; /* boot time of the last check */
     struct rk_spill_policy spill_policy;
     struct rk_heap timers;
-    struct rk_array lanes; /* pointers to all of them, owned */
+    struct rk_list unarmed; /* calls whose deadline gets a timer at the next tick */
+    struct rk_array lanes;  /* pointers to all of them, owned */
     uint32_t lane_count;
 
     struct rk_limiters limiters;
     struct rk_keeper *keeper; /* NULL: sessions and locks are in the log */
 };
+
+/* Whatever gives a group work outside of its own pass must call this. */
+static inline void rk_group_activate(const struct rk_group *group)
+{
+    group->shard->is_active[group->id] = true;
+}
 
 /* groups.c */
 /* Of the log batches that are not durable yet. */
@@ -313,6 +330,7 @@ void rk_shard_calls_init(struct rk_shard *shard);
 void rk_shard_calls_trim(struct rk_shard *shard);
 void rk_shard_calls_free(struct rk_shard *shard);
 enum rk_status rk_call_enter(struct rk_call *call); /* into the group's map by id */
+void rk_call_unnumber(struct rk_call *call);
 void rk_call_wake_at(struct rk_call *call, uint64_t boot_ms);
 /* The first of its calls; the others hang on next_same. NULL: none. */
 struct rk_call *rk_group_call_find(struct rk_group *group, struct rk_slice client,
@@ -342,6 +360,8 @@ void rk_call_command(const struct rk_call *call, uint64_t stamp_ms, struct rk_co
 bool rk_call_is_repeated(const struct rk_call *call, const struct rk_machine *machine);
 
 /* deadlines.c: timers of calls that ran out. */
+void rk_call_set_deadline(struct rk_call *call, uint64_t deadline_ms);
+void rk_shard_deadlines_arm(struct rk_shard *shard); /* at each tick */
 void rk_shard_calls_wake(struct rk_shard *shard);
 
 /* crowd.c: what one lock, topic or key makes wait leaves room for all others. */
@@ -403,7 +423,7 @@ bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes)
 void rk_shard_evict(struct rk_shard *shard); /* in each event loop iteration */
 
 /* parked.c */
-void rk_call_consume(struct rk_call *call, const struct rk_request *request);
+void rk_call_consume(struct rk_call *call, struct rk_slice name);
 void rk_call_consume_probed(struct rk_call *call);
 /* Serves an internal.topic_watch for which this node was confirmed as the leader. */
 void rk_call_watch(struct rk_call *call, const struct rk_request *request);

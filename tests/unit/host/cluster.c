@@ -472,6 +472,7 @@ void cluster_step(struct cluster *cluster)
         turn_enter(node);
         for (uint32_t k = 0; k < cluster->slices; k++)
             (void)rk_host_slice(node->host);
+        assert_false(rk_host_has_overlooked_work(node->host));
         rk_host_flush(node->host);
         turn_leave(node);
         connect_new(cluster, i);
