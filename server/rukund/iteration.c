@@ -11,8 +11,9 @@ enum {
     DRAIN_US =
         1000000, /* at shutdown, for calls still open after the leadership transfer */
     FLUSH_US = RK_REACTOR_INPUT_US, /* for the host's flush */
-    POLLS_MAX = 16,                 /* per iteration */
-    SLICE_US = 1000,                /* per iteration, for a snapshot in progress */
+    CPU_CLOCK_US = 500,
+    POLLS_MAX = 16,      /* per iteration */
+    SLICE_US = 1000,     /* per iteration, for a snapshot in progress */
     SLICE_RESTS = 3,     /* the pause after slices, as a multiple of their duration */
     FREE_SIZE = 2 << 20, /* of large blocks, returned to the system per iteration */
 };
@@ -49,9 +50,9 @@ static void check_stop(struct rk_worker *worker)
 /* The time until the next slices of a snapshot are due. */
 static uint64_t slice_delay_ms(const struct rk_worker *worker)
 {
-    uint64_t now_us = rk_clock_us();
     enum rk_host_slices left = rk_host_slices(worker->host);
     if (left == RK_SLICES_NONE) return UINT64_MAX;
+    uint64_t now_us = rk_clock_us();
     bool must_rest = left == RK_SLICES_MORE && now_us < worker->slice_us;
     return must_rest ? (worker->slice_us - now_us + 999) / 1000 : 0;
 }
@@ -74,13 +75,22 @@ static bool arm_timer(struct rk_worker *worker)
     return delay == 0;
 }
 
+/* Reading the CPU clock is a system call, so short iterations count their duration instead.
+ * The result is too high by up to about CPU_CLOCK_US. */
+static uint64_t cpu_time_us(struct rk_worker *worker, uint64_t wall_us)
+{
+    worker->unmeasured_us += wall_us;
+    if (worker->unmeasured_us < CPU_CLOCK_US) return wall_us;
+    uint64_t before_us = worker->cpu_us;
+    worker->cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
+    worker->unmeasured_us = 0;
+    return rk_smaller(wall_us, worker->cpu_us - before_us);
+}
+
 static void end_iteration(struct rk_worker *worker)
 {
-    uint64_t now_us = rk_clock_us();
-    uint64_t cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
-    rk_metrics_turn(&worker->metrics, now_us, now_us - worker->reactor.start_us,
-                    cpu_us - worker->cpu_us);
-    worker->cpu_us = cpu_us;
+    uint64_t now_us = rk_clock_us(), wall_us = now_us - worker->reactor.start_us;
+    rk_metrics_turn(&worker->metrics, now_us, wall_us, cpu_time_us(worker, wall_us));
     worker->reactor.copy_size = 0;
 }
 
@@ -88,8 +98,9 @@ static void end_iteration(struct rk_worker *worker)
  * other threads to one that never sleeps. */
 static void run_slices(struct rk_worker *worker)
 {
-    uint64_t start_us = rk_clock_us(), end_us = start_us;
     enum rk_host_slices left = rk_host_slices(worker->host);
+    if (left == RK_SLICES_NONE) return;
+    uint64_t start_us = rk_clock_us(), end_us = start_us;
     if (left == RK_SLICES_MORE && start_us < worker->slice_us) return;
     while (left != RK_SLICES_NONE && end_us < start_us + SLICE_US) {
         left = rk_host_slice(worker->host);
@@ -109,7 +120,9 @@ static void read_input(struct rk_worker *worker, bool is_busy)
         uint64_t calls = rk_host_metrics(worker->host)->calls;
         if (i > 0) rk_streams_flush_early(&worker->streams);
         (void)event_base_loop(worker->reactor.base, EVLOOP_ONCE | flags);
-        if (rk_host_metrics(worker->host)->calls == calls) break;
+        uint64_t taken = rk_host_metrics(worker->host)->calls - calls;
+        /* A request that arrives alone is unlikely to be followed within microseconds. */
+        if (taken == 0 || (taken == 1 && i == 0)) break;
         flags = EVLOOP_NONBLOCK;
     }
 }
@@ -127,7 +140,8 @@ static void read_buffered(struct rk_worker *worker)
 /* Access control and the broker react to what the first flush applied. */
 static void flush(struct rk_worker *worker)
 {
-    (void)rk_broker_run(worker->services.broker);
+    if (rk_broker_next_run(worker->services.broker) <= rk_host_now(worker->host).boot_ms)
+        (void)rk_broker_run(worker->services.broker);
     worker->flush_us = rk_clock_us();
     rk_host_flush(worker->host);
     bool has_calls = rk_access_run(worker->services.access);

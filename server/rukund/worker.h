@@ -45,7 +45,8 @@ struct rk_worker {
     struct rk_wal_batch *batch; /* for the disk at the end of this iteration, or NULL */
     uint64_t stop_by_us;        /* the deadline of a graceful shutdown */
     uint64_t flush_us;          /* when the host's flush began */
-    uint64_t cpu_us;            /* this thread's CPU time after the last iteration */
+    uint64_t cpu_us;            /* this thread's CPU time at the last reading */
+    uint64_t unmeasured_us;     /* the duration of the iterations since then */
     uint64_t slice_us;          /* until then, only urgent snapshot slices run */
 };
 

@@ -420,7 +420,7 @@ static void await_topics(struct rk_events *events)
                                 rk_slice_of(node->key.data + 1, node->key.size - 1));
 }
 
-void rk_events_run(struct rk_events *events)
+static void catch_up(struct rk_events *events)
 {
     const struct rk_feed *feed;
     for (uint32_t group = 0; group <= RK_HOST_GROUPS_MAX; group++) {
@@ -431,6 +431,12 @@ void rk_events_run(struct rk_events *events)
     if (!rk_list_is_empty(&events->behind)) run_behind(events);
     if (!rk_list_is_empty(&events->asking)) answer_complete(events);
     if (events->services->engine->ops->listen != NULL) await_topics(events);
+}
+
+void rk_events_run(struct rk_events *events)
+{
+    if (!rk_list_is_empty(&events->listeners) || !rk_list_is_empty(&events->asking))
+        catch_up(events);
 }
 
 /* --- a new listener ------------------------------------------------------------------ */
@@ -477,7 +483,7 @@ enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *
                                 struct rk_event_start *out)
 {
     rk_events_end(events, listener);
-    rk_events_run(events); /* from here on it hears what comes */
+    catch_up(events); /* from here on it hears what comes */
     rk_events_now(events, out);
     if (out->history == 0 || rk_host_is_removed(events->services->host))
         return RK_EUNAVAILABLE;

@@ -21,6 +21,7 @@ struct rk_disk {
     struct rk_disk_options options;
     struct event *event;
     int wake;
+    bool is_edge_triggered; /* each write wakes the loop, so the counter is never read */
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t signal;
@@ -227,7 +228,7 @@ static void on_wake(evutil_socket_t fd, short what, void *context)
     struct rk_disk *disk = context;
     uint64_t ignored;
     (void)what;
-    if (read(fd, &ignored, sizeof(ignored)) < 0) return;
+    if (!disk->is_edge_triggered && read(fd, &ignored, sizeof(ignored)) < 0) return;
     (void)pthread_mutex_lock(&disk->mutex);
     bool is_done = disk->is_done;
     bool is_failed = disk->is_failed;
@@ -260,7 +261,10 @@ enum rk_status rk_disk_new(struct rk_disk **out, const struct rk_disk_options *o
     atomic_init(&disk->live, 0);
     disk->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (disk->wake < 0) goto fail;
-    disk->event = event_new(options->base, disk->wake, EV_READ | EV_PERSIST, on_wake, disk);
+    disk->is_edge_triggered = (event_base_get_features(options->base) & EV_FEATURE_ET) != 0;
+    disk->event = event_new(options->base, disk->wake,
+                            EV_READ | EV_PERSIST | (disk->is_edge_triggered ? EV_ET : 0),
+                            on_wake, disk);
     if (disk->event == NULL || event_add(disk->event, NULL) != 0) goto fail;
 
     pthread_condattr_t attributes;
