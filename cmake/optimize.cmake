@@ -13,6 +13,25 @@ if(RK_LTO)
     target_link_options(rk_flags INTERFACE
         $<IF:$<BOOL:$<TARGET_PROPERTY:RK_IS_OF_NODE>>,-flto=auto,-fno-lto>)
 endif()
+
+# Profile-guided optimization, which `./dev release` uses. Code that the training run did not reach,
+# or that differs because of other flags, is optimized as usual.
+set(RK_PROFILE "$ENV{RUKUN_PROFILE}" CACHE PATH "Directory with a GCC profile of rukund")
+option(RK_PROFILE_GENERATE "Build a rukund that writes RK_PROFILE when it exits" OFF)
+if(RK_PROFILE AND is_plain_gcc)
+    # A profile identifies functions by source path, which ccache may rewrite.
+    set(CMAKE_C_COMPILER_LAUNCHER "")
+    if(RK_PROFILE_GENERATE)
+        set(flags -fprofile-generate=${RK_PROFILE})
+        target_link_options(rk_flags INTERFACE ${flags})
+    else()
+        set(flags -fprofile-use=${RK_PROFILE} -fprofile-partial-training -fprofile-correction
+            -Wno-missing-profile -Wno-coverage-mismatch)
+    endif()
+    list(APPEND flags -fprofile-prefix-path=${CMAKE_BINARY_DIR})
+    target_compile_options(rk_flags INTERFACE "$<$<BOOL:$<TARGET_PROPERTY:RK_IS_OF_NODE>>:${flags}>")
+endif()
+
 # GCC clears requests and replies with `rep stos`, which takes longer to start than memset to finish.
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
     target_compile_options(rk_flags INTERFACE -mstringop-strategy=libcall)

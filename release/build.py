@@ -24,6 +24,7 @@ DIST = ROOT / "dist"
 WORK = ROOT / "build/dist"
 SOURCE = WORK / "source"
 OUT = WORK / "out"
+PROFILE = WORK / "profile"
 VERSION = re.findall(r"project\(rukun VERSION ([\d.]+)", (ROOT / "CMakeLists.txt").read_text())[0]
 BINARIES = {"rukund": "server/rukund/rukund", "rukun": "clients/cli/rukun"}
 GLIBC = re.compile(r"lib(c|m|dl|pthread|rt)\.so\.\d+|ld-linux.*")
@@ -86,6 +87,19 @@ def service_files(build: Path) -> dict[str, Path]:
     text = output(build / BINARIES["rukund"], "--print-config")
     config.write_text(re.sub(r"(?m)^;data = .*", "data = /var/lib/rukun", text))
     return {unit.name: unit, config.name: config}
+
+
+def profile() -> None:
+    """Trains an instrumented rukund. Later builds find the result through $RUKUN_PROFILE."""
+    build = SOURCE / "build/profile"
+    run("cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DCMAKE_C_COMPILER=gcc",
+        "-DRK_BINDINGS=OFF", "-DRK_WERROR=OFF", "-DRK_LTO=OFF", f"-DRK_PROFILE={PROFILE}",
+        "-DRK_PROFILE_GENERATE=ON")
+    run("cmake", "--build", build, "--target", "rukund", "bench_load")
+    run("env", f"RUKUN_BUILD={build}", "PYTHONPATH=tests", "tests/bench/train")
+    if not any(PROFILE.glob("*iteration*.gcda")):
+        raise Failure(f"the training run wrote no profile of rukund to {PROFILE}")
+    os.environ["RUKUN_PROFILE"] = str(PROFILE)
 
 
 def tarball() -> None:
@@ -164,6 +178,8 @@ def release(kinds: list[str]) -> None:
         print(f"release: building {kind}", file=sys.stderr)
         try:
             copy_sources()
+            if KINDS[kind] in (tarball, debian, wheels) and not PROFILE.exists():
+                profile()
             KINDS[kind]()
         except (Failure, OSError, subprocess.CalledProcessError) as error:
             raise Failure(f"cannot build {kind}, so dist/ was not written: {error}") from None
