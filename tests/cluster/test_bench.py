@@ -34,6 +34,13 @@ def test_instructions_are_counted_by_directory() -> None:
     assert re.search(r"^  core/state +[1-9][0-9]+ +[1-9]\.[0-9]+$", text, re.MULTILINE), text
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
+def test_instructions_are_compared_with_redis() -> None:
+    text = bench("cost", "--rounds", "1")
+    assert len(re.findall(r"^\| \w+( \| [1-9][0-9,]+){2} \|", text, re.MULTILINE)) == 5, text
+
+
 def test_rivals_compare_what_is_installed(tmp_path: pathlib.Path) -> None:
     assert (BUILD / "tests" / "bench" / "rival" / "bench_rival").exists()
     text = bench("rivals", "--works", "queue", "--systems", "three,secure,redis,wait",
