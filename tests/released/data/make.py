@@ -299,6 +299,35 @@ class Store:
         later(at + "a blocked schedule", "schedule.list",
               {"schedules": [{"fired": 1, "blocked": True}]}, prefix=blocked)
 
+    def job_sets(self, at):
+        store, later = self, self.later
+        topic, dead, summaries = (at + name for name in ("parts", "failed parts", "summaries"))
+        named, results = {"topic": topic, "name": "import"}, [1, "x" * 100, "x" * 1000]
+        store("queue.configure", topic=topic, dead_topic=dead)
+        store("jobset.open", **named, on_complete={"topic": summaries, "data": "complete"})
+        store("queue.publish", topic=topic, jobset="import", jobset_offset=0, jobset_checksum=7,
+              messages=[{"data": n} for n in range(5)])
+        for value in results:
+            store("queue.ack", id=store("queue.consume", topic=topic)["id"], value=value)
+        store("queue.nack", id=store("queue.consume", topic=topic)["id"], dead=True, reason="bad")
+        pending = 1
+        if not self.is_redis:
+            pending += len(self.spill(topic, lambda n: {}, jobset="import"))
+            self.wait_on_disk(topic)
+        store("jobset.seal", **named)
+        later(at + "a set", "jobset.info",
+              {"state": "running", "pending": pending, "added": 5, "checksum": 7}, **named)
+        later(at + "its results", "jobset.results", {"results": [
+            *({"result": value} for value in results), {"index": 3, "reason": "bad"}]}, **named)
+        later(at + "its other jobs", "queue.purge", {"ok": True}, topic=topic)
+        later(at + "its next step", "queue.consume", {"message": "complete"}, topic=summaries,
+              wait_ms=20000)
+        later(at + "its dead job", "queue.redrive", {"count": 1}, topic=dead)
+        later(at + "is a member", "queue.consume", {"message": 3, "jobset": "import"}, topic=topic,
+              wait_ms=20000)
+        later(at + "and counts again", "jobset.info",
+              {"pending": 1, "done": 3, "dead": 0, "removed": pending}, **named)
+
     # --- caches
 
     def caches(self, at):
@@ -395,11 +424,11 @@ class Store:
         self.later(at + "an SQS queue", "queue.info", {"sqs": "fifo", "visibility_ms": 0},
                    topic=name)
 
-    def spill(self, topic, options):
+    def spill(self, topic, options, **fields):
         """Publishes more than stays in memory. Only the small part of each body is expected."""
         ids = []
         for first in range(0, BACKLOG, BATCH):
-            ids += self("queue.publish", topic=topic, messages=[
+            ids += self("queue.publish", topic=topic, **fields, messages=[
                 {"data": {"n": n, "padding": PADDING}} | options(n)
                 for n in range(first, first + BATCH)])["ids"]
         return ids
@@ -456,6 +485,7 @@ class Store:
             self.topics(at)
             self.jobs(at)
             self.failures(at)
+            self.job_sets(at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)
