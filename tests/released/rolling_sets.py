@@ -42,7 +42,7 @@ def upgrade(check: Checks, cluster: Cluster, new: pathlib.Path, engine: str) -> 
         check(f"{engine}: {operation} works", status == 200, response)
     with rukun.Client(first.http) as client:
         for topic, data in ("parts", "old"), ("parts", "member"), ("summaries", "finished"):
-            delivery = client.queue(topic).get(wait=20)
+            (delivery,) = client.queue(topic).take(wait=20)
             check.same(f"{engine}: the old SDK gets {data}", delivery.data, data)
             delivery.ack()
     info = served(last, "jobset.info", **SET)[1]
