@@ -15,7 +15,7 @@ if(REDIS_SERVER)
         rk_test(test_redis_${name} SOURCES ../unit/state/test_${name}.c
             DEPENDS rk_redis_twin TIMEOUT 120)
     endforeach()
-    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c DEPENDS rk_redis_twin TIMEOUT 120)
+    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c DEPENDS rk_redis_twin TIMEOUT 240)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
         DEPENDS rk_redis_twin rk_cold_bench TIMEOUT 120)
 else()

@@ -172,6 +172,7 @@ static void do_rule(struct dice *dice);
 static void retry_later(struct dice *dice, struct rk_request *request)
 {
     uint64_t seq = dice->unanswered = dice->bench->seq;
+    bench_pass(dice->bench, 0); /* a visibility timeout of 0 has passed on Redis */
     for (uint64_t left = pick(dice, 4); left > 0; left--) {
         do_settle(dice);
         pass(dice, pick(dice, 2) * pick(dice, 400));
