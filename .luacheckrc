@@ -10,6 +10,6 @@ files["server/redis/lua"] = { read_globals = { "redis", "KEYS", "ARGV", "now_us"
 files["server/redis/lua/queue*.lua"] = { ignore = { "111", "112", "113", "211", "221", "431" } }
 files["server/redis/lua/fast"] = files["server/redis/lua/queue*.lua"]
 for _, part in ipairs({"memory.lua", "tables.lua", "records.lua", "caches/cache_headroom.lua",
-    "caches/cache_records.lua"}) do
+    "caches/cache_records.lua", "store/consumers.lua", "jobsets"}) do
     files["server/redis/lua/" .. part] = files["server/redis/lua/queue*.lua"]
 end

@@ -25,8 +25,10 @@ def sets(call: Bounded) -> Bounded:  # noqa: F811
 
 def submit(sets: Bounded, count: int, **options: Any) -> list[str]:
     sets("jobset.open", **SET, on_complete={"topic": "next", "data": 1}, **options)
-    ids = [id for at in range(0, count, 500) for id in sets(
-        "queue.publish", topic="t", jobset="s", messages=[{"data": 1}] * min(count - at, 500))["ids"]]
+    ids = []
+    for at in range(0, count, 500):
+        messages = [{"data": 1}] * min(count - at, 500)
+        ids += sets("queue.publish", topic="t", jobset="s", messages=messages)["ids"]
     sets("jobset.seal", **SET)
     return ids
 
@@ -67,6 +69,15 @@ def test_many_sets_share_a_few_keys(sets: Bounded) -> None:
     wait_until(lambda: [one["name"] for one in sets("jobset.list", limit=999)["jobsets"]] == names)
     sets("queue.drop", topic="t")
     assert not sets.redis("KEYS", "q:{t}:sets*")
+
+
+def test_a_page_of_the_list_asks_a_limited_number_of_topics(sets: Bounded) -> None:
+    topics = [f"{number:03}" for number in range(270)]
+    sets.many("jobset.open", [{"topic": topic, "name": "s"} for topic in topics])
+    first = sets("jobset.list", limit=1000)
+    rest = sets("jobset.list", after=first["after"])
+    assert [one["topic"] for one in first["jobsets"] + rest["jobsets"]] == topics
+    assert len(first["jobsets"]) == 256 and "after" not in rest
 
 
 @pytest.mark.full

@@ -1,4 +1,4 @@
-"""A consume does not pay for its other topics, its retries are safe, and idle polls write nothing."""
+"""A consume does not pay for its other topics, retries are safe, and idle polls write nothing."""
 import dataclasses
 from collections.abc import Iterator
 from typing import Any

@@ -213,6 +213,9 @@ local CLOCK_MIN = 2 ^ 34        -- which are times from here on: others had anot
 local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 
+local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
+    '(%d+) (%d+) (%d+) (%d+) (%d+) ()'
+
 -- A packed message is ready in its list, or in flight for the first time.
 local function message_unpack(topic, id)
     local at, number, order, cost, size, priority, expires_at, lead =
@@ -229,8 +232,6 @@ local function message_unpack(topic, id)
 end
 
 local function message_load(topic, id)
-    local STATE =
-        '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ()'
     local value = call('HGET', topic.base .. ':state', id)
     if not value then return message_unpack(topic, id) end
     local state, place, settled, ghost, number, lead, order, priority, expires_at, attempt,

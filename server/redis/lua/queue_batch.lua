@@ -7,6 +7,7 @@
 --
 -- The build defines script(choice, KEYS, ARGV, redis). The choices publish, consume and settle run
 -- the general scripts, and follow_up is settle with the parts that store messages.
+--
 -- Each choice in `fast` returns a fast path for simple messages in a simple
 -- topic. Its arguments are the decoded request, the index of its last argument, the topic's key,
 -- its summary, and whether consumers and job waits depend on it. It returns the same response as the

@@ -18,7 +18,9 @@ function import.jobset(topic)
     jobset.created_at = ARGV[RK_SAVED_SET_CREATED_AT] + 0
     sets.state_set(jobset, ARGV[RK_SAVED_SET_STATE] + 0, ARGV[RK_SAVED_SET_ENDED_AT] + 0,
         ARGV[RK_SAVED_SET_EXPIRES_AT] + 0)
-    if jobset.state == sets.RUNNING then tasks().add(topic, {kind = 'settle', name = jobset.name}) end
+    if jobset.state == sets.RUNNING then
+        tasks().add(topic, {kind = 'settle', name = jobset.name})
+    end
 end
 
 function import.row(topic)
@@ -37,8 +39,12 @@ local function row_claim(topic, id)
     local sets = ARGV[RK_SAVED_SOURCE] == '' and root.jobsets
     if not sets then return true end
     local jobset, row = sets.find(root, sets.tag_of(ARGV[RK_SAVED_BODY]))
-    if not jobset or row.ending ~= (topic.is_dead and sets.DEAD or sets.REMOVED) then return true end
-    if not topic.is_dead and jobset.state >= sets.COMPLETE then return jobset.state == sets.COMPLETE end
+    if not jobset or row.ending ~= (topic.is_dead and sets.DEAD or sets.REMOVED) then
+        return true
+    end
+    if not topic.is_dead and jobset.state >= sets.COMPLETE then
+        return jobset.state == sets.COMPLETE
+    end
     row.id = id
     sets.row_save(jobset, row, topic.is_dead and sets.DEAD or sets.PENDING, row.value)
     return true

@@ -204,7 +204,8 @@ function due_move(topic)
             local m, at = message_load(topic, known.id), known.at
             if topic.woken_at and topic.woken_at < at then break end -- that timer comes first
             topic.timer_at = at
-            if not m then -- its set has expired
+            if not m then
+                assert(topic.jobsets) -- its set has expired
             elseif m.state == 'F' then
                 visibility_end(topic, m, at)
             elseif is_overdue(m) and is_worn_out(topic, m) then

@@ -71,7 +71,9 @@ function tasks()
     end
 
     function task.start(topic, state)
-        if not steps[state.kind](topic, state, (topic.tasks or 0) == 0) then task.add(topic, state) end
+        if not steps[state.kind](topic, state, (topic.tasks or 0) == 0) then
+            task.add(topic, state)
+        end
     end
 
     function task.resume(topic)

@@ -185,7 +185,8 @@ function fairness()
                 has_left = true
             else
                 records = batch_add(records, name, format('%d %d %d %s %s%s', tenant.count,
-                    tenant.delayed, tenant.in_flight, text(tenant.bytes), tenant.created, tenant.turns))
+                    tenant.delayed, tenant.in_flight, text(tenant.bytes), tenant.created,
+                    tenant.turns))
                 if tenant.count ~= tenant.saved_count then
                     sizes = batch_add(sizes, text(-tenant.count), name)
                 end

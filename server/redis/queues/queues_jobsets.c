@@ -146,6 +146,7 @@ struct listing {
     struct rk_slice after_topic, after_name;
     struct rk_slice topics[PAGE_TOPICS];
     uint32_t topic_count, next;
+    uint32_t asked_count; /* a response covers at most PAGE_TOPICS topics */
     uint32_t count;
     struct rk_jobset_line lines[]; /* one more than the limit shows that more follow */
 };
@@ -160,6 +161,9 @@ static void list_respond(struct rk_ask *call)
     if (listing->count > limit_of(call)) {
         const struct rk_jobset_line *last = &listing->lines[--out.jobset_count - 1];
         out.after = rk_jobset_key(cursor, last->topic, last->name);
+    } else if (listing->asked_count > PAGE_TOPICS) {
+        out.after =
+            rk_jobset_key(cursor, listing->topics[listing->next - 1], RK_SLICE_EMPTY);
     }
     rk_ask_answer(call, &out);
 }
@@ -234,8 +238,13 @@ static void list_continue(struct rk_ask *call)
     bool wants_more = listing->count <= limit_of(call) && !call->is_dropped;
     while (wants_more && listing->next < listing->topic_count) {
         struct rk_slice topic = listing->topics[listing->next++];
-        if (!rk_scope_has_topic(call->request.scope, topic)) continue;
-        sets_ask(call, topic);
+        if (!rk_jobset_topic_is_valid(topic) ||
+            !rk_scope_has_topic(call->request.scope, topic))
+            continue;
+        if (++listing->asked_count <= PAGE_TOPICS)
+            sets_ask(call, topic);
+        else
+            list_respond(call);
         return;
     }
     if (wants_more && listing->topic_count == PAGE_TOPICS)

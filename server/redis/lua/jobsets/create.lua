@@ -14,7 +14,7 @@ local function jobset_create(topic, incarnation, from)
     end
     add(topic, 'sets', 1)
     set(topic, 'sets_last', math.max(topic.sets_last or 0, incarnation))
-    -- An older script would end members without counting them. It fails on a field that is no number.
+    -- An older script would end members uncounted. It fails on a field that is not a number.
     set(topic, 'needs', 'format 4')
     topic.jobsets, topic.loaded_sets[name] = sets, jobset
     call('ZADD', topic.base .. ':sets:names', 0, name)

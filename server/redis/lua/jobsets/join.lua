@@ -18,12 +18,15 @@ local function joining()
         input.join = function(m)
             input.body = tagged(jobset, input.body)
             m.cost = cost_of(input, input.body)
-            sets.row_save(jobset, {ordinal = jobset.total, index = index, id = m.id}, sets.PENDING, '')
+            local row = {ordinal = jobset.total, index = index, id = m.id}
+            sets.row_save(jobset, row, sets.PENDING, '')
         end
     end
 
     local function renew(jobset)
-        if jobset.state == sets.OPEN then sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms) end
+        if jobset.state == sets.OPEN then
+            sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms)
+        end
     end
 
     local function unknown() return refuse(RK_ENOENT, 'jobset', 'the job set does not exist') end
@@ -68,13 +71,14 @@ local function joining()
                 return refuse(RK_EINVAL, 'publish',
                     'a follow-up with jobset must go to the topic of the acked message')
             end
-            local head, crc, bits, bit_count, name = input.jobset:match('^(%S+) (%d+) (%d+) (%d+) (.*)$')
+            local head, crc, bits, bit_count, name =
+                input.jobset:match('^(%S+) (%d+) (%d+) (%d+) (.*)$')
             local jobset = sets.load(topic, name)
             if not jobset then return unknown() end
             topic.id_start = {head, crc, bits, bit_count}
             input.set = jobset.state < sets.CANCELLED and jobset
-            local refusal = input.set and
-                (jobset.state ~= sets.OPEN and jobset ~= own and sealed() or too_many(jobset, #inputs))
+            if input.set and jobset.state ~= sets.OPEN and jobset ~= own then return sealed() end
+            local refusal = input.set and too_many(jobset, #inputs)
             if refusal then return refusal end
         end
         return nil, function()
