@@ -285,6 +285,10 @@ uint32_t rk_request_version(const struct rk_request *request)
     const struct rk_op_info *info = &op_infos[request->op];
     uint32_t version = version_of(request, (struct rk_rules){info->rules, info->rule_count},
                                   info->version);
+    /* Older nodes cannot decode this word, although they know its field. */
+    enum { ROTATE_VERSION = 17 };
+    if (request->order == RK_ORDER_ROTATE && version < ROTATE_VERSION)
+        version = ROTATE_VERSION;
     if (!RK_HAS(request, PUBLISH)) return version;
     return version_of(
         request, (struct rk_rules){follow_up_rules, COUNT_OF(follow_up_rules)}, version);

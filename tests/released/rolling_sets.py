@@ -21,6 +21,7 @@ REQUESTS = [
     ("jobset.seal", SET),
     ("jobset.info", SET),
     ("jobset.list", {}),
+    ("queue.consume", {"topic": "empty", "order": "rotate"}),
 ]
 
 
