@@ -15,18 +15,26 @@ function jobSetProgress(set) {
     el("small", null, `${count(ended)} of ${count(set.total)} ended`)];
 }
 
+async function redriveByIds(topic, ids) {
+  let moved = 0;
+  for (let more = ids.length > 0; more;) {
+    const result = await unless("not_found", call("/queue/redrive", { topic, ids }));
+    moved += result?.count ?? 0;
+    more = result?.more && result.count > 0;
+  }
+  return moved;
+}
+
 /* The cursor only advances, so a job that fails again is not redriven twice. */
 const redriveJobSet = set => act("redrive the failed jobs", async () => {
+  const deadTopic = (await optional(call("/queue/info", { topic: set.topic })))?.dead_topic;
   let moved = 0, after;
   do {
     const found = await call("/jobset/results",
       { ...jobSetKey(set), state: "dead", limit: 1000, after });
     const ids = found.results.map(job => job.id);
-    for (let more = ids.length > 0; more;) {
-      const result = await call("/queue/redrive", { topic: set.topic, ids });
-      moved += result.count;
-      more = result.more && result.count > 0;
-    }
+    for (const topic of deadTopic ? [deadTopic, set.topic] : [set.topic])
+      moved += await redriveByIds(topic, ids);
     after = found.after;
   } while (after);
   return `Requeued ${count(moved)} of ${counted(set.dead, "failed job")}.`;
@@ -53,8 +61,9 @@ async function jobSetsView({ query }) {
   const heading = el("h1", null, "Job sets");
   if (!await hasVersion(JOBSETS_VERSION)) return [heading, upgradeNotice()];
   listState("jobsets", jobSetList, query);
-  const found = await ifAllowed(call("/jobset/list", page(jobSetList)));
-  const sets = found?.jobsets ?? [];
+  const sets = [];
+  const found = await ifAllowed(steps("/jobset/list", page(jobSetList),
+    part => sets.push(...part.jobsets), () => sets.length >= PAGE).then(after => ({ after })));
   const empty = !found ? "Your token does not have permission to list these job sets."
     : jobSetList.search ? "No topic with this prefix has a job set."
       : "No job sets. A job set runs a next step when all of its jobs have ended.";
