@@ -13810,6 +13810,12 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the set."
+        keep_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 100
+          maximum: 31536000000
+          description: "Delete the set and its results this many milliseconds from now, even if it had already ended. Use this to free their memory."
         client:
           type: "string"
           minLength: 1

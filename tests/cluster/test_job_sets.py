@@ -314,15 +314,20 @@ def test_results_count_against_a_quota(rpc: Rpc) -> None:
     prefix = unique("team") + "/"
     rpc.call("quota.set", prefix=prefix, bytes_max=100_000)
     jobs = JobSet(rpc, 2, prefix)
-    jobs.queue("ack", id=jobs.take(), value="x" * 150_000)
+    first = jobs.take()
+    jobs.queue("ack", id=first, value="x" * 150_000)
     wait_until(lambda: rpc.call("quota.list", prefix=prefix)["quotas"][0]["bytes"] > 150_000)
     last = jobs.take()
     assert error(jobs.queue, "ack", id=last, value="x" * 150_000)[0] == "full"
+    assert error(jobs.queue, "ack", ids=[first, last], value="x" * 150_000)[0] == "full"
     assert error(jobs.add, 1)[0] == error(jobs.call, "open", name="other")[0] == "full"
     assert not jobs.call("open", **jobs.steps)["created"]
     jobs.queue("ack", id=last, value="small")
     jobs.call("seal")
     assert jobs.fired() == ["complete", "success"]
+    assert jobs.call("cancel", keep_ms=100)["state"] == "complete"
+    wait_until(lambda: rpc.call("quota.list", prefix=prefix)["quotas"][0]["bytes"] < 10_000)
+    assert error(jobs.call, "info")[0] == "not_found"
     jobs.queue("drop")
     wait_until(lambda: rpc.call("quota.list", prefix=prefix)["quotas"][0]["bytes"] == 0)
     rpc.call("quota.delete", prefix=prefix)

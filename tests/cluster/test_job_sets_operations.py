@@ -80,6 +80,24 @@ def test_a_restored_set_finishes(tmp_path: pathlib.Path) -> None:
             assert jobs.fired() == ["complete", "success"]
 
 
+@pytest.mark.embedded("it fills the memory of a node")
+def test_a_set_with_results_completes_on_a_full_node() -> None:
+    with (Cluster(size=1, flags=["--memory-bytes", "96MB", "--groups", "1"]) as nodes,
+          nodes.wait_ready()["n1"].connect() as rpc):
+        jobs = JobSet(rpc, 21)
+        jobs.call("seal")
+        jobs.queue("ack", id=jobs.take(), value="x" * 500_000)  # It now gets no reserve.
+        rpc.call("cache.configure", cache="ballast", policy="none", bytes_max=10**9)
+        for size in (100_000, 1000):
+            with pytest.raises(RpcError) as caught:
+                for number in range(20_000):
+                    rpc.call("cache.put", cache="ballast", key=f"{size}/{number}", value="x" * size)
+            assert caught.value.code == "full"
+        for _ in range(20):
+            jobs.queue("ack", id=jobs.take(), value="x" * 2000)
+        assert jobs.counts() == ("complete", 0, 21, 0, 0)
+
+
 def work(nodes: Cluster, topic: str, acks: bool) -> None:
     """Runs in its own process. Without `acks`, it hangs with its first batch."""
     for node in list(nodes) * 1000:

@@ -819,6 +819,9 @@ type JobsetCancelRequest struct {
 	Topic string `msgpack:"topic"`
 	// Name of the set.
 	Name string `msgpack:"name"`
+	// Delete the set and its results this many milliseconds from now, even if it had already ended.
+	// Use this to free their memory.
+	KeepMs int64 `msgpack:"keep_ms,omitempty"`
 }
 
 // Method returns "jobset.cancel".

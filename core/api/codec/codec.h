@@ -12,8 +12,7 @@
 /* The operations that are frequent enough to pay for the code size. */
 #define RK_CODEC_OPERATIONS(X)                                                             \
     X(QUEUE_PUBLISH)                                                                       \
-    X(QUEUE_CONSUME) X(QUEUE_ACK) X(LOCK_ACQUIRE) X(LOCK_RELEASE) X(CACHE_GET)             \
-        X(CACHE_PUT)
+    X(QUEUE_CONSUME) X(QUEUE_ACK) X(LOCK_ACQUIRE) X(LOCK_RELEASE) X(CACHE_GET) X(CACHE_PUT)
 
 /* Without inlining and unrolling, a template is an ordinary function with the same result.
  * Instrumented builds use that form, which compiles in a fraction of the time. */

@@ -311,6 +311,14 @@ static enum rk_status seal(struct rk_machine *machine, struct rk_apply *apply)
                            : status;
 }
 
+static enum rk_status change_keep(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_jobset *set)
+{
+    enum rk_status status = rk_object_touch(machine, &set->object);
+    set->expires_ms = apply->now + apply->request->keep_ms;
+    return status == RK_OK ? rk_jobset_settle(machine, apply, set) : status;
+}
+
 static enum rk_status cancel(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_jobset *set =
@@ -320,6 +328,8 @@ static enum rk_status cancel(struct rk_machine *machine, struct rk_apply *apply)
                     (set->state == RK_JOBSET_COMPLETE && set->counts[RK_ENDING_DEAD] == 0);
     enum rk_status status =
         is_final ? RK_OK : change(machine, apply, set, RK_JOBSET_CANCELLED);
+    if (status == RK_OK && apply->request->keep_ms != 0)
+        status = change_keep(machine, apply, set);
     return status == RK_OK ? rk_jobset_show(apply->reply, machine, set, apply->arena)
                            : status;
 }

@@ -519,7 +519,9 @@ bool rk_machine_is_neutral(const struct rk_machine *machine,
             added += rk_publish_cost(&request->messages[i]);
         struct rk_growth kept = {0};
         grow_sets(&kept, machine, request);
-        return kept.bytes == 0 && rk_ref_exists(acked) && added <= rk_ref_cost(acked);
+        /* Otherwise consumers could turn a whole backlog on disk into results in memory. */
+        if (kept.bytes != 0 && machine->queues->cold.segment_count != 0) return false;
+        return rk_ref_exists(acked) && added + kept.bytes <= rk_ref_cost(acked);
     }
     if (request->op != RK_OP_CACHE_PUT && request->op != RK_OP_CACHE_ADD) return false;
     const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));

@@ -427,8 +427,11 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
                                       : request->message_count;
     struct rk_watermark *watermark = NULL;
     enum rk_status status = thaw_recalled(machine, apply, target.topic, &count);
-    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
+    uint64_t noticed_jobs = 0;
+    for (uint32_t i = 0; status == RK_OK && i < count && noticed_jobs < RK_PURGE_SLICE;
+         i++) {
         const struct rk_message_in *in = &request->messages[i];
+        if (rk_is_notice(in)) noticed_jobs += in->data.bytes.size / sizeof(uint64_t);
         if (in->origin.source.size == 0)
             watermark = NULL;
         else if (i == 0 || !is_same_stream(&in->origin, &in[-1].origin))

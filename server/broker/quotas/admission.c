@@ -258,6 +258,8 @@ static bool may_proceed(const struct write *write)
 
 /* --- acks with follow-up messages or results */
 
+static void ask_for_next_message(struct write *write);
+
 static void on_message(void *context, const struct rk_reply *reply)
 {
     struct write *write = context;
@@ -280,7 +282,9 @@ static void on_message(void *context, const struct rk_reply *reply)
             return;
         }
     }
-    if (may_proceed(write))
+    if (++write->id_at < write->request->ids.count)
+        ask_for_next_message(write);
+    else if (may_proceed(write))
         pass_held(write);
     else
         set_held(write, true);
@@ -290,7 +294,7 @@ static void ask_for_message(struct write *write, uint8_t consistency, rk_broker_
 {
     struct rk_request request;
     rk_request_init(&request, RK_OP_MESSAGE_USAGE);
-    request.id = write->request->ids.items[0];
+    request.id = write->request->ids.items[write->id_at];
     request.consistency = consistency;
     request.deadline_ms = time_left(write);
     RK_SET(&request, ID);
@@ -308,16 +312,21 @@ static void on_local_message(void *context, const struct rk_reply *reply)
         ask_for_message(context, RK_CONSISTENCY_LINEARIZABLE, on_message);
 }
 
-/* Only the engine knows the topic and the size of the acked message. */
+static void ask_for_next_message(struct write *write)
+{
+    if (rk_broker_has_store(write->module->broker))
+        ask_for_message(write, RK_CONSISTENCY_LINEARIZABLE, on_message);
+    else
+        ask_for_message(write, RK_CONSISTENCY_LOCAL, on_local_message);
+}
+
+/* Only the engine knows the topic and the size of each acked message. */
 static bool admit_ack(const struct write *draft, const struct rk_request *request)
 {
     struct write *write = write_new(draft);
     if (write == NULL || !copy_request(write, request))
         return reject_for_memory(draft->module, draft->number, request->op);
-    if (rk_broker_has_store(draft->module->broker))
-        ask_for_message(write, RK_CONSISTENCY_LINEARIZABLE, on_message);
-    else
-        ask_for_message(write, RK_CONSISTENCY_LOCAL, on_local_message);
+    ask_for_next_message(write);
     return true;
 }
 

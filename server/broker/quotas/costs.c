@@ -232,7 +232,7 @@ bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes, bool is_memb
     for (int32_t rule = rule_of_topic(module, write->topic); rule != RK_QUOTA_NONE;
          rule = module->rules.items[rule].parent) {
         struct charge charge = {.quota = module->states[rule], .is_move = true};
-        if (is_member) charge.cost.bytes = request->ids.count * request->value.bytes.size;
+        if (is_member) charge.cost.bytes = request->value.bytes.size;
         for (uint32_t i = 0; i < request->message_count; i++) {
             const struct rk_message_in *message = &request->messages[i];
             bool stays = message->jobset.size != 0 ||

@@ -34,6 +34,7 @@ struct write {
     struct charge *charges;
     uint32_t charge_count, charge_capacity;
     struct rk_amount one_copy; /* of a publish or a delivery, as if it waited */
+    uint32_t id_at;            /* the ID of an ack that is being looked up */
     struct rk_amount acked;    /* of an ack: its message, which the charges omit */
 
     /* Only of a write that was held. */

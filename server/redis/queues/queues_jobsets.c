@@ -107,6 +107,7 @@ void rk_jobset_start(struct rk_ask *call)
     if (RK_HAS(request, ADDED)) rk_args_number(&args, RK_SEAL_ADDED, request->added);
     if (request->incarnation != 0)
         rk_args_number(&args, RK_SEAL_INCARNATION, request->incarnation);
+    if (request->keep_ms != 0) rk_args_number(&args, RK_SEAL_KEEP_MS, request->keep_ms);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
 }
 

@@ -847,6 +847,11 @@ export interface JobsetCancelRequest {
   topic: string;
   /** Name of the set. */
   name: string;
+  /**
+   * Delete the set and its results this many milliseconds from now, even if it had already ended.
+   * Use this to free their memory.
+   */
+  keep_ms?: number | undefined;
 }
 
 /** The response of `jobset.cancel`. */

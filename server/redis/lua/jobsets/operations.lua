@@ -49,6 +49,8 @@ function operations.cancel(_, jobset)
     if jobset.state < sets.COMPLETE or jobset.state == sets.COMPLETE and jobset.dead > 0 then
         sets.abort(jobset, sets.CANCELLED, now)
     end
+    local keep_ms = tonumber(ARGV[RK_SEAL_KEEP_MS])
+    if keep_ms then sets.state_set(jobset, jobset.state, jobset.ended_at, now + keep_ms) end
     return answer_of(0, jobset_show(jobset))
 end
 
