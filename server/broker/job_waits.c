@@ -236,7 +236,7 @@ void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *
 {
     struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
     struct job *job = job_find(waits, id);
-    if (ending == RK_ENDING_REMOVED && (id->attempt != 0 || rk_broker_has_store(broker)))
+    if (ending == RK_ENDING_REMOVED && id->attempt != 0)
         waits->removals[hash_of(id) % REMOVALS_MAX] = hash_of(id);
     if (job == NULL) return;
     job->ending = ending;

@@ -60,6 +60,13 @@ def test_a_cancelled_set_leaves_nothing(sets: Bounded) -> None:
     assert not sets.redis("KEYS", "q:{next}*")
 
 
+def test_no_member_is_delivered_after_a_cancel(sets: Bounded) -> None:
+    submit(sets, 2 * MANY)
+    sets("queue.publish", topic="t", data="plain")
+    assert sets.rpc.call("jobset.cancel", **SET)["pending"] > MANY
+    assert sets("queue.consume", topic="t")["message"] == "plain"
+
+
 def test_many_sets_share_a_few_keys(sets: Bounded) -> None:
     names = [f"{number:03}" for number in range(200)]
     sets.many("jobset.open", [{"topic": "t", "name": name} for name in names])

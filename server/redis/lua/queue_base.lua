@@ -13,7 +13,7 @@ local function has_tables(a) return a[RK_ARG_PREFIX]:byte(-3) == 116 end
 local function is_limited(a) return a[RK_ARG_PREFIX]:byte(-4) == 109 end
 
 -- Tells the nodes that jobs have ended: the byte 1, and then how and their IDs between spaces. A
--- purge sends the byte 2 and the topic's name instead.
+-- purge sends the byte 2 and the topic's name instead. `revoked` is removed after a delivery.
 local function ended_announce(a, how, ids)
     call('PUBLISH', a[RK_ARG_CHANNEL], '\1' .. how .. ' ' .. table.concat(ids, ' '))
 end

@@ -212,6 +212,9 @@ local function consume(topic, out, visibility_ms)
                     expired = expired + 16 -- it takes as long as that many removals
                 end
             end
+        elseif topic.jobsets and topic.jobsets.is_cancelled(topic, m) then
+            remove(topic, m)
+            expired, follower = expired + 1, nil
         else
             bytes, cost = bytes + m.size, cost + m.cost
             if #out > 0 and (bytes > bytes_max or cost > 4 * bytes_max) then return end

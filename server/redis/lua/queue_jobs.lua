@@ -220,7 +220,11 @@ local function job_end(topic, m, how, at, job, least_ms)
     if root.jobsets then root.jobsets.count(root, topic, m, how, at) end
     if m.source and m.source ~= '' then letters().ended(topic, m, m.fate or how) end
     -- A worker may start to watch its job only after the removal.
-    if not topic.is_waited and (how ~= 'removed' or m.state ~= 'F') then return end
+    if how == 'removed' and (m.attempt or 0) > 0 then
+        how = 'revoked'
+    elseif not topic.is_waited then
+        return
+    end
     if not announced or announced.how ~= how then
         local ids = {how = how}
         defer(function() ended_announce(ARGV, how, ids) end)

@@ -111,15 +111,18 @@ bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
         io->emptied(io->context, rk_slice_of(payload.data + 1, payload.size - 1));
     if (payload.data[0] != ENDED) return payload.data[0] == EMPTIED;
     enum rk_ending ending = RK_ENDING_NONE; /* older scripts do not name it */
+    bool is_revoked = rk_slice_has_prefix(payload, RK_SLICE_LITERAL("\1revoked "));
+    if (is_revoked) ending = RK_ENDING_REMOVED;
     for (size_t start = 1, end = 1; end <= payload.size; end++) {
         struct rk_delivery_id id;
         if (end < payload.size && payload.data[end] != ' ') continue;
         const struct rk_slice word = rk_slice_of(payload.data + start, end - start);
         for (enum rk_ending i = RK_ENDING_DONE; start == 1 && i < RK_ENDINGS; i++)
             if (rk_slice_is_equal(word, rk_ending_text(i))) ending = i;
-        if (rk_delivery_id_parse(&id, word) == RK_OK)
-            io->job_ended(io->context, &id, ending);
         start = end + 1;
+        if (rk_delivery_id_parse(&id, word) != RK_OK) continue;
+        id.attempt = is_revoked;
+        io->job_ended(io->context, &id, ending);
     }
     return true;
 }

@@ -220,6 +220,12 @@ function jobsets()
         if not (is_late and is_void) then return jobset, row end
     end
 
+    -- Whether a task has yet to remove this message with its set.
+    function sets.is_cancelled(topic, m)
+        local jobset = (topic.tasks or 0) > 0 and sets.member(topic, topic, m)
+        return jobset and jobset.state >= CANCELLED
+    end
+
     -- For job_end. m.outcome is the result or the reason.
     function sets.count(topic, place, m, how, at)
         local jobset, row = sets.member(topic, place, m, how == 'done')
