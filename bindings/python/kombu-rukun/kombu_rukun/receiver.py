@@ -157,7 +157,9 @@ class Receiver:
                     raise error
                 found = self._pop()
                 self._resend()
-                self.fetch()
+                # Celery does not count this task against its pool until it is delivered.
+                if found is None or not self._is_recovering():
+                    self.fetch()
                 return found
             finally:
                 self._signal()
@@ -234,8 +236,10 @@ class Receiver:
     @property
     def needs_polling(self) -> bool:
         """While this is true, `next` can have work although no descriptor is readable."""
-        return self._isolation is not None or any(
-            consumer.is_recovering for consumer in self._consumers)
+        return self._isolation is not None or self._is_recovering()
+
+    def _is_recovering(self) -> bool:
+        return any(consumer.is_recovering for consumer in self._consumers)
 
     def _unsettled(self) -> set[str]:
         return {id for consumer in self._consumers for id in consumer.window.jobs}
@@ -315,6 +319,9 @@ class Receiver:
     def _start(self, consumer: Consumer, count: int, wait: float) -> None:
         if consumer.request is not None or consumer.buffered:
             return
+        if consumer.is_recovering and REQUEUE in self._settling.values():
+            consumer.reserved = 0
+            return  # newer tasks would overtake the requeued ones
         topic = self._link.prefix + consumer.queue
         consumer.due = time.monotonic() + wait
         consumer.request = self._calls.start(
