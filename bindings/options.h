@@ -145,6 +145,7 @@ static const rukun_publish_opts *follow_up_opts_keep(struct follow_up_opts *own)
 static int order_find(const char *word)
 {
     if (word != NULL && strcmp(word, "strict") == 0) return RUKUN_ORDER_STRICT;
+    if (word != NULL && strcmp(word, "rotate") == 0) return RUKUN_ORDER_ROTATE;
     return word != NULL && strcmp(word, "round_robin") == 0 ? RUKUN_ORDER_ROUND_ROBIN : -1;
 }
 

@@ -128,7 +128,7 @@ static void option_take(lua_State *L, int index, const struct option *option, vo
     case OPTION_TOPICS: *(const char *const **)at = topics_take(L, index); break;
     case OPTION_ORDER: {
         int order = order_find(text_take(L, index, name));
-        if (order < 0) luaL_error(L, "%s: expected strict or round_robin", name);
+        if (order < 0) luaL_error(L, "%s: expected strict, round_robin or rotate", name);
         *(rukun_topic_order *)at = (rukun_topic_order)order;
         break;
     }

@@ -133,7 +133,7 @@ static void option_take(PyObject *object, const struct option *option, void *opt
     case OPTION_ORDER: {
         int order = order_find(text_take(object, option->name));
         if (order < 0 && PyErr_Occurred() == NULL)
-            PyErr_Format(PyExc_ValueError, "%s: expected strict or round_robin, got %R",
+            PyErr_Format(PyExc_ValueError, "%s: expected strict, round_robin or rotate, got %R",
                          option->name, object);
         *(rukun_topic_order *)at = (rukun_topic_order)order;
         break;

@@ -72,6 +72,8 @@ rukun_status cli_consume(rukun_deliveries **out, const struct cli *cli,
     opts.topics = topics;
     if (cli->order != NULL && strcmp(cli->order, "round_robin") == 0)
         opts.order = RUKUN_ORDER_ROUND_ROBIN;
+    if (cli->order != NULL && strcmp(cli->order, "rotate") == 0)
+        opts.order = RUKUN_ORDER_ROTATE;
     return rukun_queue_consume(out, cli->client, NULL, &opts, err);
 }
 

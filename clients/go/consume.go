@@ -36,6 +36,8 @@ type ConsumerOptions struct {
 	RoundRobin bool
 	// Name identifies the consumer in Queue.Job and Queue.Consumers. Default: the client's name.
 	Name string
+	// Rotate lets the topics take turns with a whole batch each, which costs less than RoundRobin.
+	Rotate bool
 }
 
 // Queues returns a consumer that serves 1 to 64 topics with one long poll. It sends no request.
@@ -132,7 +134,9 @@ func (c *Consumer) newRequest(o TakeOptions) api.QueueConsumeRequest {
 		return request
 	}
 	request.Topics = c.topics
-	if c.options.RoundRobin {
+	if c.options.Rotate {
+		request.Order = "rotate"
+	} else if c.options.RoundRobin {
 		request.Order = "round_robin"
 	}
 	return request

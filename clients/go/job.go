@@ -98,7 +98,8 @@ func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 
 // ack sends the request. With mayPend, it stops waiting for space when that cannot help.
 func (j *Job) ack(ctx context.Context, request *api.QueueAckRequest, mayPend bool) error {
-	isWatched := j.runner != nil && len(request.Publish) > 0
+	// A job set stores the result, which needs space as follow-ups do.
+	isWatched := j.runner != nil && (len(request.Publish) > 0 || j.JobSet != "" && request.Value != nil)
 	if isWatched {
 		defer j.runner.watchAck(j)()
 	}

@@ -174,7 +174,9 @@ func (u *submission) open(ctx context.Context) error {
 func (u *submission) flush(ctx context.Context, end int64, batch []api.Message, checksums []int64) error {
 	for u.storedCount <= end {
 		missing, checksum := batch, checksums[len(batch)-1]
-		if stored := len(batch) - int(end-u.storedCount); stored > 0 {
+		if stored := len(batch) - int(end-u.storedCount); stored < 0 {
+			return newError(ErrVersionMismatch, "job set %q has lost jobs that were added; submit it again", u.set.name)
+		} else if stored > 0 {
 			if checksums[stored-1] != u.storedChecksum && !u.options.SkipVerify {
 				return newError(ErrVersionMismatch, "job set %q has %d jobs from another list; pass "+
 					"the same jobs in the same order, or set SkipVerify", u.set.name, u.storedCount)

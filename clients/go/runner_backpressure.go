@@ -28,7 +28,7 @@ type pendingAck struct {
 // isWaitFutile records a rejection of follow-ups. It reports whether they can never fit, or
 // rejections have continued for a deadline without any progress.
 func (r *runner) isWaitFutile(rejection *Error) bool {
-	if rejection.Field == "publish" {
+	if rejection.Field == "publish" || rejection.Field == "value" {
 		return true
 	}
 	span := r.consumer.client.config.deadline

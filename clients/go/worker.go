@@ -63,6 +63,8 @@ type WorkerOptions struct {
 	// StrictOrder makes a Worker prefer the topics that were registered first. By default they take
 	// turns. Consumer.Run uses the consumer's own order.
 	StrictOrder bool
+	// Rotate gives each topic of a Worker a whole batch per turn. It overrides StrictOrder.
+	Rotate bool
 	// OnError receives the errors of handlers, and of requests that the worker cannot complete.
 	// job is nil if the error does not concern a job. It is called concurrently. Default: log.Print.
 	OnError func(job *Job, err error)
@@ -188,7 +190,7 @@ func (w *Worker) Handle(topic string, handler Handler, options ...HandlerOptions
 // Run applies the settings and schedules of the topics, and then works as Consumer.Run does. It
 // applies them again whenever the client switches to another cluster.
 func (w *Worker) Run(ctx context.Context) error {
-	consumer := w.client.Queues(w.topics, ConsumerOptions{RoundRobin: !w.options.StrictOrder})
+	consumer := w.client.Queues(w.topics, ConsumerOptions{RoundRobin: !w.options.StrictOrder, Rotate: w.options.Rotate})
 	switch {
 	case w.err != nil:
 		return w.err

@@ -12,6 +12,7 @@ import sys
 from typing import Any
 
 URL = os.environ.get("URL", "")
+ORDER = os.environ.get("ORDER", "round_robin")
 CONCURRENCY = 8
 #: One in this many jobs runs before the measurement.
 WARM_UP = 10
@@ -32,7 +33,7 @@ async def handle_job(job: Any, *_: object) -> None:
 
 def rukun(topics: list[str], jobs: list[Data]) -> None:
     client = load("rukun").Client(URL)
-    worker = load("rukun.worker").Worker(client)
+    worker = load("rukun.worker").Worker(client, order=ORDER)
     for index, topic in enumerate(topics):
         worker.handler(topic)(lambda job: handle(job.data))
         own = jobs[index::len(topics)]
@@ -45,7 +46,7 @@ def rukun(topics: list[str], jobs: list[Data]) -> None:
 def rukun_asyncio(topics: list[str], jobs: list[Data]) -> None:
     async def work() -> None:
         client = await load("rukun.aio").connect(URL)
-        await client.queues(*topics, order="round_robin").run(handle_job)
+        await client.queues(*topics, order=ORDER).run(handle_job)
     return rukun(topics, jobs) if jobs else asyncio.run(work())
 
 

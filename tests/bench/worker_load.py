@@ -69,12 +69,12 @@ def _group_of(leader: int) -> list[int]:
     return pids
 
 
-def drain(servers: Servers, system: str, jobs: int, *, topics: int = 1,
+def drain(servers: Servers, system: str, jobs: int, *, topics: int = 1, order: str = "round_robin",
           build: pathlib.Path = BUILD, python: str = sys.executable) -> Result:
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith(("RUKUN_", "LD_LIBRARY_PATH"))}
     environment |= {"URL": servers.url, "PYTHONPATH": str(build / "bindings/python"),
-                    "PYTHONWARNINGS": "ignore"}
+                    "ORDER": order, "PYTHONWARNINGS": "ignore"}
     program = [python, "-B", str(pathlib.Path(__file__).with_name("worker_apps.py"))]
     subprocess.run([*program, "fill", system, str(topics), str(jobs)], env=environment, check=True)
     samples = []

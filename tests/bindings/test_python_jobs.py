@@ -221,3 +221,12 @@ def test_holders(client, name):
     [holder] = client.holders(name)
     assert holder["session_name"].startswith("tester (")
     assert abs(holder["granted_at"] / 1000 - time.time()) < 600
+
+
+def test_rotating_topics_fill_a_batch_each(client, name):
+    topics = [f"{name}-{each}" for each in "ab"]
+    for each in topics:
+        client.queue(each).publish_many(range(6))
+    both = client.queues(*topics, order="rotate")
+    batches = [[job.topic for job in both.take(max=3)] for _ in topics]
+    assert sorted(batches) == [[each] * 3 for each in topics]

@@ -135,3 +135,36 @@ def test_a_member_adds_a_job_to_its_sealed_set(sdk: Sdk) -> None:
         {"topic": key["topic"], "data": encode(2), "jobset": "import"}])
     client.take(key["topic"]).do("job.ack")
     assert [row["index"] for row in client.do("jobset.results", **key)["rows"]] == [0, -1]
+
+
+@needs("jobsets")
+def test_a_handler_can_drop_a_result_that_never_fits(sdk: Sdk) -> None:
+    proxy, key, full = sdk.proxy(), key_of(sdk), Reject("full", times=float("inf"))
+    full.when, full.problem["field"] = lambda fields: "value" in fields, "value"
+    proxy.script("queue.ack", full)
+    client = sdk.connect(proxy, deadline_ms=600_000)
+    submit(client, key, [1]).result()
+    worker = client.start("queue.run", topic=key["topic"], concurrency=1)
+    job = Job(sdk.process, worker.event())
+    assert job.fails("job.ack", value="large") == "full"
+    job.do("job.ack")
+    worker.control("resume", job=job.id)
+    worker.control("stop")
+    worker.result()
+    assert sdk.admin("jobset.info", **key)["done"] == 1
+
+
+@needs("jobsets")
+def test_a_submit_stops_if_the_set_has_lost_jobs(sdk: Sdk) -> None:
+    """As after a Redis failover that loses an acknowledged batch."""
+    proxy, key, mismatch = sdk.proxy(), key_of(sdk), Reject("version_mismatch")
+    mismatch.when = lambda fields: fields["jobset_offset"] > 0
+    proxy.script("queue.publish", mismatch)
+    proxy.script("jobset.open", hold := HoldRequest(lambda _: mismatch.reached.is_set()))
+    client = sdk.connect(proxy)
+    first = submit(client, key, ITEMS)
+    hold.wait()
+    sdk.admin("queue.drop", topic=key["topic"])
+    hold.release()
+    assert first.error().code == "version_mismatch"
+    assert submit(client, key, ITEMS).result()["total"] == len(ITEMS)

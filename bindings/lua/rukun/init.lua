@@ -250,7 +250,7 @@ function Client:queue(topic)
 end
 
 --- Up to 64 topics to consume together, with take, consume and run. No I/O.
---- options.order: "strict" (the default; earlier topics first) or "round_robin".
+--- options.order: "strict" (the default; earlier topics first), "round_robin" or "rotate".
 function Client:queues(topics, options)
     options = values.check(options, values.set("order"))
     return queues.several(self, values.topics(topics), options.order)

@@ -339,7 +339,7 @@ function Client:queue(topic)
 end
 
 --- Up to 64 topics to consume together, with take. No I/O.
---- options.order: "strict" (the default; earlier topics first) or "round_robin".
+--- options.order: "strict" (the default; earlier topics first), "round_robin" or "rotate".
 function Client:queues(topics, options)
     options = check(options, set("order"))
     return setmetatable({ client = self, calls = self.calls, topics = options_of.topics(topics),

@@ -260,7 +260,7 @@ class Client:
         """Up to 64 topics to consume from with one long poll. No I/O.
 
         order: "strict" uses a topic only if those before it have no ready message. With
-            "round_robin", the topics take turns.
+            "round_robin", the topics take turns. With "rotate", each turn is a whole batch.
         consumer: the name that `Queue.consumers` shows. Default: the client's name."""
         return Queues(self, topics, order, consumer)
 

@@ -49,10 +49,6 @@ class _PendingAck(NamedTuple):
     rejection: errors.Full
 
 
-def _has_follow_ups(request: Request) -> bool:
-    return request[0] == "queue_ack_publish" and bool(request[1][-1])
-
-
 def _is_ack(request: Request) -> bool:
     name, arguments = request
     return name.startswith("queue_ack") or arguments[0] == "queue.ack"
@@ -110,7 +106,7 @@ class BaseJob:
         self._settler: Settler | None = None  # of the worker that runs the job
         self._may_ack = True  # False once the application has tried anything but a plain ack
         self._is_settling = False
-        self._acking_since = math.inf  # while a batched ack or one with follow-ups is in flight
+        self._acking_since = math.inf  # while a batched ack or one that adds data is in flight
         self._pending_ack: _PendingAck | None = None
         self._full_at = -math.inf  # when an ack last raised Full in the handler
         self._settling_error = SETTLING_FAILED
@@ -207,6 +203,13 @@ class BaseJob:
         fields = {"id": self.id, "value": self._client._codec.to_json(result)}
         return "call", ("queue.ack", values.to_json(fields))
 
+    def _adds_data(self, request: Request) -> bool:
+        """Whether it is an ack that needs space: for follow-ups, or for a result in a job set."""
+        name, arguments = request
+        if name == "queue_ack_publish":
+            return bool(arguments[-1] or (self.jobset and arguments[1]))
+        return bool(self.jobset) and name == "call" and _is_ack(request)
+
     def _nack(self, delay: Duration | None, reason: str | BaseException | None) -> Request:
         self._may_ack = False
         return "queue_fail", (self.id, values.wait_milliseconds(delay, "delay"),
@@ -245,9 +248,9 @@ class BaseJob:
         self._check_timeout()
         self._is_settling = True
         # If a fallback counted as progress, each rejected job would wait for another deadline.
-        is_progress = _has_follow_ups(request) or (_is_ack(request) and self._pending_ack is None)
+        is_progress = self._adds_data(request) or (_is_ack(request) and self._pending_ack is None)
         self._pending_ack = None
-        if _has_follow_ups(request):
+        if self._adds_data(request):
             self._acking_since = time.monotonic()
         try:
             yield
@@ -256,7 +259,7 @@ class BaseJob:
                 self._settler.note_progress()
         except Exception as error:
             self._settling_error = f"{SETTLING_FAILED}: {error}"
-            self._is_cut_short = _has_follow_ups(request) and self.is_stopping and \
+            self._is_cut_short = self._adds_data(request) and self.is_stopping and \
                 isinstance(error, (errors.Full, errors.Cancelled))
             raise
         finally:
@@ -264,7 +267,7 @@ class BaseJob:
             self._acking_since = math.inf
 
     def _space_wait(self, request: Request) -> SpaceWait | None:
-        if self._settler is None or not _has_follow_ups(request) or not self._settler.may_wait():
+        if self._settler is None or not self._adds_data(request) or not self._settler.may_wait():
             return None
 
         def sleep(seconds: float) -> None:

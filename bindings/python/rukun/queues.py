@@ -11,7 +11,7 @@ from .queue import Consumer, Queue
 if TYPE_CHECKING:
     from .client import Client
 
-Order = Literal["strict", "round_robin"]
+Order = Literal["strict", "round_robin", "rotate"]
 
 _TOPICS_MAX = 64
 
@@ -26,8 +26,8 @@ class Queues(Consumer):
         names = list(dict.fromkeys(values.texts(topics, "topics")))
         if not 1 <= len(names) <= _TOPICS_MAX:
             raise ValueError(f"topics: got {len(names)}; pass 1 to {_TOPICS_MAX}")
-        if order not in ("strict", "round_robin"):
-            raise ValueError(f"order: expected strict or round_robin, got {order!r}")
+        if order not in ("strict", "round_robin", "rotate"):
+            raise ValueError(f"order: expected strict, round_robin or rotate, got {order!r}")
         self._client = client
         self._queues = [Queue(client, name) for name in names]
         self._label = ",".join(names)

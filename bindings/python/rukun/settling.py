@@ -122,7 +122,7 @@ class SpaceWait:
             error.outcome = "unknown"
         if not isinstance(error, errors.Full):
             raise error
-        if error.field == "publish" or self._settler.note_rejection():
+        if error.field in ("publish", "value") or self._settler.note_rejection():
             self._on_futile(error)
             raise error
         self._pause = min(2 * self._pause, _PAUSE_SECONDS_MAX)

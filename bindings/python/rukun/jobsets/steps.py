@@ -35,7 +35,8 @@ def next_step(codec: Codec, message: Message | None, name: str) -> Fields | None
     if message is None:
         return None
     if not isinstance(message, Message):
-        raise TypeError(f"{name}: expected rukun.Message(topic, data), got {type(message).__name__}")
+        raise TypeError(f"{name}: expected rukun.Message(topic, data), got "
+                        f"{type(message).__name__}")
     fields = dict(message._options, topic=message.topic)
     if "unique" in fields:
         fields["unique"] = {"key": fields["unique"], "scope": fields.pop("unique_scope")}
@@ -111,7 +112,9 @@ class Submission:
         return JobSetInfo._of(info | {"created": self._is_created})
 
     def _missing(self) -> list[_Job]:
-        stored = max(self._stored_count - (self._count - len(self._batch)), 0)
+        stored = self._stored_count - (self._count - len(self._batch))
+        if stored < 0:
+            raise self._error(_rukun.EVERSION, "has lost jobs that were added; submit it again")
         if self._verify and 0 < stored <= len(self._batch) and \
                 self._batch[stored - 1].checksum != self._stored_checksum:
             raise self._error(_rukun.EVERSION, f"has {self._stored_count} jobs from another list; "

@@ -375,8 +375,10 @@ static enum rk_status topics_fill(struct rk_request *request,
                                   struct rk_slice names[RK_CONSUME_TOPICS_MAX + 1],
                                   const rukun_consume_opts *opts, rukun_error *err)
 {
-    if (opts->order != RUKUN_ORDER_STRICT && opts->order != RUKUN_ORDER_ROUND_ROBIN)
-        return rk_error_set(err, RK_ERANGE, "order: %d is out of range (0 to 1)",
+    static const uint8_t orders[] = {RK_ORDER_STRICT, RK_ORDER_ROUND_ROBIN,
+                                     RK_ORDER_ROTATE};
+    if ((unsigned)opts->order > RUKUN_ORDER_ROTATE)
+        return rk_error_set(err, RK_ERANGE, "order: %d is out of range (0 to 2)",
                             (int)opts->order);
     uint32_t count = 0;
     for (; count <= RK_CONSUME_TOPICS_MAX && opts->topics[count] != NULL; count++)
@@ -386,8 +388,7 @@ static enum rk_status topics_fill(struct rk_request *request,
                             RK_CONSUME_TOPICS_MAX);
     request->topics = (struct rk_strings){names, count};
     RK_SET(request, TOPICS);
-    request->order =
-        opts->order == RUKUN_ORDER_STRICT ? RK_ORDER_STRICT : RK_ORDER_ROUND_ROBIN;
+    request->order = orders[opts->order];
     RK_SET(request, ORDER);
     return RK_OK;
 }

@@ -49,7 +49,7 @@ export interface RunResult {
 
 export interface ConsumerOptions {
   /** `strict` (default) uses a topic only if those before it have no ready message. */
-  order?: "strict" | "round_robin" | undefined;
+  order?: "strict" | "round_robin" | "rotate" | undefined;
   /** The name that `queue.consumers` and `queue.job` show. Default: the client's name. */
   consumer?: string | undefined;
 }

@@ -183,7 +183,7 @@ export class Job<T = unknown> {
       const value = result === undefined ? undefined : encodeValue(result, "result");
       const fields = { id: this.id, value, publish: followUpFields(options.publish) };
       // If a fallback counted as progress, each rejected job would wait for another deadline.
-      if (!fields.publish?.length) return this.sendAck(fields, options, !isFallback);
+      if (!this.addsData(fields)) return this.sendAck(fields, options, !isFallback);
       return this.sendAck(fields, options, true, (rejection) => {
         if (rejection.code !== "full" || !this.worker?.isWaitFutile(rejection)) return false;
         this.pendingAck = { fields, rejection };
@@ -413,6 +413,11 @@ export class Job<T = unknown> {
     await this.giveUp(hasFailed ? { reason: reasonText(error) } : undefined);
   }
 
+  /** Whether the ack needs space: for follow-ups, or for a result in a job set. */
+  private addsData({ publish, value }: QueueAckRequest): boolean {
+    return publish !== undefined || (this.jobSet !== undefined && value !== undefined);
+  }
+
   private async batch(worker: Settler): Promise<void> {
     let attempts = 0;
     const request = async (attempt: SendOptions): Promise<unknown> =>
@@ -428,7 +433,7 @@ export class Job<T = unknown> {
     const ack = this.send("queue.ack", options,
       (attempt) => core.request("queue.ack", fields, attempt), isFinal);
     if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
-    return worker && fields.publish?.length ? worker.watchAck(this, ack) : ack;
+    return worker && this.addsData(fields) ? worker.watchAck(this, ack) : ack;
   }
 
   private sendNack(fields: QueueNackRequest, options: SendOptions): Promise<unknown> {

@@ -118,7 +118,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
 
   /** The follow-ups can never fit, or rejections have continued for a deadline without progress. */
   isWaitFutile(rejection: RukunError): boolean {
-    if (rejection.field === "publish") return true;
+    if (rejection.field === "publish" || rejection.field === "value") return true;
     const [time, spanMs] = [now(), Math.max(this.source.core.deadlineMs, STALL_MIN_MS)];
     if (time - this.rejectedAt > spanMs) this.stalledSince = time;
     this.rejectedAt = time;

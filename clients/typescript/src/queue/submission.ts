@@ -89,7 +89,11 @@ export class Submission {
 
   private missing(): api.Message[] {
     const { added, checksum } = this.stored;
-    const stored = Math.max(added - (this.count - this.batch.length), 0);
+    const stored = added - (this.count - this.batch.length);
+    if (stored < 0) {
+      throw new RukunError("version_mismatch",
+        `job set "${this.opening.name}" has lost jobs that were added; submit it again`);
+    }
     if (this.verify && (this.batch[stored - 1]?.checksum ?? checksum) !== checksum) {
       throw new RukunError("version_mismatch", `job set "${this.opening.name}" has ${added} jobs ` +
         "from another list; pass the same jobs in the same order, or verify: false");

@@ -14,7 +14,7 @@ import { Route, RouteOptions } from "./route";
 
 export interface WorkerOptions extends ConsumerOptions {
   /** With `strict`, the topics that were registered first go first. Default: `round_robin`. */
-  order?: "strict" | "round_robin" | undefined;
+  order?: "strict" | "round_robin" | "rotate" | undefined;
 }
 
 /**

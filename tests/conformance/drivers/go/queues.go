@@ -176,6 +176,7 @@ func onFull(ctx context.Context, job *rukun.Job, reaction string, err error) err
 }
 
 func (c *command) ackOptions() (options rukun.AckOptions) {
+	options.Result = c.Value.native
 	for _, item := range c.Publish {
 		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native,
 			Options: rukun.PublishOptions{JobSet: item.Jobset}})

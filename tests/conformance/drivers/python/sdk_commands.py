@@ -246,7 +246,8 @@ class Commands:
 
     async def job_ack(self, command: Fields) -> None:
         messages = list(map(follow_up, command.get("publish", ())))
-        await done(self.jobs[command["job"]].ack(publish=messages or None))
+        result = decode(command["value"]) if "value" in command else None
+        await done(self.jobs[command["job"]].ack(result, publish=messages or None))
 
     async def job_nack(self, command: Fields) -> None:
         await done(self.jobs[command["job"]].nack(**options(command, "delay_ms", "reason")))
@@ -332,7 +333,8 @@ class Commands:
         results = self._jobset(command).results()
         rows = [row async for row in results] if inspect.isasyncgen(results) else results
         return {"rows": [{"index": -1 if row.index is None else row.index, "state": row.state,
-                          "reason": row.reason or "", "result": encode(row.result)} for row in rows]}
+                          "reason": row.reason or "", "result": encode(row.result)}
+                         for row in rows]}
 
     async def jobset_redrive(self, command: Fields) -> Fields:
         return {"moved": await done(self._jobset(command).redrive())}

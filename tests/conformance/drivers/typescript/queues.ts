@@ -87,7 +87,10 @@ export const queueHandlers: Handlers = {
   },
 
   "job.ack": (c, { signal }) =>
-    lookUp(jobs, c.job).ack({ publish: c.publish && [...followUps(c.publish)], signal }),
+    lookUp(jobs, c.job).ack({
+      publish: c.publish && [...followUps(c.publish)], result: c.value && decode(c.value as Value),
+      signal,
+    }),
 
   "job.snooze": (c, { signal }) => lookUp(jobs, c.job).snooze(c.delay_ms ?? 0, { signal }),
 
