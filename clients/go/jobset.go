@@ -11,6 +11,9 @@ import (
 // submitBatchBytes is the size at which Submit starts another request.
 const submitBatchBytes = 512 << 10
 
+// submitShrink divides a request that does not fit. It is large because ErrBusy takes a deadline each time.
+const submitShrink = 8
+
 // JobSet is a set of jobs in one topic, with next steps that follow their end. It is safe for
 // concurrent use.
 type JobSet struct {
@@ -108,7 +111,7 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 		return JobSetInfo{}, newError(ErrInvalid, "Jobs cannot have an ID, Unique, Fence or JobSet; "+
 			"use Open, PublishMessages and Seal")
 	}
-	u := submission{set: s, options: o}
+	u := submission{set: s, options: o, requestMax: batchMax}
 	info, err := u.run(ctx, jobs)
 	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
 		err = withUnknownOutcome(err)
@@ -122,6 +125,7 @@ type submission struct {
 	options                     JobSetOptions
 	storedCount, storedChecksum int64
 	incarnation                 int64
+	requestMax                  int
 	isCreated, hasAdded         bool
 }
 
@@ -173,31 +177,42 @@ func (u *submission) open(ctx context.Context) error {
 // flush adds those jobs of the batch that the set lacks. The batch ends at the position end.
 func (u *submission) flush(ctx context.Context, end int64, batch []api.Message, checksums []int64) error {
 	for u.storedCount <= end {
-		missing, checksum := batch, checksums[len(batch)-1]
-		if stored := len(batch) - int(end-u.storedCount); stored < 0 {
+		stored := len(batch) - int(end-u.storedCount)
+		switch {
+		case stored < 0:
 			return newError(ErrVersionMismatch, "job set %q has lost jobs that were added; submit it again", u.set.name)
-		} else if stored > 0 {
-			if checksums[stored-1] != u.storedChecksum && !u.options.SkipVerify {
-				return newError(ErrVersionMismatch, "job set %q has %d jobs from another list; pass "+
-					"the same jobs in the same order, or set SkipVerify", u.set.name, u.storedCount)
-			}
-			if missing = batch[stored:]; len(missing) == 0 {
-				break
-			}
+		case stored > 0 && checksums[stored-1] != u.storedChecksum && !u.options.SkipVerify:
+			return newError(ErrVersionMismatch, "job set %q has %d jobs from another list; pass "+
+				"the same jobs in the same order, or set SkipVerify", u.set.name, u.storedCount)
+		case stored == len(batch):
+			return nil
 		}
-		err := u.set.client.Call(ctx, &api.QueuePublishRequest{
-			Topic: u.set.topic, Jobset: u.set.name, Messages: missing, JobsetIncarnation: u.incarnation,
-			JobsetOffset: api.Ptr(u.storedCount), JobsetChecksum: checksum}, nil)
-		if err == nil {
-			u.storedCount, u.storedChecksum, u.hasAdded = end, checksum, true
-		} else if codeOf(err) == ErrVersionMismatch { // Another run of the creator is ahead.
-			err = u.open(ctx)
+		missing := batch[stored:]
+		if len(missing) > u.requestMax {
+			missing = missing[:u.requestMax]
 		}
-		if err != nil {
+		if err := u.publish(ctx, missing, checksums[stored+len(missing)-1]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// publish also returns nil if another attempt can succeed.
+func (u *submission) publish(ctx context.Context, jobs []api.Message, checksum int64) error {
+	err := u.set.client.Call(ctx, &api.QueuePublishRequest{
+		Topic: u.set.topic, Jobset: u.set.name, Messages: jobs, JobsetIncarnation: u.incarnation,
+		JobsetOffset: api.Ptr(u.storedCount), JobsetChecksum: checksum}, nil)
+	switch code := codeOf(err); {
+	case err == nil:
+		u.storedCount, u.storedChecksum, u.hasAdded = u.storedCount+int64(len(jobs)), checksum, true
+	case code == ErrVersionMismatch: // Another run of the creator is ahead.
+		return u.open(ctx)
+	case (code == ErrBusy || code == ErrFull) && len(jobs) > 1:
+		u.requestMax = (len(jobs) + submitShrink - 1) / submitShrink
+		return nil
+	}
+	return err
 }
 
 // Seal ends the adding. Only the follow-ups of a member can still join.

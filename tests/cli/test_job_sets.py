@@ -58,3 +58,11 @@ def test_the_cursor_of_a_listing_can_be_pasted(shell: Shell) -> None:
     hint = shell.run("rukun", "jobset", "list", topic, "--limit", 1).stderr
     rest = shell.say("bash", "-c", f"rukun jobset list {topic} {hint[hint.index('--after'):]}")
     assert "second" in rest and "first" not in rest
+
+
+def test_a_redrive_reports_the_jobs_that_remain_dead(shell: Shell) -> None:
+    sealed_set(shell, topic := shell.name())
+    shell.call("queue.nack", id=take(shell, topic), dead=True)
+    shell.call("queue.purge", topic=topic, dead=True)
+    done = shell.run("rukun", "jobset", "redrive", topic, "import")
+    assert done.returncode == 1 and "1 of 1 jobs remain dead" in done.stderr

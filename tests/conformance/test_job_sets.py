@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from harness.conformance.drivers import Command, Fields, encode
 from harness.conformance.proxy import DropResponse, HoldRequest, Reject
-from harness.conformance.sdk import Client, Job, Sdk
+from harness.conformance.sdk import Client, Job, Sdk, scaled
 
 needs = pytest.mark.needs
 #: More than one request can add.
@@ -168,3 +168,14 @@ def test_a_submit_stops_if_the_set_has_lost_jobs(sdk: Sdk) -> None:
     hold.release()
     assert first.error().code == "version_mismatch"
     assert submit(client, key, ITEMS).result()["total"] == len(ITEMS)
+
+
+@needs("jobsets")
+def test_a_set_can_be_larger_than_the_limit_of_its_topic(sdk: Sdk) -> None:
+    key = key_of(sdk, messages_max=20)
+    worker = sdk.connect().start("queue.run", topic=key["topic"], concurrency=8, quick=True)
+    client = sdk.connect(deadline_ms=scaled(3000))
+    for _ in range(2):
+        assert submit(client, key, ITEMS[:50]).result()["total"] == 50
+    worker.control("stop")
+    worker.result()

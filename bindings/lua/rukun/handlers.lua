@@ -82,7 +82,8 @@ function handlers.wait_for_space(job, send)
         if code == "full" then times_out_at = job.timeout and core.clock_now() + job.timeout end
         is_unknown = is_unknown or details and details.outcome == "unknown"
         if details and is_unknown then details.outcome = "unknown" end
-        if code ~= "full" or details.field == "publish" or is_stalled(job) then
+        local never_fits = details and (details.field == "publish" or details.field == "value")
+        if code ~= "full" or never_fits or is_stalled(job) then
             job.pending_ack = code == "full" and { send = send, rejection = message } or nil
             job.times_out_at = not ok and times_out_at or nil
             return ok, message, code, details

@@ -71,12 +71,16 @@ function Job:ack(result, options)
     local may_ack = self.may_ack
     self.may_ack = false -- invalid follow-ups raise an error, which the handler may catch
     local follow_ups = shared.follow_ups(options, follow_up)
-    if follow_ups then
+    local stores_result = self.jobset and result ~= nil -- it needs space, as follow-ups do
+    if follow_ups or stores_result then
+        follow_ups = follow_ups or {}
         local value = result ~= nil and values.encode(result) or nil
         local function send()
             return core.queue_ack_publish(self.client.handle, self.id, value, follow_ups)
         end
-        if not self.stall or #follow_ups == 0 then return acked(self, send()) end
+        if not self.stall or (#follow_ups == 0 and not stores_result) then
+            return acked(self, send())
+        end
         return acked(self, handlers.wait_for_space(self, send))
     end
     self.may_ack = may_ack

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 #include "cli/terminal/progress.h"
 
@@ -162,7 +163,7 @@ static int jobset_redrive(struct cli *cli)
     if (info == NULL && err.code != RUKUN_EDENIED) return cli_fail(&err);
     const char *dead_topic = json_string_value(json_object_get(info, "dead_topic"));
     const char *after = NULL;
-    uint64_t moved = 0;
+    uint64_t dead = 0, moved = 0;
     bool is_ok;
     do {
         struct cli_field fields[] = {KEY(cli),
@@ -172,6 +173,7 @@ static int jobset_redrive(struct cli *cli)
         json_t *next = ask(cli, "jobset.results", cli_object(fields, 5), &err);
         json_decref(page);
         page = next;
+        dead += json_array_size(json_object_get(page, "results"));
         after = json_string_value(json_object_get(page, "after"));
         is_ok = page != NULL && redrive_rows(&moved, cli, dead_topic,
                                              json_object_get(page, "results"), &err);
@@ -179,7 +181,15 @@ static int jobset_redrive(struct cli *cli)
     json_decref(page);
     json_decref(info);
     if (is_ok || moved > 0) cli_print_count(cli, "jobset.redrive", (long long)moved);
-    return is_ok ? EXIT_DONE : cli_fail(&err);
+    if (!is_ok) return cli_fail(&err);
+    if (moved >= dead) return EXIT_DONE;
+    fprintf(rk_stderr(),
+            "rukun: %llu of %llu jobs remain dead: the topic is full, or their dead "
+            "letters are in flight, "
+            "gone or have other IDs after a restore; see rukun queue failures and rukun "
+            "queue redrive\n",
+            (unsigned long long)(dead - moved), (unsigned long long)dead);
+    return EXIT_ERROR;
 }
 
 static int jobset_cancel(struct cli *cli)

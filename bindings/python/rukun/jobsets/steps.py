@@ -17,6 +17,8 @@ Fields = dict[str, Any]
 
 _BATCH_MAX = 1000
 _BATCH_BYTES = 512 << 10
+#: Divides a request that does not fit. It is large because `busy` takes a deadline each time.
+_SHRINK = 8
 #: The cluster ignores these when it compares next steps. Other injected headers would differ.
 _TRACE_HEADERS = ("traceparent", "tracestate", "baggage")
 _to_sorted_json = json.JSONEncoder(sort_keys=True, separators=(",", ":")).encode
@@ -67,6 +69,7 @@ class Submission:
         self._verify = verify
         self._batch: list[_Job] = []
         self._batch_bytes = 0
+        self._request_max = _BATCH_MAX
         self._count = self._checksum = 0  # of the list so far
         self._stored_count = self._stored_checksum = self._incarnation = 0
         self._is_created = self._has_added = False
@@ -90,18 +93,23 @@ class Submission:
         return len(self._batch) == _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES
 
     def flush(self) -> Steps[None]:
-        while missing := self._missing():
+        while missing := self._missing()[:self._request_max]:
             try:
                 yield from self._request("queue.publish", {
                     "topic": self._opening["topic"], "jobset": self._opening["name"],
-                    "jobset_offset": self._stored_count, "jobset_checksum": self._checksum,
+                    "jobset_offset": self._stored_count, "jobset_checksum": missing[-1].checksum,
                     "jobset_incarnation": self._incarnation,
                     "messages": [job.fields for job in missing]})
             except errors.VersionMismatch:  # another run of the creator is ahead
                 yield from self.open()
+            except (errors.Busy, errors.Full):
+                if len(missing) == 1:
+                    raise
+                self._request_max = max(len(missing) // _SHRINK, 1)
             else:
                 self._has_added = True
-                self._stored_count, self._stored_checksum = self._count, self._checksum
+                self._stored_count += len(missing)
+                self._stored_checksum = missing[-1].checksum
         self._batch, self._batch_bytes = [], 0
 
     def seal(self) -> Steps[JobSetInfo]:

@@ -9,6 +9,8 @@ import { DeliveryOptions, messageFields } from "./publish";
 import { BATCH_MAX } from "./source";
 
 const BATCH_BYTES = 512 << 10;
+/** Divides a request that does not fit. It is large because `busy` takes a deadline each time. */
+const SHRINK = 8;
 const FNV_BASIS = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
@@ -16,6 +18,7 @@ const FNV_PRIME = 0x01000193;
 export class Submission {
   /** Each job has the checksum of the list up to and including itself. */
   private batch: { message: api.Message; checksum: number }[] = [];
+  private requestMax = BATCH_MAX;
   private count = 0;
   private checksum = FNV_BASIS;
   private stored = { added: 0, checksum: 0 };
@@ -71,23 +74,26 @@ export class Submission {
 
   private async flush(): Promise<void> {
     const { topic, name } = this.opening;
-    for (let messages = this.missing(); messages.length > 0; messages = this.missing()) {
+    for (let jobs = this.missing(); jobs.length > 0; jobs = this.missing()) {
+      const [messages, { checksum }] = [jobs.map(({ message }) => message), jobs[jobs.length - 1]];
       try {
         await this.core.request("queue.publish", {
           topic, messages, jobset: name, jobset_offset: this.stored.added,
-          jobset_checksum: this.checksum, jobset_incarnation: this.incarnation,
+          jobset_checksum: checksum, jobset_incarnation: this.incarnation,
         }, this.options);
         this.hasAdded = true;
-        this.stored = { added: this.count, checksum: this.checksum };
+        this.stored = { added: this.stored.added + jobs.length, checksum };
       } catch (error) {
-        if (!isRukunError(error, "version_mismatch")) throw error;
-        await this.open(); // Another run of the creator is ahead.
+        const lacksSpace = isRukunError(error, "busy") || isRukunError(error, "full");
+        if (lacksSpace && jobs.length > 1) this.requestMax = Math.ceil(jobs.length / SHRINK);
+        else if (isRukunError(error, "version_mismatch")) await this.open(); // Another run leads.
+        else throw error;
       }
     }
     this.batch = [];
   }
 
-  private missing(): api.Message[] {
+  private missing(): Submission["batch"] {
     const { added, checksum } = this.stored;
     const stored = added - (this.count - this.batch.length);
     if (stored < 0) {
@@ -98,6 +104,6 @@ export class Submission {
       throw new RukunError("version_mismatch", `job set "${this.opening.name}" has ${added} jobs ` +
         "from another list; pass the same jobs in the same order, or verify: false");
     }
-    return this.batch.slice(stored).map(({ message }) => message);
+    return this.batch.slice(stored, stored + this.requestMax);
   }
 }
