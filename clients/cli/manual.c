@@ -312,6 +312,8 @@ static const struct {
     {"jobset info", CLI_WAIT,
      "Wait for the end. Exit with 0 if every job is done, 3 if not, and 75 at the "
      "timeout."},
+    {"jobset cancel", CLI_KEEP_MS,
+     "Delete the set and its results after this time, even if it had already ended."},
     {"jobset results", CLI_DEAD, "List only the jobs that have failed."},
     {"schedule set", CLI_EVERY, "Fire at this interval, instead of --cron."},
     {"limit take", CLI_WAIT, "Wait up to this long for the tokens. Default: 0."},

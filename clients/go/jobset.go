@@ -220,9 +220,19 @@ func (s *JobSet) Seal(ctx context.Context) (JobSetInfo, error) {
 	return fetch[JobSetInfo](ctx, s.client, &api.JobsetSealRequest{Topic: s.topic, Name: s.name})
 }
 
+// JobSetCancelOptions modify JobSet.Cancel.
+type JobSetCancelOptions struct {
+	// Keep deletes the set and its results after this time, even if it had already ended.
+	Keep time.Duration
+}
+
 // Cancel removes the pending jobs. No next step is published afterwards.
-func (s *JobSet) Cancel(ctx context.Context) (JobSetInfo, error) {
-	return fetch[JobSetInfo](ctx, s.client, &api.JobsetCancelRequest{Topic: s.topic, Name: s.name})
+func (s *JobSet) Cancel(ctx context.Context, options ...JobSetCancelOptions) (JobSetInfo, error) {
+	o, err := only(options)
+	if err != nil {
+		return JobSetInfo{}, err
+	}
+	return fetch[JobSetInfo](ctx, s.client, &api.JobsetCancelRequest{Topic: s.topic, Name: s.name, KeepMs: millis(o.Keep)})
 }
 
 // Info returns the state and progress. An unknown set is ErrNotFound.

@@ -47,6 +47,8 @@ def test_a_cancelled_set_has_not_succeeded(shell: Shell) -> None:
     sealed_set(shell, topic := shell.name())
     assert "cancelled" in shell.say("rukun", "jobset", "cancel", topic, "import")
     assert shell.run("rukun", "jobset", "info", topic, "import", "--wait", "1h").returncode == 3
+    shell.say("rukun", "jobset", "cancel", topic, "import", "--keep", "100ms")
+    wait_until(lambda: not shell.call("jobset.list", topic=topic)["jobsets"])
     for verb in "info", "results", "redrive", "cancel":
         assert shell.run("rukun", "jobset", verb, topic, "unknown").returncode == 1
 

@@ -110,6 +110,8 @@ def test_a_submit_that_differs(sdk: Sdk) -> None:
     assert submit(client, key | {"name": "empty"}, []).result()["state"] == "complete"
     assert client.do("jobset.list", topic=key["topic"])["names"] == ["empty", "import"]
     assert client.fails("jobset.wait", **key | {"name": "unknown"}) == "not_found"
+    client.do("jobset.cancel", **key, ttl_ms=100)
+    sdk.wait(lambda: client.do("jobset.list", topic=key["topic"])["names"] == ["empty"], "deletion")
 
 
 @needs("jobsets")

@@ -194,8 +194,10 @@ static int jobset_redrive(struct cli *cli)
 
 static int jobset_cancel(struct cli *cli)
 {
-    struct cli_field fields[] = {KEY(cli)};
-    return cli_call_with(cli, "jobset.cancel", fields, 2);
+    if (CLI_HAS(cli, KEEP_MS) && cli->keep_ms == 0)
+        return cli_misuse("--keep must be longer than 0, such as --keep 1s");
+    struct cli_field fields[] = {KEY(cli), {"keep_ms", NULL, cli->keep_ms, false}};
+    return cli_call_with(cli, "jobset.cancel", fields, 3);
 }
 
 const struct cli_command cli_jobset_commands[] = {
@@ -207,7 +209,7 @@ const struct cli_command cli_jobset_commands[] = {
      CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 2, 2, false, jobset_results},
     {"jobset", "redrive", "TOPIC NAME", "requeue the dead jobs of a job set", 0, 2, 2,
      false, jobset_redrive},
-    {"jobset", "cancel", "TOPIC NAME", "remove the pending jobs of a job set", 0, 2, 2,
-     false, jobset_cancel},
+    {"jobset", "cancel", "TOPIC NAME", "remove the pending jobs of a job set",
+     CLI_BIT(KEEP_MS), 2, 2, false, jobset_cancel},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

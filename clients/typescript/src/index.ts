@@ -32,7 +32,9 @@ export type { ConsumerOptions, RunOptions, RunResult, TakeOptions } from "./queu
 export { Job } from "./queue/job";
 export type { AckOptions, NackOptions, RejectOptions } from "./queue/job";
 export { JobSet } from "./queue/job-set";
-export type { JobSetOptions, JobSetResult, ResultsOptions, SubmitOptions } from "./queue/job-set";
+export type {
+  JobSetCancelOptions, JobSetOptions, JobSetResult, ResultsOptions, SubmitOptions,
+} from "./queue/job-set";
 export type { FollowUp, NextStep, PublishManyOptions, PublishOptions } from "./queue/publish";
 export { Queue } from "./queue/queue";
 export type {

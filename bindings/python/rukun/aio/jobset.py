@@ -75,8 +75,8 @@ class JobSet:
     async def redrive(self) -> int:
         return await paging.run_async(steps.redrive(self._inner._key), self._call)
 
-    async def cancel(self) -> JobSetInfo:
-        return JobSetInfo._of(await self._call("jobset.cancel", **self._inner._key))
+    async def cancel(self, *, keep: Duration | None = None) -> JobSetInfo:
+        return await paging.run_async(steps.cancel(self._inner._key, keep), self._call)
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)

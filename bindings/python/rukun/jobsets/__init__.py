@@ -102,9 +102,11 @@ class JobSet:
         """Requeues the dead jobs, and returns their number."""
         return paging.run(steps.redrive(self._key), self._client.call)
 
-    def cancel(self) -> JobSetInfo:
-        """Removes the pending jobs. No next step is published afterwards."""
-        return JobSetInfo._of(self._client.call("jobset.cancel", **self._key))
+    def cancel(self, *, keep: Duration | None = None) -> JobSetInfo:
+        """Removes the pending jobs. No next step is published afterwards.
+
+        keep: deletes the set and its results after this time, even if it had already ended."""
+        return paging.run(steps.cancel(self._key, keep), self._client.call)
 
     def __repr__(self) -> str:
         return f"<rukun.JobSet {self.name!r} of {self.topic!r}>"

@@ -198,6 +198,11 @@ def _redrive_from(topic: str, ids: list[str]) -> Steps[int]:
         return 0
 
 
+def cancel(key: Fields, keep: values.Duration | None) -> Steps[JobSetInfo]:
+    keep_ms = None if keep is None else values.milliseconds(keep, "keep")
+    return JobSetInfo._of((yield "jobset.cancel", key | values.options(keep_ms=keep_ms)))
+
+
 def wait(key: Fields, timeout: values.Duration | None) -> Steps[JobSetInfo]:
     return JobSetInfo._of(
         (yield from paging.wait_for("jobset.info", key, JobSetInfo.ENDED_STATES, timeout)))

@@ -41,6 +41,12 @@ export interface ResultsOptions extends CallOptions {
   state?: JobSetResult["state"] | undefined;
 }
 
+export interface JobSetCancelOptions extends CallOptions {
+  /** Deletes the set and its results after this time, even if it had already ended. */
+  keepMs?: number | undefined;
+}
+
+const CANCEL_OPTIONS = optionNames<JobSetCancelOptions>("keepMs");
 const OPEN_NAMES = ["onComplete", "onSuccess", "ttlMs", "keepMs"] as const;
 const OPEN_OPTIONS = optionNames<JobSetOptions>(...OPEN_NAMES);
 const SUBMIT_OPTIONS = optionNames<SubmitOptions>(
@@ -90,8 +96,10 @@ export class JobSet<T = unknown, R = unknown> {
   }
 
   /** Removes the pending jobs. No next step is published afterwards. */
-  async cancel(options: CallOptions = {}): Promise<api.JobsetInfoResponse> {
-    return await this.core.request("jobset.cancel", this.key, callOptions(options));
+  async cancel(options: JobSetCancelOptions = {}): Promise<api.JobsetInfoResponse> {
+    checkOptions(options, CANCEL_OPTIONS);
+    const fields = { ...this.key, keep_ms: optionalMs("keepMs", options.keepMs) };
+    return await this.core.request("jobset.cancel", fields, options);
   }
 
   /** Returns the state and progress. */

@@ -24,7 +24,7 @@ var jobSetHandlers = map[string]handler{
 		return setFields(c.jobSet().Wait(ctx, timeout))
 	},
 	"jobset.cancel": func(ctx context.Context, c *command) (fields, error) {
-		return setFields(c.jobSet().Cancel(ctx))
+		return setFields(c.jobSet().Cancel(ctx, rukun.JobSetCancelOptions{Keep: c.TTLMs.duration()}))
 	},
 	"jobset.results": func(ctx context.Context, c *command) (fields, error) {
 		var rows []fields

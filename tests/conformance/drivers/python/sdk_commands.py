@@ -327,7 +327,8 @@ class Commands:
         return {"state": (await done(self._jobset(command).wait(timeout))).state}
 
     async def jobset_cancel(self, command: Fields) -> Fields:
-        return {"state": (await done(self._jobset(command).cancel())).state}
+        keep = options(command, "ttl_ms").get("ttl")
+        return {"state": (await done(self._jobset(command).cancel(keep=keep))).state}
 
     async def jobset_results(self, command: Fields) -> Fields:
         results = self._jobset(command).results()

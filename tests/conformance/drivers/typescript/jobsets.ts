@@ -17,7 +17,7 @@ export const jobSetHandlers: Handlers = {
 
   "jobset.wait": (c, task) => setOf(c, task).wait({ timeoutMs: c.wait_ms }),
 
-  "jobset.cancel": (c, task) => setOf(c, task).cancel(),
+  "jobset.cancel": (c, task) => setOf(c, task).cancel({ keepMs: c.ttl_ms }),
 
   async "jobset.results"(c, task) {
     const rows = [];
