@@ -392,8 +392,9 @@ bool rk_rights_cover_request(const struct rk_rights *rights,
     switch (names_of(request->op)) {
     case RK_NAMES_NONE: return false;
     case RK_NAMES_PREFIX:
-        return request->topic.size != 0 ? covers_topic(&covering, request->topic)
-                                        : covers(&covering, none, request->prefix);
+        return request->op == RK_OP_JOBSET_LIST && request->topic.size != 0
+                   ? covers_topic(&covering, request->topic)
+                   : covers(&covering, none, request->prefix);
     case RK_NAMES_NAME: return covers(&covering, none, request->name);
     case RK_NAMES_CACHE: return covers_cache(&covering, request);
     case RK_NAMES_TOPIC:

@@ -24,9 +24,24 @@ static void keep_value(struct rk_error_value *out, struct rk_slice value)
     if (out->size > 0) memcpy(out->bytes, value.data, out->size);
 }
 
+/* A follow-up that names the only job set of an ack, or NULL. */
+static const struct rk_message_in *joining_follow_up(const struct rk_request *request)
+{
+    const struct rk_message_in *found = NULL;
+    for (uint32_t i = 0; request->op == RK_OP_QUEUE_ACK && i < request->message_count;
+         i++) {
+        const struct rk_message_in *in = &request->messages[i];
+        if (in->jobset.size == 0) continue;
+        if (found != NULL && !rk_slice_is_equal(found->jobset, in->jobset)) return NULL;
+        found = in;
+    }
+    return found;
+}
+
 void rk_error_context_init(struct rk_error_context *context,
                            const struct rk_request *request)
 {
+    const struct rk_message_in *follow_up = joining_follow_up(request);
     keep_value(&context->name, request->resource.size > 0 ? request->resource
                                : request->topic.size > 0  ? request->topic
                                : request->key.size > 0    ? request->key
@@ -40,6 +55,10 @@ void rk_error_context_init(struct rk_error_context *context,
     } else if (request->jobset.size > 0) {
         context->field = "jobset";
         keep_value(&context->value, request->jobset);
+    } else if (follow_up != NULL) {
+        context->field = "jobset";
+        keep_value(&context->name, follow_up->topic);
+        keep_value(&context->value, follow_up->jobset);
     } else if (request->name.size > 0 && request->topic.size > 0) {
         context->field = "name";
         keep_value(&context->value, request->name);

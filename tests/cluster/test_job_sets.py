@@ -310,6 +310,13 @@ def test_the_list_covers_all_groups(rpc: Rpc) -> None:
     assert listed(topic=f"{prefix}1", prefix="a") == [(f"{prefix}1", "a"), (f"{prefix}1", "ab")]
 
 
+def test_the_error_of_a_follow_up_names_its_set(rpc: Rpc) -> None:
+    jobs = JobSet(rpc, 1)
+    with pytest.raises(RpcError) as caught:
+        rpc.call("queue.ack", id=jobs.take(), publish=[jobs.child(jobset="other")])
+    assert f'"other" does not exist in topic "{jobs.topic}"' in caught.value.problem["detail"]
+
+
 def test_results_count_against_a_quota(rpc: Rpc) -> None:
     prefix = unique("team") + "/"
     rpc.call("quota.set", prefix=prefix, bytes_max=100_000)
