@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/units.h"
 #include "base/secrets/stderr.h"
 #include "cli/process/spawn.h"
 #include "cli/terminal/progress.h"
@@ -194,8 +195,9 @@ static int jobset_redrive(struct cli *cli)
 
 static int jobset_cancel(struct cli *cli)
 {
-    if (CLI_HAS(cli, KEEP_MS) && cli->keep_ms == 0)
-        return cli_misuse("--keep must be longer than 0, such as --keep 1s");
+    if (cli->keep != NULL &&
+        (rk_duration_parse(&cli->keep_ms, cli->keep, 1000) != RK_OK || cli->keep_ms == 0))
+        return cli_misuse("--keep must be a duration above 0, such as --keep 1s");
     struct cli_field fields[] = {KEY(cli), {"keep_ms", NULL, cli->keep_ms, false}};
     return cli_call_with(cli, "jobset.cancel", fields, 3);
 }
