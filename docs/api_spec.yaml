@@ -4269,6 +4269,7 @@ paths:
                 removed: 0
                 added: 0
                 checksum: 0
+                bytes: 2048
                 incarnation: 1798744596000012
                 created_at: 1798744596000
                 expires_at: 1799349396000
@@ -4329,6 +4330,7 @@ paths:
                 removed: 0
                 added: 0
                 checksum: 0
+                bytes: 2048
                 incarnation: 1798744596000012
                 created_at: 1798744596000
             application/vnd.msgpack:
@@ -4387,6 +4389,7 @@ paths:
                 removed: 1
                 added: 0
                 checksum: 0
+                bytes: 2048
                 incarnation: 1798744596000012
                 created_at: 1798744596000
                 expires_at: 1799349396000
@@ -4447,6 +4450,7 @@ paths:
                 removed: 0
                 added: 0
                 checksum: 0
+                bytes: 2048
                 incarnation: 1798744596000012
                 created_at: 1798744596000
             application/vnd.msgpack:
@@ -4558,6 +4562,7 @@ paths:
                     removed: 0
                     added: 0
                     checksum: 0
+                    bytes: 2048
                     incarnation: 1798744596000012
                     created_at: 1798744596000
             application/vnd.msgpack:
@@ -13652,6 +13657,10 @@ components:
           type: "integer"
           format: "int64"
           description: "When an open set expires, or an ended set is deleted."
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "Approximate memory use of the set and its results, without messages."
         created:
           type: "boolean"
           description: "False if the set already existed."
@@ -13668,6 +13677,7 @@ components:
         - "checksum"
         - "incarnation"
         - "created_at"
+        - "bytes"
         - "created"
     jobset.seal:
       type: "object"
@@ -13784,6 +13794,10 @@ components:
           type: "integer"
           format: "int64"
           description: "When an open set expires, or an ended set is deleted."
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "Approximate memory use of the set and its results, without messages."
       required:
         - "topic"
         - "name"
@@ -13797,6 +13811,7 @@ components:
         - "checksum"
         - "incarnation"
         - "created_at"
+        - "bytes"
     jobset.cancel:
       type: "object"
       properties:
@@ -13906,6 +13921,10 @@ components:
           type: "integer"
           format: "int64"
           description: "When an open set expires, or an ended set is deleted."
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "Approximate memory use of the set and its results, without messages."
       required:
         - "topic"
         - "name"
@@ -13919,6 +13938,7 @@ components:
         - "checksum"
         - "incarnation"
         - "created_at"
+        - "bytes"
     jobset.info:
       type: "object"
       properties:
@@ -14028,6 +14048,10 @@ components:
           type: "integer"
           format: "int64"
           description: "When an open set expires, or an ended set is deleted."
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "Approximate memory use of the set and its results, without messages."
       required:
         - "topic"
         - "name"
@@ -14041,6 +14065,7 @@ components:
         - "checksum"
         - "incarnation"
         - "created_at"
+        - "bytes"
     jobset.results:
       type: "object"
       properties:
@@ -14261,6 +14286,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "When an open set expires, or an ended set is deleted."
+              bytes:
+                type: "integer"
+                format: "int64"
+                description: "Approximate memory use of the set and its results, without messages."
             required:
               - "topic"
               - "name"
@@ -14274,6 +14303,7 @@ components:
               - "checksum"
               - "incarnation"
               - "created_at"
+              - "bytes"
           description: "The sets."
         after:
           type: "string"

@@ -42,11 +42,11 @@ struct view {
 };
 
 static const struct view_field jobset_fields[] = {
-    SAME("topic", TEXT),      SAME("name", TEXT),     SAME("state", TEXT),
-    SAME("progress", TEXT),   SAME("total", COUNT),   SAME("pending", COUNT),
-    SAME("done", COUNT),      SAME("dead", COUNT),    SAME("removed", COUNT),
-    SAME("created_at", TIME), SAME("ended_at", TIME), SAME("expires_at", TIME),
-    {NULL, NULL, CELL_TEXT}};
+    SAME("topic", TEXT),        SAME("name", TEXT),       SAME("state", TEXT),
+    SAME("progress", TEXT),     SAME("total", COUNT),     SAME("pending", COUNT),
+    SAME("done", COUNT),        SAME("dead", COUNT),      SAME("removed", COUNT),
+    AS("bytes", "size", BYTES), SAME("created_at", TIME), SAME("ended_at", TIME),
+    SAME("expires_at", TIME),   {NULL, NULL, CELL_TEXT}};
 
 static const struct view views[] = {
     {"lock.list",

@@ -150,6 +150,7 @@ struct rk_jobset_line { /* times are ms since 1970 in calendar time; 0: none */
     uint64_t total, pending, done, dead, removed;
     uint64_t added, checksum;
     uint64_t created_at, ended_at, expires_at;
+    uint64_t bytes;
 };
 
 struct rk_member_line { /* a job in jobset.results */

@@ -60,6 +60,7 @@ class Runner:
         if is_id:
             self.real[documented] = real
         varies = VARYING.fullmatch(key) or key == "ttl_ms" and operation in COUNTDOWNS
+        varies = varies or key == "bytes" and operation.startswith("jobset.")  # an estimate
         return documented if is_id or varies else real
 
     def run(self, area, verbs):

@@ -332,6 +332,7 @@ def test_results_count_against_a_quota(rpc: Rpc) -> None:
     jobs.queue("ack", id=last, value="small")
     jobs.call("seal")
     assert jobs.fired() == ["complete", "success"]
+    assert 150_000 < jobs.call("info")["bytes"] < 160_000
     assert jobs.call("cancel", keep_ms=100)["state"] == "complete"
     wait_until(lambda: rpc.call("quota.list", prefix=prefix)["quotas"][0]["bytes"] < 10_000)
     assert error(jobs.call, "info")[0] == "not_found"

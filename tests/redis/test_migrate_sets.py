@@ -38,7 +38,7 @@ def results(node: Node, name: str) -> Any:
 
 def shown(node: Node) -> list[Any]:
     wait_until(lambda: node.post("/jobset/list", {}).status == 200)
-    return [(one, [{**row, "id": None} for row in results(node, one["name"])])
+    return [(one | {"bytes": None}, [{**row, "id": None} for row in results(node, one["name"])])
             for one in ok(node, "/jobset/list")["jobsets"]]
 
 

@@ -37,6 +37,7 @@ void twin_tag_across(struct rk_headers headers, struct rk_arena *arena)
 
 static void line_across(const struct rk_jobset_line *expected, struct rk_jobset_line *line)
 {
+    line->bytes = expected->bytes; /* each engine has its own layout */
     if (line->incarnation == twin_incarnation(expected->incarnation))
         line->incarnation = expected->incarnation;
 }

@@ -160,6 +160,8 @@ class JobSetInfo:
     expires_at: int | None = None
     #: Whether the `open` or `submit` that returned this has created the set.
     created: bool = False
+    #: The approximate memory use of the set and its results.
+    bytes: int = 0
 
     @property
     def has_ended(self) -> bool:

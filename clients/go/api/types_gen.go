@@ -857,6 +857,8 @@ type JobsetCancelResponse struct {
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
 	// When an open set expires, or an ended set is deleted.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Approximate memory use of the set and its results, without messages.
+	Bytes int64 `msgpack:"bytes"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -909,6 +911,8 @@ type JobsetInfoResponse struct {
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
 	// When an open set expires, or an ended set is deleted.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Approximate memory use of the set and its results, without messages.
+	Bytes int64 `msgpack:"bytes"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -973,6 +977,8 @@ type JobsetSummary struct {
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
 	// When an open set expires, or an ended set is deleted.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Approximate memory use of the set and its results, without messages.
+	Bytes int64 `msgpack:"bytes"`
 }
 
 // JobsetOpenRequest is the request of `jobset.open`.
@@ -1079,6 +1085,8 @@ type JobsetOpenResponse struct {
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
 	// When an open set expires, or an ended set is deleted.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Approximate memory use of the set and its results, without messages.
+	Bytes int64 `msgpack:"bytes"`
 	// False if the set already existed.
 	Created bool `msgpack:"created"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1182,6 +1190,8 @@ type JobsetSealResponse struct {
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
 	// When an open set expires, or an ended set is deleted.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
+	// Approximate memory use of the set and its results, without messages.
+	Bytes int64 `msgpack:"bytes"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

@@ -170,7 +170,7 @@ SHAPE(jobset_line, rk_jobset_line, JOBSET(TEXT, topic, ALWAYS), JOBSET(TEXT, nam
       JOBSET(U64, done, ALWAYS), JOBSET(U64, dead, ALWAYS), JOBSET(U64, removed, ALWAYS),
       JOBSET(U64, added, ALWAYS), JOBSET(U64, checksum, ALWAYS),
       JOBSET(U64, incarnation, ALWAYS), JOBSET(U64, created_at, ALWAYS),
-      JOBSET(U64, ended_at, SET), JOBSET(U64, expires_at, SET));
+      JOBSET(U64, ended_at, SET), JOBSET(U64, expires_at, SET), JOBSET(U64, bytes, ALWAYS));
 
 #define MEMBER(kind, member, when) PART_OF(rk_member_line, kind, member, #member, when)
 SHAPE(member_line, rk_member_line, MEMBER(TEXT, id, ALWAYS), MEMBER(I32, index, ALWAYS),

@@ -210,6 +210,7 @@ struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine, struct rk_a
     const struct rk_request *request = apply->request;
     bool is_seal = request->op == RK_OP_JOBSET_SEAL;
     const char *field = is_seal ? "name" : "jobset";
+    const char *position_field = is_seal ? "added" : "jobset_offset";
     struct rk_jobset *set =
         rk_jobset_find(machine, request->topic, is_seal ? request->name : request->jobset);
     if (set == NULL ||
@@ -219,8 +220,7 @@ struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine, struct rk_a
         (void)rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_ENDED, field));
     else if ((RK_HAS(request, ADDED) || RK_HAS(request, JOBSET_OFFSET)) &&
              request->added != set->added)
-        (void)rk_refuse(apply->reply,
-                        RK_ERROR_IN(JOBSET_ADDED, is_seal ? "added" : "jobset_offset"),
+        (void)rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_ADDED, position_field),
                         (unsigned long long)set->added, (unsigned long long)request->added);
     else
         return set;

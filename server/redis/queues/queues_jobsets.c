@@ -20,6 +20,7 @@ bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *li
         .removed = rk_answer_number(line, RK_SET_OUT_REMOVED),
         .added = rk_answer_number(line, RK_SET_OUT_ADDED),
         .checksum = rk_answer_number(line, RK_SET_OUT_CHECKSUM),
+        .bytes = rk_answer_number(line, RK_SET_OUT_BYTES),
         .created_at = rk_answer_number(line, RK_SET_OUT_CREATED_AT),
         .ended_at = rk_answer_number(line, RK_SET_OUT_ENDED_AT),
         .expires_at = rk_answer_number(line, RK_SET_OUT_EXPIRES_AT),

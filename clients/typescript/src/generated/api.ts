@@ -884,6 +884,8 @@ export interface JobsetCancelResponse {
   ended_at?: number;
   /** When an open set expires, or an ended set is deleted. */
   expires_at?: number;
+  /** Approximate memory use of the set and its results, without messages. */
+  bytes: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -937,6 +939,8 @@ export interface JobsetInfoResponse {
   ended_at?: number;
   /** When an open set expires, or an ended set is deleted. */
   expires_at?: number;
+  /** Approximate memory use of the set and its results, without messages. */
+  bytes: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1002,6 +1006,8 @@ export interface JobsetSummary {
   ended_at?: number;
   /** When an open set expires, or an ended set is deleted. */
   expires_at?: number;
+  /** Approximate memory use of the set and its results, without messages. */
+  bytes: number;
 }
 
 /**
@@ -1131,6 +1137,8 @@ export interface JobsetOpenResponse {
   ended_at?: number;
   /** When an open set expires, or an ended set is deleted. */
   expires_at?: number;
+  /** Approximate memory use of the set and its results, without messages. */
+  bytes: number;
   /** False if the set already existed. */
   created: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1232,6 +1240,8 @@ export interface JobsetSealResponse {
   ended_at?: number;
   /** When an open set expires, or an ended set is deleted. */
   expires_at?: number;
+  /** Approximate memory use of the set and its results, without messages. */
+  bytes: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
