@@ -13,14 +13,14 @@ target_link_libraries(rk_msgpack INTERFACE ${RK_MSGPACK_LIBRARY})
 
 rk_library(rk_api
     SOURCES
-        table.c reply_table.c fault.c delivery_id.c cache_policy.c engines.c
-        request_log.c reply_log.c lines.c kept.c rights.c scan.c outbox.c jobset.c
+        table.c fault.c delivery_id.c cache_policy.c engines.c
+        request_log.c reply_log.c lines.c kept.c rights.c outbox.c jobset.c
         encoding/in_json.c encoding/json.c encoding/json_text.c encoding/json_number.c
         encoding/in_msgpack.c encoding/msgpack_keys.c encoding/pack.c encoding/unpack.c
         encoding/out.c encoding/real.c encoding/base64.c encoding/value.c encoding/position.c
         encoding/request_read.c encoding/request_check.c encoding/request_write.c
         encoding/reply_read.c encoding/reply_write.c encoding/found.c encoding/filter.c
-        codec/read_request.c codec/write_reply.c
+        encoding/codec_read.c encoding/codec_write.c encoding/reply_table.c encoding/scan.c
         docs/schema.c docs/schema_documents.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c

@@ -1,7 +1,6 @@
 #include "api/table.h"
 
-#include "api/codec/codec.h"
-#include "api/codec/request_rules.h"
+#include "api/request_rules.h"
 #include "api/request_parts.h"
 #include "api/rights.h"
 #include "base/near.h"

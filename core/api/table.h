@@ -25,6 +25,24 @@ enum {
 /* Exact as a double: JSON readers and Lua keep it. */
 #define RK_EXACT_MAX ((UINT64_C(1) << 53) - 1)
 
+/* The operations that are frequent enough to get generated codecs. */
+#define RK_CODEC_OPERATIONS(X)                                                             \
+    X(QUEUE_PUBLISH)                                                                       \
+    X(QUEUE_CONSUME) X(QUEUE_ACK) X(LOCK_ACQUIRE) X(LOCK_RELEASE) X(CACHE_GET) X(CACHE_PUT)
+
+/* Without inlining and unrolling, a template is an ordinary function with the same result.
+ * Instrumented builds use that form, which compiles in a fraction of the time. */
+#ifdef RK_INSTRUMENTED
+#define RK_TEMPLATE static inline
+#define RK_UNROLLED
+#elif defined(__clang__)
+#define RK_TEMPLATE static inline __attribute__((always_inline))
+#define RK_UNROLLED /* clang warns about a request that it does not follow */
+#else
+#define RK_TEMPLATE static inline __attribute__((always_inline))
+#define RK_UNROLLED _Pragma("GCC unroll 64")
+#endif
+
 /* A list of rules for one kind of object: a message, an item of resources, the call. */
 struct rk_rules {
     const struct rk_field_rule *rules;

@@ -1,6 +1,7 @@
 /* Replies as JSON or msgpack, straight into the output buffer. */
 #include "api/encoding/out.h"
-#include "api/codec/reply_parts.h"
+#include "api/encoding/codec.h"
+#include "api/encoding/reply_parts.h"
 #include "base/assert.h"
 #include "base/token.h"
 

@@ -1,5 +1,5 @@
 /* Bodies of clients into a request, by the table. */
-#include "api/codec/codec.h"
+#include "api/encoding/codec.h"
 #include "api/encoding/in.h"
 #include "api/encoding/out.h"
 #include "api/request_parts.h"

@@ -3,7 +3,7 @@
 #ifndef RK_TESTS_UNIT_API_CODEC_CHECK_H
 #define RK_TESTS_UNIT_API_CODEC_CHECK_H
 
-#include "api/codec/codec.h"
+#include "api/encoding/codec.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 

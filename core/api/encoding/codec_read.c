@@ -1,8 +1,8 @@
 /* The generated readers of msgpack requests. Each take_ function returns the position after
  * its item, or NULL to decline the request. */
-#include "api/codec/codec.h"
+#include "api/encoding/codec.h"
 
-#include "api/codec/request_rules.h"
+#include "api/request_rules.h"
 #include "api/encoding/in.h"
 #include "api/request_parts.h"
 

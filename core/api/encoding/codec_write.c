@@ -3,10 +3,10 @@
  *
  * The limit is SLACK bytes before the end of the buffer. It is checked once per field and
  * for each text, and the slack covers the keys, numbers and headers in between. */
-#include "api/codec/codec.h"
+#include "api/encoding/codec.h"
 
-#include "api/codec/reply_parts.h"
-#include "api/codec/reply_shapes.h"
+#include "api/encoding/reply_parts.h"
+#include "api/reply_shapes.h"
 
 #include <msgpack.h>
 

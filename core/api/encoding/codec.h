@@ -2,30 +2,12 @@
  *
  * Each is a template that is inlined with one operation's constant tables. A codec handles
  * valid input in its usual form, and declines everything else. The general reader and
- * writer in encoding/ then do the work, so they alone define behavior and error messages.
+ * writer then do the work, so they alone define behavior and error messages.
  * Private to core/api. */
 #ifndef RK_API_CODEC_H
 #define RK_API_CODEC_H
 
-#include "api/api.h"
-
-/* The operations that are frequent enough to pay for the code size. */
-#define RK_CODEC_OPERATIONS(X)                                                             \
-    X(QUEUE_PUBLISH)                                                                       \
-    X(QUEUE_CONSUME) X(QUEUE_ACK) X(LOCK_ACQUIRE) X(LOCK_RELEASE) X(CACHE_GET) X(CACHE_PUT)
-
-/* Without inlining and unrolling, a template is an ordinary function with the same result.
- * Instrumented builds use that form, which compiles in a fraction of the time. */
-#ifdef RK_INSTRUMENTED
-#define RK_TEMPLATE static inline
-#define RK_UNROLLED
-#elif defined(__clang__)
-#define RK_TEMPLATE static inline __attribute__((always_inline))
-#define RK_UNROLLED /* clang warns about a request that it does not follow */
-#else
-#define RK_TEMPLATE static inline __attribute__((always_inline))
-#define RK_UNROLLED _Pragma("GCC unroll 64")
-#endif
+#include "api/table.h"
 
 /* Reads, validates and stores in one pass. False: declined, and *out is unspecified. */
 bool rk_codec_read_request(struct rk_request *out, enum rk_op op, struct rk_slice body,

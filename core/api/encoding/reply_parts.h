@@ -2,7 +2,6 @@
 #ifndef RK_API_REPLY_PARTS_H
 #define RK_API_REPLY_PARTS_H
 
-#include "api/codec/codec.h"
 #include "api/table.h"
 
 RK_TEMPLATE const void *rk_part_member(const struct rk_part *part, const void *base)
