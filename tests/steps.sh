@@ -49,7 +49,7 @@ clang          1800 full    front build-clang
 tsan           900  full    front build-tsan
 sanitized      1200 full    front build build-clang build-tsan
 upgrades       1500 full    front build build-releases
-build-dist     $limit all back
+build-dist     $((2 * limit)) all back
 build-arm64    $limit all back
 mutants        $limit all back
 planted        $limit all back
