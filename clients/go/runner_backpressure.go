@@ -62,7 +62,7 @@ func (r *runner) resumeAck(job *Job, result error) error {
 	if result != nil && !errors.Is(result, ErrFull) && !strings.Contains(fmt.Sprint(result), pending.rejection.Detail) {
 		return result
 	}
-	r.options.OnError(job, fmt.Errorf("the ack stays pending until its follow-ups fit: %w", pending.rejection))
+	r.options.OnError(job, fmt.Errorf("the ack stays pending until its data fits: %w", pending.rejection))
 	return job.ack(job.Context(), pending.request, false)
 }
 

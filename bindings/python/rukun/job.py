@@ -289,7 +289,7 @@ class BaseJob:
         """Returns the ack that the handler has left to the worker."""
         if self._pending_ack is None or not self._is_open:
             return None
-        log.warning("rukun: %s: the ack of %s stays pending until its follow-ups fit, and its "
+        log.warning("rukun: %s: the ack of %s stays pending until its data fits, and its "
                     "handler will not run again: %s", self.topic, BaseJob.__repr__(self),
                     self._pending_ack.rejection, exc_info=self._pending_ack.rejection)
         return self._pending_ack.request

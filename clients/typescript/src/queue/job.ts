@@ -348,7 +348,7 @@ export class Job<T = unknown> {
     if (!this.isOpen || !this.pendingAck) return;
     const { fields, rejection } = this.pendingAck;
     void report(new RukunError("full",
-      `the ack stays pending until its follow-ups fit: ${rejection.message}`,
+      `the ack stays pending until its data fits: ${rejection.message}`,
       { cause: rejection, outcome: rejection.outcome, field: rejection.field }));
     await this.settle(() => {
       this.check();
