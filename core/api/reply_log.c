@@ -6,7 +6,7 @@
  *
  * In version 2, a list states how many parts its lines have, so that lines can grow. It is
  * written only if a line has a value that version 1 lacks. */
-#include "api/reply_shapes.h"
+#include "api/reply_shapes_private.h"
 #include "base/assert.h"
 
 #include <stddef.h>

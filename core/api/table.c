@@ -1,6 +1,6 @@
 #include "api/table.h"
 
-#include "api/request_rules.h"
+#include "api/request_rules_private.h"
 #include "api/request_parts.h"
 #include "api/rights.h"
 #include "base/near.h"

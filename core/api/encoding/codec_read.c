@@ -2,7 +2,7 @@
  * its item, or NULL to decline the request. */
 #include "api/encoding/codec.h"
 
-#include "api/request_rules.h"
+#include "api/request_rules_private.h"
 #include "api/encoding/in.h"
 #include "api/request_parts.h"
 

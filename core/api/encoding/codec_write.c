@@ -6,7 +6,7 @@
 #include "api/encoding/codec.h"
 
 #include "api/encoding/reply_parts.h"
-#include "api/reply_shapes.h"
+#include "api/reply_shapes_private.h"
 
 #include <msgpack.h>
 

@@ -1,5 +1,5 @@
 /* The shapes of responses, for the code that reads them at run time. */
-#include "api/reply_shapes.h"
+#include "api/reply_shapes_private.h"
 
 static const struct rk_part problem_holder_parts[] = {HOLDER(TEXT, owner, ALWAYS),
                                                       HOLDER(MODE, mode, ALWAYS)};

@@ -1,8 +1,8 @@
-/* request_rules.h - the request fields of operations.def as constant tables.
+/* request_rules_private.h - the request fields of operations.def as constant tables.
  *
  * They are in a header so that the compiler can fold them into the codecs. */
-#ifndef RK_API_REQUEST_RULES_H
-#define RK_API_REQUEST_RULES_H
+#ifndef RK_API_REQUEST_RULES_PRIVATE_H
+#define RK_API_REQUEST_RULES_PRIVATE_H
 
 #include "api/jobset.h"
 #include "api/rights.h"

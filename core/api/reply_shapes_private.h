@@ -1,9 +1,9 @@
-/* reply_shapes.h - the response fields of operations.def, the items of their lists and
- * their stored form, as constant tables.
+/* reply_shapes_private.h - the response fields of operations.def, the items of their lists
+ * and their stored form, as constant tables.
  *
  * They are in a header so that the compiler can fold them into the codecs. */
-#ifndef RK_API_REPLY_SHAPES_H
-#define RK_API_REPLY_SHAPES_H
+#ifndef RK_API_REPLY_SHAPES_PRIVATE_H
+#define RK_API_REPLY_SHAPES_PRIVATE_H
 
 #include "api/table.h"
 
