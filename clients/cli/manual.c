@@ -205,7 +205,10 @@ static const struct manual_entry examples[] = {
      "rukun queue subscribe orders audit --filter '{\"type\":{\"prefix\":\"refund.\"}}'\n"},
     {"queue redrive", "rukun queue redrive mail --to retries --limit 100\n"
                       "rukun queue redrive mail --search 'SMTP timeout'\n"},
-    {"jobset info", "rukun jobset info parts import-42 --wait 1h && echo imported\n"},
+    {"jobset info",
+     "rukun call jobset.open '{\"topic\": \"parts\", \"name\": \"import-42\"}'\n"
+     "rukun call jobset.seal '{\"topic\": \"parts\", \"name\": \"import-42\"}'\n"
+     "rukun jobset info parts import-42 --wait 1h && echo imported\n"},
     {"schedule set", "rukun schedule set nightly reports daily --cron '30 2 * * *' "
                      "--timezone Asia/Jakarta\n"
                      "rukun schedule set sweep cleanup --every 5m --no-overlap\n"},
