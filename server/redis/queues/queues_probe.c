@@ -10,6 +10,9 @@
 #include "redis/queues/queues_internal.h"
 
 #include "api/table.h"
+#include "base/hash.h"
+
+enum { SEQ_BUCKETS = 32 };
 
 struct probed {
     struct rk_slice topic, client;
@@ -107,15 +110,28 @@ static void seq_compared(struct rk_ask *part, const struct redisReply *reply)
     rk_ask_answer(part, &(struct rk_reply){.ok = reply->integer == 1});
 }
 
-/* False: the master cannot be asked. */
-static bool master_ask(struct rk_ask *call, uint32_t at, uint32_t master)
+/* Empty if there is no memory, or the master has no slot. */
+static struct rk_slice bucket_key(struct rk_ask *call, uint32_t master)
 {
     struct rk_store *store = call->store;
     char text[RK_REDIS_OWN_KEY_SIZE];
-    const struct rk_slice key =
+    const struct rk_slice base =
         rk_redis_is_cluster(store->redis)
             ? rk_redis_shard_key(text, store->redis, master, "consumers")
             : store->queues->consumers_key;
+    struct rk_buf *key = &store->scratch;
+    rk_buf_reset(key);
+    rk_buf_append_slice(key, base);
+    rk_buf_printf(key, ":table:seq:%u",
+                  (unsigned)(rk_hash(call->request.target_client) % SEQ_BUCKETS));
+    if (base.size == 0 || key->is_failed) return RK_SLICE_EMPTY;
+    return rk_arena_copy(&call->arena, rk_buf_slice(key));
+}
+
+/* False: the master cannot be asked. */
+static bool master_ask(struct rk_ask *call, uint32_t at, uint32_t master)
+{
+    const struct rk_slice key = bucket_key(call, master);
     const struct rk_slice args[RK_CONSUMER_END] = {
         [RK_INDEX_OP] = rk_slice_of_string(call->request.wait_ms != 0 ? "check" : "store"),
         [RK_CONSUMER_CLIENT] = call->request.target_client,
