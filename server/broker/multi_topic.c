@@ -95,7 +95,7 @@ static struct rk_slice client_for(const struct source *source,
                                   char out[static RK_BROKER_CLIENT_SIZE])
 {
     return rk_broker_derive_client(out, source->consume->request.client,
-                                   rk_hash(source->topic));
+                                   source->topic_hash);
 }
 
 static void take_init(struct rk_request *out, char client[static RK_BROKER_CLIENT_SIZE],
@@ -403,13 +403,14 @@ static void probe(struct consume *consume)
             return;
 }
 
-/* How many messages the other topics would give in a number of turns. */
-static uint64_t others_give(const struct source *source, uint64_t turns)
+/* How many messages the other topics would give in a number of turns. It stops at `enough`.
+ */
+static uint64_t others_give(const struct source *source, uint64_t turns, uint64_t enough)
 {
     const struct consume *consume = source->consume;
     uint64_t sum = 0;
     for (const struct source *other = consume->sources;
-         other < consume->sources + consume->source_count; other++)
+         sum < enough && other < consume->sources + consume->source_count; other++)
         if (other != source) sum += other->ready < turns ? other->ready : turns;
     return sum;
 }
@@ -420,7 +421,7 @@ static uint64_t share_of(const struct source *source, uint64_t wanted)
     uint64_t low = 1, high = wanted;
     while (low < high) {
         uint64_t turns = (low + high) / 2;
-        if (turns + others_give(source, turns) >= wanted)
+        if (turns + others_give(source, turns, wanted) >= wanted)
             high = turns;
         else
             low = turns + 1;
@@ -434,7 +435,7 @@ static uint64_t turns_of(struct source *source, uint64_t wanted)
 {
     uint64_t share = share_of(source, wanted);
     if (source->consume->request.group_batch) source->size = 0;
-    return source->size != 0 && share > source->ready && others_give(source, 1) > 0
+    return source->size != 0 && share > source->ready && others_give(source, 1, 1) > 0
                ? source->ready
                : share;
 }
@@ -487,13 +488,24 @@ static void advance(struct consume *consume)
             return;
 }
 
-static void add_source(struct consume *consume, struct rk_slice topic)
+/* Ignores repeated topics. */
+static void add_sources(struct consume *consume, struct rk_strings topics)
 {
-    for (uint32_t i = 0; i < consume->source_count; i++)
-        if (rk_slice_is_equal(consume->sources[i].topic, topic)) return;
-    consume->sources[consume->source_count++] =
-        (struct source){.consume = consume, .topic = topic};
-    consume->list_hash = rk_hash_seeded(topic, consume->list_hash);
+    enum { SLOTS = 4 * RK_CONSUME_TOPICS_MAX };
+    const struct source *table[SLOTS] = {NULL};
+    RK_ASSERT(topics.count <= RK_CONSUME_TOPICS_MAX);
+    for (uint32_t i = 0; i < topics.count; i++) {
+        uint64_t hash = rk_hash(topics.items[i]), at = hash % SLOTS;
+        while (table[at] != NULL && !rk_slice_is_equal(table[at]->topic, topics.items[i]))
+            at = (at + 1) % SLOTS;
+        if (table[at] != NULL) continue;
+        struct source *source = &consume->sources[consume->source_count++];
+        table[at] = source;
+        source->consume = consume;
+        source->topic = topics.items[i];
+        source->topic_hash = hash;
+        consume->list_hash = rk_hash_seeded(source->topic, consume->list_hash);
+    }
 }
 
 static struct consume *consume_new(struct topics *topics, uint64_t number,
@@ -521,8 +533,7 @@ static struct consume *consume_new(struct topics *topics, uint64_t number,
         return NULL;
     }
     if (!RK_HAS(request, MAX)) consume->request.max = 1;
-    for (uint32_t i = 0; i < consume->request.topics.count; i++)
-        add_source(consume, consume->request.topics.items[i]);
+    add_sources(consume, consume->request.topics);
     return consume;
 }
 
@@ -530,7 +541,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
 {
     struct topics *topics = state;
     struct rk_reply error;
-    if (request->op != RK_OP_QUEUE_CONSUME || request->topics.count == 0) return false;
+    if (request->topics.count == 0) return false;
     if (request->client.size != 0 && request->seq == 0) {
         rk_broker_error(&error, request->op, RK_EINVAL, "seq",
                         "seq: required when client is set");

@@ -9,6 +9,7 @@
 struct source {
     struct consume *consume;
     struct rk_slice topic;
+    uint64_t topic_hash;
     uint64_t request_id;        /* of the watch or consume in flight, or 0 */
     uint64_t ready;             /* messages that it is believed to have */
     uint64_t size;              /* that a message is expected to have; 0: unknown */

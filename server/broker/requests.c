@@ -35,6 +35,7 @@ struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
         size = (size_t)snprintf(out, RK_CLIENT_NAME_MAX, "%016" PRIx64 "%016" PRIx64,
                                 rk_hash_seeded(client, 1), rk_hash_seeded(client, 2));
     out[size] = '~';
+#pragma GCC unroll 16
     for (size_t i = SUFFIX_SIZE - 1; i > 0; i--, part >>= 4)
         out[size + i] = "0123456789abcdef"[part & 15];
     return rk_slice_of(out, size + SUFFIX_SIZE);
@@ -55,6 +56,9 @@ bool rk_broker_watch_init(struct rk_request *out, const struct rk_request *reque
 /* The log form has no room for the fields that describe the call. */
 void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
+    enum { USUAL_SIZE = 192 }; /* without the value; saves growing the buffer in steps */
+    if (rk_buf_reserve(out, USUAL_SIZE + request->value.bytes.size) != RK_OK)
+        out->is_failed = true;
     rk_buf_blob(out, request->client);
     rk_buf_blob(out, request->caller);
     rk_buf_varint(out, request->seq);

@@ -271,6 +271,10 @@ enum rk_host_intake rk_host_intake(const struct rk_host *host);
 
 /* Ends the turn. */
 void rk_host_flush(struct rk_host *host);
+/* The two halves of a flush. The first can be repeated after further calls, so that they
+ * share the log batch and the frames that the second starts. */
+void rk_host_process(struct rk_host *host);
+void rk_host_emit(struct rk_host *host);
 
 /* Begins a graceful stop: takes no new leadership, hands over what it leads.
  * rk_host_is_idle: nothing is led here any more, or no one could take it for 2 s. */

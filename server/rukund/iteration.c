@@ -137,16 +137,17 @@ static void read_buffered(struct rk_worker *worker)
                     rk_reactor_bulk_max(reactor, rk_host_intake(worker->host)));
 }
 
-/* Access control and the broker react to what the first flush applied. */
+/* Access control and the broker react to what the host has applied. */
 static void flush(struct rk_worker *worker)
 {
     if (rk_broker_next_run(worker->services.broker) <= rk_host_now(worker->host).boot_ms)
         (void)rk_broker_run(worker->services.broker);
     worker->flush_us = rk_clock_us();
-    rk_host_flush(worker->host);
+    rk_host_process(worker->host);
     bool has_calls = rk_access_run(worker->services.access);
     has_calls |= rk_broker_run(worker->services.broker);
-    if (has_calls) rk_host_flush(worker->host);
+    if (has_calls) rk_host_process(worker->host);
+    rk_host_emit(worker->host);
 }
 
 /* The slowest path starts first: peer frames, then the local disk, whose thread may take

@@ -425,7 +425,7 @@ static void batch_hand_over(struct rk_host *host)
 
 /* --- the end of a turn --------------------------------------------------------------- */
 
-void rk_host_flush(struct rk_host *host)
+void rk_host_process(struct rk_host *host)
 {
     struct rk_loop *loop = &host->loop;
     if (loop->is_dead || !loop->has_time) return;
@@ -451,14 +451,27 @@ void rk_host_flush(struct rk_host *host)
         loop->flush_size = 0;
     }
     if (loop->is_dead) return;
+    rk_shard_end_turn(host->shard);
+    loop->has_more = has_more;
+}
+
+void rk_host_emit(struct rk_host *host)
+{
+    struct rk_loop *loop = &host->loop;
+    if (loop->is_dead || !loop->has_time) return;
     batch_hand_over(host);
     rk_node_frames_send(host->node);
-    rk_shard_end_turn(host->shard);
-    loop->has_more = has_more || rk_node_has_review(host->node) ||
-                     (loop->is_running && rk_files_have_more(host->files));
+    loop->has_more |= rk_node_has_review(host->node) ||
+                      (loop->is_running && rk_files_have_more(host->files));
     loop->metrics.calls_waiting = rk_shard_call_count(host->shard);
     rk_arena_reset(&loop->arena);
     rk_arena_reset(&loop->replies);
+}
+
+void rk_host_flush(struct rk_host *host)
+{
+    rk_host_process(host);
+    rk_host_emit(host);
 }
 
 void rk_host_expedite(struct rk_host *host)
