@@ -24,7 +24,7 @@ DIST = ROOT / "dist"
 WORK = ROOT / "build/dist"
 SOURCE = WORK / "source"
 OUT = WORK / "out"
-PROFILE = WORK / "profile"
+PROFILE = ROOT / "build/profile"
 VERSION = re.findall(r"project\(rukun VERSION ([\d.]+)", (ROOT / "CMakeLists.txt").read_text())[0]
 BINARIES = {"rukund": "server/rukund/rukund", "rukun": "clients/cli/rukun"}
 GLIBC = re.compile(r"lib(c|m|dl|pthread|rt)\.so\.\d+|ld-linux.*")
@@ -91,7 +91,8 @@ def service_files(build: Path) -> dict[str, Path]:
 
 def profile() -> None:
     """Trains an instrumented rukund. Later builds find the result through $RUKUN_PROFILE."""
-    build = SOURCE / "build/profile"
+    build = SOURCE / "build/instrumented"
+    shutil.rmtree(PROFILE, ignore_errors=True)
     run("cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DCMAKE_C_COMPILER=gcc",
         "-DRK_BINDINGS=OFF", "-DRK_WERROR=OFF", "-DRK_LTO=OFF", f"-DRK_PROFILE={PROFILE}",
         "-DRK_PROFILE_GENERATE=ON")
@@ -160,7 +161,8 @@ def chart() -> None:
     write_archive(OUT / f"rukun-chart-{VERSION}.tgz", {"rukun": SOURCE / "docker/kubernetes/rukun"})
 
 
-KINDS = {build.__name__: build for build in (chart, rock, npm, tarball, debian, wheels)}
+KINDS = {build.__name__: build
+         for build in (chart, rock, npm, profile, tarball, debian, wheels)}
 
 
 def release(kinds: list[str]) -> None:
@@ -178,7 +180,7 @@ def release(kinds: list[str]) -> None:
         print(f"release: building {kind}", file=sys.stderr)
         try:
             copy_sources()
-            if KINDS[kind] in (tarball, debian, wheels) and not PROFILE.exists():
+            if KINDS[kind] in (tarball, debian, wheels) and "RUKUN_PROFILE" not in os.environ:
                 profile()
             KINDS[kind]()
         except (Failure, OSError, subprocess.CalledProcessError) as error:
@@ -204,7 +206,7 @@ def main(kinds: list[str]) -> None:
     WORK.parent.mkdir(exist_ok=True)
     with open(WORK.with_suffix(".lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        release([kind for kind in KINDS if kind in kinds or not kinds])
+        release([kind for kind in KINDS if kind in (kinds or KINDS.keys() - {"profile"})])
 
 
 if __name__ == "__main__":

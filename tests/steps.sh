@@ -49,7 +49,8 @@ clang          1800 full    front build-clang
 tsan           900  full    front build-tsan
 sanitized      1200 full    front build build-clang build-tsan
 upgrades       1500 full    front build build-releases
-build-dist     $((2 * limit)) all back
+build-profile  $limit all back
+build-dist     $limit all back  build-profile
 build-arm64    $limit all back
 mutants        $limit all back
 planted        $limit all back
@@ -255,7 +256,8 @@ step_sdksall() { workers=2 dist=loadgroup run_pytest tests/sdk -m slow; }
 step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
 step_docker() { workers=0 run_pytest tests/docker; }
 
-step_build-dist() { cmd_release; }
+step_build-profile() { cmd_release profile; }
+step_build-dist() { RUKUN_PROFILE=$root/build/profile cmd_release; }
 step_packages() { workers=2 run_pytest tests/packages -k 'not bookworm and not trixie'; }
 step_debian12() { workers=0 run_pytest tests/packages -k bookworm; }
 step_debian13() { workers=0 run_pytest tests/packages -k trixie; }
