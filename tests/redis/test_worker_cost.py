@@ -76,3 +76,19 @@ def test_idle_polls_write_nothing(worker: Worker, fields: dict[str, str]) -> Non
     for _ in range(3):
         assert not worker.consume(wait_ms=500, **fields)
     assert stored() == before
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("worker", [Cluster], indirect=True)
+def test_a_moving_slot_keeps_one_copy_of_a_seq(worker: Worker) -> None:
+    source, target = worker.masters[:2]
+    worker.rpc.call("queue.publish", topic=TOPICS[0], messages=[{"data": 1}] * 4)
+    assert worker.consume()
+    key, = wait_until(lambda: source("KEYS", "rukun:*consumers*"))
+    slot = source("CLUSTER", "KEYSLOT", key)
+    target("CLUSTER", "SETSLOT", slot, "IMPORTING", source("CLUSTER", "MYID"))
+    source("CLUSTER", "SETSLOT", slot, "MIGRATING", target("CLUSTER", "MYID"))
+    for _ in range(3):
+        first = worker.consume()
+        assert first and worker.consume(step=0) == first
+    assert key not in target("KEYS", "rukun:*consumers*")
