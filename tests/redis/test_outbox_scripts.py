@@ -229,7 +229,8 @@ def test_a_full_redis_takes_follow_ups_until_the_outboxes_hold_much(topics):
     topics.publish("t", BODY, BODY)
     topics.watch("t")
     topics.redis("CONFIG", "SET", "maxmemory", 1)
-    ack = ("ack", "t", "", 0, 1, "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0, "", "", "next", "")
+    ack = ("ack", "t", "", 0, 1, "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0, "", "",
+           "next", "")
     first, second = topics.take("t"), topics.take("t")
     assert topics.run(*ack, *first) == [0]
     with pytest.raises(RedisError, match="OOM"):
