@@ -84,6 +84,13 @@ void rk_node_beat(struct rk_node *node)
         rk_node_moving_check(&node->groups[id]);
 }
 
+/* Empty send buffers keep their largest size, which can hold a small node at its limit. */
+static void release_buffers(struct rk_member *member)
+{
+    for (int link = 0; link < RK_LINK_COUNT; link++)
+        if (member->links[link].out.size == 0) rk_buf_fini(&member->links[link].out);
+}
+
 void rk_node_second(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
@@ -91,6 +98,8 @@ void rk_node_second(struct rk_node *node)
     for (uint32_t i = 0; i < node->member_count; i++) {
         struct rk_member *member = node->members[i];
         if (member == node->self) continue;
+        if (rk_node_usage(node)->levels[RK_ROOM_MEMORY] != RK_LEVEL_CALM)
+            release_buffers(member);
         rk_node_about_send(node, member);
         /* It may not know this node even by name. */
         if (member->number != 0 && !rk_member_is_up(node, member))
