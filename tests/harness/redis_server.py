@@ -593,11 +593,14 @@ class Cluster(_Servers):
         return server("CLUSTER", "MYID")
 
     def owner(self, slot, witness=None):
-        """The server that has the slot, as the witness or the first one alive sees it."""
-        for first, last, master, *_ in (witness or self.alive()[0])("CLUSTER", "SLOTS"):
-            if first <= slot <= last:
-                return self.by_port(master[1])
-        raise AssertionError(f"slot {slot} has no master")
+        """The server that has the slot, as the witness or the first one alive sees it.
+
+        During a failover, Redis can read an older heartbeat of the new master after a newer one.
+        It then takes that server for a replica, and lists no owner until the next heartbeat."""
+        def listed():
+            ranges = (witness or self.alive()[0])("CLUSTER", "SLOTS")
+            return [master[1] for first, last, master, *_ in ranges if first <= slot <= last]
+        return self.by_port(wait_until(listed, what=f"slot {slot} has a master")[0])
 
     def slot(self, key):
         return self.alive()[0]("CLUSTER", "KEYSLOT", key)
