@@ -9,25 +9,19 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
-const (
-	ackBatchMax = 256
-	// ackHoldMax limits the hold of an ack if neither a consume nor a response ends it.
-	ackHoldMax = 5 * time.Millisecond
-)
+const ackBatchMax = 256
 
 // ackBatcher merges a worker's plain acks into one request per topic. An ack is sent at once, unless
-// the worker is starting jobs or has just sent other acks. It then leaves with the next consume, or
-// when those acks are confirmed. It is guarded by runner.mu.
+// the worker is starting goroutines for new jobs. It then leaves with the consume that follows. It
+// is guarded by runner.mu.
 type ackBatcher struct {
 	held       map[string]*ackBatch // By topic.
 	sent       map[*Job]struct{}    // The jobs of sent batches, until they are processed or held back.
-	heldUntil  time.Time
 	isStarting bool
 }
 
 type ackBatch struct {
 	jobs     []*Job
-	limit    *time.Timer
 	done     chan struct{}
 	response api.QueueAckResponse
 	err      error
@@ -47,6 +41,10 @@ func (r *runner) ack(ctx context.Context, job *Job) error {
 		if isFirst {
 			isFirst = false
 			b, index := r.joinBatch(job)
+			if index == 0 {
+				runtime.Gosched() // Handlers that have returned at the same time can join.
+				r.sendUnlessStarting()
+			}
 			<-b.done
 			switch results := b.response.Results; {
 			case len(b.jobs) == 1 || b.err != nil && isTransient(asError(b.err)):
@@ -68,21 +66,29 @@ func (r *runner) joinBatch(job *Job) (_ *ackBatch, index int) {
 	defer r.mu.Unlock()
 	b := r.acks.held[job.Topic]
 	if b == nil {
-		b = &ackBatch{done: make(chan struct{}), limit: time.AfterFunc(ackHoldMax, func() { r.flushAcks() })}
+		b = &ackBatch{done: make(chan struct{})}
 		r.acks.held[job.Topic] = b
 	}
 	b.jobs = append(b.jobs, job)
-	if len(b.jobs) == ackBatchMax || !r.acks.isStarting && time.Now().After(r.acks.heldUntil) {
+	if len(b.jobs) == ackBatchMax {
 		r.sendHeldAcks()
 	}
 	return b, len(b.jobs) - 1
+}
+
+func (r *runner) sendUnlessStarting() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.acks.isStarting {
+		r.sendHeldAcks()
+	}
 }
 
 // startTogether is start, and lets the handlers that return at once share their ack and the next
 // consume. It waits only until the goroutines have begun to run.
 func (r *runner) startTogether(ctx, detached context.Context, jobs []*Job) {
 	r.mu.Lock()
-	r.acks.isStarting = true
+	r.acks.isStarting = len(jobs) > 1 && ctx.Err() == nil
 	r.mu.Unlock()
 	r.start(ctx, detached, jobs...)
 	r.starting.Wait()
@@ -103,11 +109,9 @@ func (r *runner) sendHeldAcks() *sync.WaitGroup {
 	var leaving sync.WaitGroup
 	for topic, b := range r.acks.held {
 		delete(r.acks.held, topic)
-		b.limit.Stop()
 		for _, job := range b.jobs {
 			r.acks.sent[job] = struct{}{}
 		}
-		r.acks.heldUntil = time.Now().Add(ackHoldMax)
 		leaving.Add(1)
 		go r.sendAcks(b, &leaving)
 	}
@@ -126,12 +130,6 @@ func (r *runner) sendAcks(b *ackBatch, leaving *sync.WaitGroup) {
 	r.wake()
 	b.err = r.consumer.client.send(context.Background(), &request, &b.response, callOptions{})
 	close(b.done)
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.acks.heldUntil = (time.Time{}); !r.acks.isStarting {
-		r.sendHeldAcks()
-	}
 }
 
 // freeSlots counts the slots of up to Concurrency jobs whose acks are in flight as free, so that

@@ -157,6 +157,35 @@ describe("handlers", () => {
     await client.close();
   });
 
+  /** Runs 64 jobs, and returns the ack requests. The handler receives the number of sent acks. */
+  async function acksOf(handle: (job: Job, sent: number) => unknown): Promise<object[]> {
+    const client = await fixture.node.connect();
+    const [queue, stop] = [client.queue(fixture.queue().topic), new AbortController()];
+    await queue.publishMany([...Array(64).keys()]);
+    const acks: { ids?: string[] }[] = failRequests(client, "queue.ack", []);
+    await queue.run(async (job) => {
+      if (job.data === 63) stop.abort();
+      await handle(job, acks.reduce((sum, { ids }) => sum + (ids?.length ?? 1), 0));
+    }, { concurrency: 64, signal: stop.signal, onError });
+    await client.close();
+    return acks;
+  }
+
+  it("sends each ack before the next handler starts, however many were quick", async () => {
+    const sentBefore: number[] = [];
+    await acksOf((_, sent) => sentBefore.push(sent));
+    assert.deepEqual(sentBefore, [...Array(64).keys()]);
+  });
+
+  it("merges the acks of handlers that return together", async () => {
+    const { open, opened } = gate();
+    const acks = await acksOf(({ data }) => {
+      if (data === 63) setImmediate(open);
+      return opened;
+    });
+    assert.equal(acks.length, 1);
+  });
+
   it("extends jobs between handlers that resume together and block", async () => {
     const client = await fixture.node.connect();
     const [queue, stop] = [client.queue(fixture.queue().topic), new AbortController()];

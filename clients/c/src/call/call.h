@@ -72,7 +72,7 @@ struct rk_call {
     bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
     bool is_wait;      /* its answer may take as long as it asks for */
-    bool is_batched;   /* an ack that can share a request, or such a request */
+    bool is_batched;   /* an ack that can share a request */
     uint16_t slot;     /* of a batched ack */
     uint32_t group;    /* UINT32_MAX: any node */
     struct rk_buf fields; /* msgpack map entries without the map's header */
@@ -152,7 +152,6 @@ struct rk_features {
 struct rk_batched {
     struct rk_list calls;
     uint64_t held_until_ms; /* the loop wakes by then; 0: a new call must wake it */
-    enum rk_op awaited; /* what ends the hold: a new consume, or also an ack's response */
 };
 
 struct rk_calls {

@@ -7,8 +7,7 @@
 
 enum {
     BATCH_MAX = 256, /* IDs per request, about 8 KiB */
-    /* The limit of a hold if the consume or the response does not come, for example because
-     * a handler blocks its worker or a group has no leader. */
+    /* Ends a hold if no consume follows, as when a handler blocks its worker. */
     HOLD_MAX_MS = 5,
 };
 
@@ -32,14 +31,6 @@ enum rk_status rk_ack_batched_call(struct rk_call **out, struct rukun_client *cl
     return status;
 }
 
-/* (io, lock) */
-static void hold(struct rk_batched *batched, enum rk_op awaited, uint64_t now)
-{
-    /* The acks that are already held keep their limit. */
-    if (rk_list_is_empty(&batched->calls)) batched->held_until_ms = now + HOLD_MAX_MS;
-    batched->awaited = awaited;
-}
-
 void rk_acks_call_begin(const struct rk_call *call)
 {
     if (call->op == RK_OP_QUEUE_CONSUME) call->client->calls->batched.held_until_ms = 0;
@@ -47,13 +38,12 @@ void rk_acks_call_begin(const struct rk_call *call)
 
 void rk_acks_responded(const struct rk_call *call)
 {
-    if (!call->is_batched && call->keepalives.count == 0) return;
+    if (call->op != RK_OP_QUEUE_CONSUME || call->keepalives.count == 0) return;
     struct rk_batched *batched = &call->client->calls->batched;
     pthread_mutex_lock(&call->client->lock);
-    if (call->op == RK_OP_QUEUE_CONSUME)
-        hold(batched, RK_OP_QUEUE_CONSUME, rk_now_ms());
-    else if (batched->awaited == RK_OP_QUEUE_ACK)
-        batched->held_until_ms = 0;
+    /* The acks that are already held keep their limit. */
+    if (rk_list_is_empty(&batched->calls))
+        batched->held_until_ms = rk_now_ms() + HOLD_MAX_MS;
     pthread_mutex_unlock(&call->client->lock);
 }
 
@@ -111,7 +101,6 @@ static bool batch_send(struct rk_list *members, struct rk_strings ids)
     call->switches = first->switches;
     call->deadline_ms = UINT64_MAX;
     call->retry = RUKUN_RETRY_UNTIL_DEADLINE;
-    call->is_batched = true;
     call->has_caller = true; /* so that closing the client cancels it instead of waiting */
     call->done = batch_done;
     call->done_context = batch;
@@ -155,7 +144,6 @@ void rk_acks_tick(struct rukun_client *client, uint64_t now)
             rk_list_push_back(&due, &call->link);
         }
     }
-    if (!rk_list_is_empty(&due)) hold(batched, RK_OP_QUEUE_ACK, now);
     pthread_mutex_unlock(&client->lock);
     if (rk_list_is_empty(&due)) return;
     /* A consume that follows the acks can get the next jobs of their ordering groups. */

@@ -1,8 +1,8 @@
 /* acks.h - merges a worker's acks into one request per topic.
  *
- * An ack is sent at once, unless the client has just received jobs or sent other acks. It
- * then leaves with the next consume, or when those acks are confirmed. Every ack remains a
- * call of its own, and is sent by itself if the merged request does not confirm it. */
+ * An ack is sent at once, unless the worker is starting the jobs that it has just received.
+ * It then leaves with the consume that follows. Every ack remains a call of its own, and is
+ * sent by itself if the merged request does not confirm it. */
 #ifndef RUKUN_QUEUE_ACKS_H
 #define RUKUN_QUEUE_ACKS_H
 

@@ -36,6 +36,11 @@ export interface RunOptions<T = unknown> extends RouteOptions, CallOptions {
    */
   shutdownTimeoutMs?: number | undefined;
   /**
+   * Set this if no handler blocks the event loop. More acks then share a request, but a handler
+   * that does block delays the acks of finished jobs. Default: false.
+   */
+  nonBlocking?: boolean | undefined;
+  /**
    * Receives the errors of handlers and acks with their job, and those of polls without one. If it
    * throws, the worker stops and `run` rejects. Default: `console.error`.
    */
@@ -58,7 +63,8 @@ const TOPICS_MAX = 64;
 const TAKE_OPTIONS = optionNames<TakeOptions>("max", "waitMs", "visibilityMs", "keepalive");
 /** @internal */
 export const RUN_OPTIONS = optionNames<RunOptions>(
-  "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError", "timeoutMs", "limiter");
+  "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError", "timeoutMs", "limiter",
+  "nonBlocking");
 /** @internal */
 export const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
 
@@ -140,6 +146,7 @@ export class Consumer<T = unknown> {
       concurrency: positiveInteger("concurrency", options.concurrency ?? 8),
       visibilityMs: visibilityOf(options),
       shutdownTimeoutMs: waitMs("shutdownTimeoutMs", options.shutdownTimeoutMs, Infinity),
+      isNonBlocking: options.nonBlocking === true,
       signal: options.signal,
       deadlineMs: options.deadlineMs,
     });

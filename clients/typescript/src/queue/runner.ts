@@ -43,6 +43,7 @@ export interface RunnerSettings<T> {
   concurrency: number;
   visibilityMs: number | undefined;
   shutdownTimeoutMs: number;
+  isNonBlocking: boolean;
   signal: AbortSignal | undefined;
   deadlineMs: number | undefined;
 }
@@ -71,7 +72,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private failure: { error: unknown } | undefined;
 
   constructor(private readonly source: Source<T>, private readonly settings: RunnerSettings<T>) {
-    this.acks = new AckBatcher(source.core, (job) => {
+    this.acks = new AckBatcher(source.core, settings.isNonBlocking, (job) => {
       if (!this.heldBack.has(job)) this.acking.add(job);
       this.wake();
     });
@@ -311,10 +312,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private async start(jobs: Job<T>[], pause: () => Promise<void> = nextIteration): Promise<void> {
     for (const [at, job] of jobs.entries()) {
       if (this.stopping.signal.aborted) return void await this.source.requeue(jobs.slice(at));
-      const startedAt = now();
       if (!job.isLost) void this.process(job);
       await pause();
-      this.acks.noteStart(now() - startedAt);
     }
   }
 

@@ -82,7 +82,7 @@ export const queueHandlers: Handlers = {
     }, {
       concurrency: c.concurrency, visibilityMs: c.visibility_ms, timeoutMs: c.timeout_ms,
       limiter: limit && task.client.limiter(limit.name, { rate: limit.rate, perMs: limit.per_ms }),
-      signal: task.signal,
+      nonBlocking: c.quick === true, signal: task.signal,
     });
   },
 
