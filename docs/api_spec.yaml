@@ -4570,6 +4570,67 @@ paths:
                 "$ref": "#/components/schemas/jobset.list.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/finished:
+    post:
+      operationId: "queue.finished"
+      summary: "List finished jobs"
+      description: "Returns the jobs of a topic that ended within its `keep_ms`, newest first. Payloads are not kept. A job is not listed while its dead letter exists. A page can be short or empty, so continue until `after` is absent. Fails with `gone` if the job that `after` refers to is no longer kept.\n\nPermission: `queue.finished`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.finished"
+            example:
+              topic: "mail"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.finished"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.finished.reply"
+              example:
+                jobs:
+                  -
+                    id: "mag7rrqpt4kjmdof34ahahox4oi"
+                    state: "done"
+                    attempts: 1
+                    published_at: 1797784937282
+                    consumer: "worker-1"
+                    taken_at: 1797784937310
+                    ended_at: 1797784938055
+                    result: "sent"
+                  -
+                    id: "mag7rrqpt4kjmdof34ahafk3xqa"
+                    state: "removed"
+                    attempts: 0
+                    published_at: 0
+                    ended_at: 1797784931406
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.finished.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
     post:
       operationId: "raw.publish"
@@ -14310,6 +14371,110 @@ components:
           description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "jobsets"
+    queue.finished:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of jobs to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cursor: the `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.finished.reply:
+      type: "object"
+      properties:
+        jobs:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              id:
+                type: "string"
+                description: "Message ID, for `queue.job`."
+              state:
+                type: "string"
+                description: "`done` (acknowledged), `removed`, or `dead` if its letter in a `dead_topic` was handled."
+              attempts:
+                type: "integer"
+                format: "int64"
+                description: "Number of deliveries."
+              published_at:
+                type: "integer"
+                format: "int64"
+                description: "Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery."
+              consumer:
+                type: "string"
+                description: "Name or client ID of the last consumer, if recorded."
+              taken_at:
+                type: "integer"
+                format: "int64"
+                description: "Time of the last delivery in Unix milliseconds, if recorded."
+              ended_at:
+                type: "integer"
+                format: "int64"
+                description: "Time when the job ended, in Unix milliseconds."
+              result:
+                description: "The `value` from `queue.ack`, if it has at most 1 KiB. `queue.job` returns larger ones."
+              result_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `result`. JSON only."
+            required:
+              - "id"
+              - "state"
+              - "attempts"
+              - "published_at"
+              - "ended_at"
+          description: "The jobs."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "jobs"
     FoundTopic:
       type: "object"
       properties:

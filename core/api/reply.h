@@ -137,6 +137,12 @@ struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
     uint32_t attempts, failures;
     uint64_t published_at, taken_at, ended_at;
     struct rk_value progress, result;
+    struct rk_slice id; /* in queue.finished */
+};
+
+enum {
+    RK_FINISHED_EXAMINED_MAX = 1024, /* records for one page of queue.finished */
+    RK_FINISHED_RESULT_MAX = 1024,   /* bytes; a page leaves out larger results */
 };
 
 struct rk_try_out { /* a delivery that failed */
@@ -297,7 +303,8 @@ struct rk_reply {
     uint32_t cache_count;
     const struct rk_job_out *job;
     struct rk_try_out *tries;
-    uint32_t try_count;
+    struct rk_job_out *finished;
+    uint32_t try_count, finished_count;
     const struct rk_jobset_line *jobset;
     struct rk_jobset_line *jobsets;
     struct rk_member_line *members;

@@ -159,6 +159,9 @@ SHAPE(job, rk_job_out, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
       JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET), JOB(U64, taken_at, SET),
       JOB(U64, ended_at, SET), JOB(TEXT, reason, SET), JOB(VALUE, progress, SET),
       JOB(VALUE, result, SET));
+SHAPE(finished_line, rk_job_out, JOB(TEXT, id, ALWAYS), JOB(TEXT, state, ALWAYS),
+      JOB(U32, attempts, ALWAYS), JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET),
+      JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS), JOB(VALUE, result, SET));
 
 #define TRY(kind, member, when) PART_OF(rk_try_out, kind, member, #member, when)
 SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWAYS),
@@ -289,7 +292,8 @@ SHAPE(log_note, rk_note_out, NOTE_PARTS);
 /* The list below is full, so new parts go here. */
 SHAPE(log_further, rk_reply, LOG(BOOL, created), LOG_INLINE(jobset, jobset_line),
       LOG_LIST(jobsets, jobset_count, jobset_line),
-      LOG_LIST(members, member_count, member_line));
+      LOG_LIST(members, member_count, member_line),
+      LOG_LIST(finished, finished_count, finished_line));
 static const struct rk_part reply_log_parts[] = {
     LOG(BOOL, granted),
     LOG(BOOL, ok),

@@ -22,8 +22,8 @@ COUNTDOWNS = {"cache.get", "cache.find"}  # their ttl_ms is the remaining time
 
 # Each step runs the operation's example, in the state that the earlier steps left.
 QUEUES = """configure publish peek info tenants list stats top table find pause resume delete
-    publish consume extend progress ack job watch  publish consume nack redrive purge discard_lost
-    publish consume return drop"""
+    publish consume extend progress ack job finished watch  publish consume nack redrive purge
+    discard_lost  publish consume return drop"""
 CACHES = "configure put get stats top list find touch delete put invalidate put drop add"
 
 

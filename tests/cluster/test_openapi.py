@@ -313,6 +313,7 @@ def use_reports(api):
 
 def use_job_sets(api):
     topic = next(api.names)
+    api.do("queue.configure", topic=topic, keep_ms=LONG_MS)
     for name in "ab":
         api.do("jobset.open", topic=topic, name=name)
     api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3)
@@ -327,6 +328,7 @@ def use_job_sets(api):
     for limit in 1, 3:
         api.do("jobset.results", topic=topic, name="a", limit=limit)
         api.do("jobset.list", topic=topic, limit=limit)
+        api.do("queue.finished", topic=topic, limit=limit)
 
 
 def consume_without_json_form(api):

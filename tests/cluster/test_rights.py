@@ -58,6 +58,7 @@ NAMED = {
     "queue.subscriptions": lambda name: {"topic": name},
     "queue.outbox": lambda name: {"topic": name},
     "queue.tenants": lambda name: {"topic": name},
+    "queue.finished": lambda name: {"topic": name},
     "queue.consumers": lambda name: {"topic": name},
     "queue.history": lambda name: {"topic": name},
     "cache.history": lambda name: {"cache": name},
@@ -89,7 +90,7 @@ READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "queue.watch", "c
 NAMED |= {f"jobset.{verb}": lambda name: {"topic": name, "name": "set"}
           for verb in ("open", "seal", "cancel", "info", "results")}
 NAMED["jobset.list"] = lambda name: {"prefix": name}
-READS |= {"jobset.info", "jobset.results", "jobset.list"}
+READS |= {"jobset.info", "jobset.results", "jobset.list", "queue.finished"}
 
 ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN,
          "observer": EVERYBODY | READS,

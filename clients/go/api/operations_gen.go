@@ -102,6 +102,7 @@ var Operations = map[string]Operation{
 	"queue.drop":          {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.extend":        {Effect: EffectWrite, Route: RouteID, RouteFields: []string{"id", "ids"}},
 	"queue.find":          {Effect: EffectRead, Route: RouteNone},
+	"queue.finished":      {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.history":       {Effect: EffectRead, Route: RouteNone},
 	"queue.info":          {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.job":           {Effect: EffectRead, Route: RouteID, RouteFields: []string{"id"}, Waits: true},

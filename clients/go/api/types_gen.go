@@ -2135,6 +2135,55 @@ type FoundTopic struct {
 	Below string `msgpack:"below"`
 }
 
+// QueueFinishedRequest is the request of `queue.finished`.
+//
+// Returns the jobs of a topic that ended within its `keep_ms`, newest first. Payloads are not kept.
+// A job is not listed while its dead letter exists. A page can be short or empty, so continue until
+// `after` is absent. Fails with `gone` if the job that `after` refers to is no longer kept.
+//
+// Permission: `queue.finished`. Built-in roles: `admin`, `app`, `observer`.
+type QueueFinishedRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+	// Maximum number of jobs to return. Default: 100.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// Cursor: the `after` value of the previous response.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "queue.finished".
+func (QueueFinishedRequest) Method() string { return "queue.finished" }
+
+// QueueFinishedResponse is the response of `queue.finished`.
+type QueueFinishedResponse struct {
+	// The jobs.
+	Jobs []QueueFinishedJob `msgpack:"jobs"`
+	// Cursor for the next page: pass it as `after`. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueFinishedJob is an item of `jobs` in QueueFinishedResponse.
+type QueueFinishedJob struct {
+	// Message ID, for `queue.job`.
+	ID string `msgpack:"id"`
+	// `done` (acknowledged), `removed`, or `dead` if its letter in a `dead_topic` was handled.
+	State string `msgpack:"state"`
+	// Number of deliveries.
+	Attempts int64 `msgpack:"attempts"`
+	// Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery.
+	PublishedAt int64 `msgpack:"published_at"`
+	// Name or client ID of the last consumer, if recorded.
+	Consumer string `msgpack:"consumer,omitempty"`
+	// Time of the last delivery in Unix milliseconds, if recorded.
+	TakenAt int64 `msgpack:"taken_at,omitempty"`
+	// Time when the job ended, in Unix milliseconds.
+	EndedAt int64 `msgpack:"ended_at"`
+	// The `value` from `queue.ack`, if it has at most 1 KiB. `queue.job` returns larger ones.
+	Result Value `msgpack:"result,omitempty"`
+}
+
 // QueueHistoryRequest is the request of `queue.history`.
 //
 // Returns the data behind the web UI's charts. Every 5 s, each node samples the totals and the

@@ -24,7 +24,7 @@ struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 
 static bool has_route(const struct rk_job *job)
 {
-    return job->texts[RK_JOB_ROUTE].size != 0;
+    return job->text_sizes[RK_JOB_ROUTE] != 0;
 }
 
 static bool is_nacked(const struct rk_job *job)
@@ -45,7 +45,7 @@ static void job_count(struct rk_machine *machine, struct rk_job *job)
 {
     size_t size = 0;
     for (int i = 0; i < RK_JOB_TEXTS; i++)
-        size += (job->texts[i].size + 15) / 16 * 16;
+        size += (job->text_sizes[i] + 15) / 16 * 16;
     if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
     rk_job_topic_count(machine, job, RK_JOB_BYTES + size - job->object.bytes);
     rk_object_count(machine, &job->object, (uint32_t)(RK_JOB_BYTES + size));
@@ -56,8 +56,9 @@ static void job_count(struct rk_machine *machine, struct rk_job *job)
 static void text_take(struct rk_machine *machine, struct rk_job *job,
                       enum rk_job_text which, uint8_t *blob, size_t size)
 {
-    rk_blob_drop(job->texts[which].data);
-    job->texts[which] = (struct rk_text){blob, (uint32_t)size};
+    rk_blob_drop(job->texts[which]);
+    job->texts[which] = blob;
+    job->text_sizes[which] = (uint32_t)size;
     job_count(machine, job);
 }
 
@@ -116,7 +117,7 @@ static void job_free(struct rk_object *object)
 {
     struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
     for (int i = 0; i < RK_JOB_TEXTS; i++)
-        rk_blob_drop(job->texts[i].data);
+        rk_blob_drop(job->texts[i]);
     rk_free(job);
 }
 
@@ -126,7 +127,7 @@ enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job)
     if (status != RK_OK) return status;
     if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
     machine->queues->late_count -= has_route(job);
-    rk_list_remove(&job->ended);
+    rk_job_ended_remove(job);
     rk_job_topic_leave(machine, job);
     rk_map_remove(&machine->queues->jobs, &job->node);
     rk_object_leave(machine, &job->object);
@@ -251,24 +252,6 @@ enum rk_status rk_job_refunded(struct rk_machine *machine, const struct rk_messa
     return status;
 }
 
-static bool is_before(const struct rk_job *a, const struct rk_job *b)
-{
-    uint64_t a_ms = a->released_ms > a->ended_ms ? a->released_ms : a->ended_ms;
-    uint64_t b_ms = b->released_ms > b->ended_ms ? b->released_ms : b->ended_ms;
-    return a_ms != b_ms ? a_ms < b_ms : a->object.id < b->object.id;
-}
-
-/* Several that end in one millisecond stand in the order of their ids, as after a restore.
- */
-static void ended_insert(struct rk_queues *queues, struct rk_job *job)
-{
-    struct rk_list *before = queues->ended_jobs.prev;
-    while (before != &queues->ended_jobs &&
-           is_before(job, RK_CONTAINER(before, struct rk_job, ended)))
-        before = before->prev;
-    rk_list_insert_between(&job->ended, before, before->next);
-}
-
 enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room, uint32_t *steps)
 {
     struct rk_queues *queues = machine->queues;
@@ -312,7 +295,7 @@ static enum rk_status evict_overstayed(struct rk_machine *machine, uint64_t now,
 static enum rk_status pool_leave(struct rk_machine *machine, struct rk_job *job, bool pins)
 {
     if (is_pooled(job)) machine->queues->ended_bytes -= job->object.bytes;
-    rk_list_remove(&job->ended);
+    rk_job_ended_remove(job);
     return job->is_pinned != pins ? rk_job_pin(machine, job, pins) : RK_OK;
 }
 
@@ -323,7 +306,7 @@ static enum rk_status pool_join(struct rk_machine *machine, struct rk_apply *app
     struct rk_queues *queues = machine->queues;
     enum rk_status status = RK_OK;
     queues->ended_bytes += job->object.bytes;
-    ended_insert(queues, job);
+    rk_job_ended_insert(queues, job);
     if (machine->version >= RK_LIFECYCLE_VERSION)
         status = evict_overstayed(machine, apply->now, job);
     if (status != RK_OK) return status;
@@ -556,7 +539,7 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     for (int i = 0; i < RK_JOB_RESULT; i++)
         rk_buf_blob(out, rk_job_text(job, (enum rk_job_text)i));
     rk_record_value(machine, out, rk_job_text(job, RK_JOB_RESULT),
-                    job->texts[RK_JOB_RESULT].data);
+                    job->texts[RK_JOB_RESULT]);
     if (has_route(job)) rk_buf_blob(out, rk_job_text(job, RK_JOB_ROUTE));
     if (job->incarnation == 0 && job->released_ms == 0) return;
     rk_buf_varint(out, job->incarnation);
@@ -633,13 +616,13 @@ static int by_end(const void *a, const void *b)
 {
     const struct rk_job *left = *(struct rk_job *const *)a;
     const struct rk_job *right = *(struct rk_job *const *)b;
-    return is_before(left, right) ? -1 : 1;
+    return rk_job_is_before(left, right) ? -1 : 1;
 }
 
 static enum rk_status attach_restored(struct rk_machine *machine, struct rk_object *object)
 {
     struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
-    if (is_pooled(job)) rk_list_push_back(&machine->queues->ended_jobs, &job->ended);
+    if (is_pooled(job)) rk_job_ended_insert(machine->queues, job);
     return RK_OK;
 }
 

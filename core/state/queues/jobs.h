@@ -42,7 +42,8 @@ enum rk_job_text {
 struct rk_job {
     struct rk_object object; /* first */
     struct rk_map_node node;
-    struct rk_list ended; /* by (ended_ms, id), in rk_queues.ended_jobs */
+    struct rk_list ended;       /* by (ended_ms, id), in rk_queues.ended_jobs */
+    struct rk_list topic_ended; /* likewise, among those of its topic */
     struct rk_job_topic *topic;
     struct rk_list topic_link; /* by id */
     uint8_t key[8];            /* the message's number */
@@ -56,15 +57,14 @@ struct rk_job {
     uint32_t ordinal;
     uint8_t state;  /* enum rk_job_state */
     bool is_pinned; /* its dead letter exists, so it is not among the ended jobs */
-    struct rk_text {
-        uint8_t *data; /* a blob, held; the jobs of one ack share their result */
-        uint32_t size;
-    } texts[RK_JOB_TEXTS];
+    uint32_t text_sizes[RK_JOB_TEXTS];
+    uint8_t *texts[RK_JOB_TEXTS]; /* blobs, held; the jobs of one ack share their result */
 };
+_Static_assert(sizeof(struct rk_job) <= RK_JOB_BYTES, "a job is larger than it counts");
 
 static inline struct rk_slice rk_job_text(const struct rk_job *job, enum rk_job_text which)
 {
-    return rk_slice_of(job->texts[which].data, job->texts[which].size);
+    return rk_slice_of(job->texts[which], job->text_sizes[which]);
 }
 
 /* The record of the message with that number, or NULL. */
@@ -206,6 +206,9 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
                                      struct rk_message *message);
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+enum rk_status rk_queue_finished(struct rk_machine *machine,
+                                 const struct rk_request *request, uint64_t now,
+                                 struct rk_arena *arena, struct rk_reply *reply);
 /* The oldest ended ones go until the others take `room` bytes, at most *steps of them,
  * which is counted down. */
 RK_MUST_CHECK enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room,
@@ -220,6 +223,14 @@ RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk
 /* Lists the newest job under its topic. */
 RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
                                                struct rk_job *job, struct rk_slice name);
+/* Whether `a` precedes `b` among the ended jobs. */
+bool rk_job_is_before(const struct rk_job *a, const struct rk_job *b);
+/* Lists the job among the ended ones of its group and of its topic, or takes it out. */
+void rk_job_ended_insert(struct rk_queues *queues, struct rk_job *job);
+void rk_job_ended_remove(struct rk_job *job);
+/* The head of the `topic_ended` links of a topic. NULL: it has no jobs. */
+const struct rk_list *rk_jobs_ended_in(const struct rk_machine *machine,
+                                       struct rk_slice name);
 /* Pins or unpins a touched job that is not dropped. It gets a new object ID, and loses its
  * timer. */
 RK_MUST_CHECK enum rk_status rk_job_pin(struct rk_machine *machine, struct rk_job *job,

@@ -1,4 +1,4 @@
-/* queue.job: the state of a job, from its record and its message. */
+/* queue.job and queue.finished: the state of jobs, from their records and messages. */
 #include "base/slot.h"
 #include "state/queues/cold.h"
 #include "state/queues/jobs.h"
@@ -92,7 +92,7 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     /* After keep_ms, the record only stands for a dead letter, or stops its return. */
     bool is_dead = job != NULL && job->state == RK_JOB_DEAD &&
                    machine->version >= RK_LIFECYCLE_VERSION;
-    if (job != NULL && !is_dead && job->texts[RK_JOB_ROUTE].size != 0 &&
+    if (job != NULL && !is_dead && job->text_sizes[RK_JOB_ROUTE] != 0 &&
         (job->keep_ms == 0 || now >= job->ended_ms + job->keep_ms))
         job = NULL;
     const struct rk_ref ref = rk_message_find(machine, &id);
@@ -113,4 +113,68 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     show_calendar_times(machine, out, reply);
     reply->job = out;
     return status;
+}
+
+/* The link of the job that `after` names. NULL: it is no ended job of the topic. */
+static const struct rk_list *cursor_link(const struct rk_machine *machine,
+                                         const struct rk_request *request)
+{
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, request->after) != RK_OK ||
+        id.history != machine->history)
+        return NULL;
+    const struct rk_job *job = rk_job_find(machine, id.message);
+    if (job == NULL || !rk_list_is_linked(&job->topic_ended) ||
+        !rk_slice_is_equal(rk_job_text(job, RK_JOB_TOPIC), request->topic))
+        return NULL;
+    return &job->topic_ended;
+}
+
+/* Empty: no memory. */
+static struct rk_slice job_id_text(const struct rk_machine *machine,
+                                   const struct rk_job *job, struct rk_arena *arena)
+{
+    char text[RK_DELIVERY_ID_SIZE];
+    const struct rk_delivery_id id = {
+        .slot = (uint16_t)rk_slot_of_topic(rk_job_text(job, RK_JOB_TOPIC)),
+        .history = machine->history,
+        .message = job->number,
+    };
+    size_t size = rk_delivery_id_print(text, &id);
+    return rk_arena_copy(arena, rk_slice_of(text, size));
+}
+
+enum rk_status rk_queue_finished(struct rk_machine *machine,
+                                 const struct rk_request *request, uint64_t now,
+                                 struct rk_arena *arena, struct rk_reply *reply)
+{
+    const struct rk_list *head = rk_jobs_ended_in(machine, request->topic), *link = head;
+    if (request->after.size != 0) {
+        link = cursor_link(machine, request);
+        if (link == NULL) return rk_refuse(reply, RK_ERROR(CURSOR_GONE));
+    }
+    if (head == NULL) return RK_OK;
+    reply->finished =
+        rk_arena_calloc(arena, rk_list_limit(request), sizeof(*reply->finished));
+    if (reply->finished == NULL) return RK_ENOMEM;
+    for (uint32_t left = RK_FINISHED_EXAMINED_MAX;
+         link->prev != head && left > 0 && reply->finished_count < rk_list_limit(request);
+         left--) {
+        link = link->prev;
+        const struct rk_job *job = RK_CONTAINER_CONST(link, struct rk_job, topic_ended);
+        if (rk_job_is_dropped(job) || job->keep_ms == 0 ||
+            now >= job->ended_ms + job->keep_ms)
+            continue;
+        struct rk_job_out *out = &reply->finished[reply->finished_count++];
+        job_fill(job, false, out);
+        show_calendar_times(machine, out, reply);
+        if (out->result.bytes.size > RK_FINISHED_RESULT_MAX)
+            out->result = (struct rk_value){.encoding = RK_ENCODING_NONE};
+        out->id = job_id_text(machine, job, arena);
+        if (out->id.size == 0) return RK_ENOMEM;
+    }
+    if (link->prev == head) return RK_OK;
+    reply->after =
+        job_id_text(machine, RK_CONTAINER_CONST(link, struct rk_job, topic_ended), arena);
+    return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
 }

@@ -1,5 +1,5 @@
-/* The jobs of each topic name, so that queue.drop finds them. Jobs outlive their topic, so
- * the lists are kept by name. */
+/* The jobs of each topic name, for queue.drop and queue.finished. Jobs outlive their topic,
+ * so the lists are kept by name. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "state/queues/jobs.h"
@@ -16,6 +16,7 @@ struct rk_job_topic {
         drop; /* in the machine while is_dropping; jobs with lower ids are gone */
     struct rk_map_node node;
     struct rk_list jobs, pinned; /* each by id */
+    struct rk_list ended;        /* its part of rk_queues.ended_jobs */
     uint64_t bytes;              /* logical, of the jobs */
     struct rk_rank rank;         /* in rk_queues.by_job_bytes */
     bool is_dropping;
@@ -39,6 +40,7 @@ static struct rk_job_topic *find_or_add(struct rk_machine *machine, struct rk_sl
     topic->node.key = rk_slice_of(topic->name, name.size);
     rk_list_init(&topic->jobs);
     rk_list_init(&topic->pinned);
+    rk_list_init(&topic->ended);
     if (rk_map_insert(&machine->queues->job_topics, &topic->node) == RK_OK) return topic;
     rk_free(topic);
     return NULL;
@@ -68,6 +70,7 @@ static void topic_relocate(struct rk_relocation *move, struct rk_job_topic *from
     rk_relink_map(&move->machine->queues->job_topics, &to->node, &from->node);
     rk_relink_list(&to->jobs, &from->jobs);
     rk_relink_list(&to->pinned, &from->pinned);
+    rk_relink_list(&to->ended, &from->ended);
     rk_relink_list(&to->rank.link, &from->rank.link);
     rk_list_each (link, &to->jobs)
         RK_CONTAINER(link, struct rk_job, topic_link)->topic = to;
@@ -79,12 +82,13 @@ void rk_job_relocate(struct rk_relocation *move, struct rk_object *object)
 {
     struct rk_job *from = RK_CONTAINER(object, struct rk_job, object);
     for (int i = 0; i < RK_JOB_TEXTS; i++)
-        from->texts[i].data = rk_relocate_blob(move, from->texts[i].data);
+        from->texts[i] = rk_relocate_blob(move, from->texts[i]);
     if (list_of(from)->next == &from->topic_link) topic_relocate(move, from->topic);
     struct rk_job *to = rk_relocate_object(move, object);
     if (to == NULL) return;
     rk_relink_map(&move->machine->queues->jobs, &to->node, &from->node);
     rk_relink_list(&to->ended, &from->ended);
+    rk_relink_list(&to->topic_ended, &from->topic_ended);
     rk_relink_list(&to->topic_link, &from->topic_link);
 }
 
@@ -96,6 +100,40 @@ enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
     rk_list_push_back(list_of(job), &job->topic_link);
     rk_job_topic_count(machine, job, job->object.bytes);
     return RK_OK;
+}
+
+/* Jobs that end in the same millisecond are in the order of their IDs, as after a restore.
+ */
+bool rk_job_is_before(const struct rk_job *a, const struct rk_job *b)
+{
+    uint64_t a_ms = a->released_ms > a->ended_ms ? a->released_ms : a->ended_ms;
+    uint64_t b_ms = b->released_ms > b->ended_ms ? b->released_ms : b->ended_ms;
+    return a_ms != b_ms ? a_ms < b_ms : a->object.id < b->object.id;
+}
+
+void rk_job_ended_insert(struct rk_queues *queues, struct rk_job *job)
+{
+    struct rk_list *in_group = queues->ended_jobs.prev, *in_topic = job->topic->ended.prev;
+    for (; in_group != &queues->ended_jobs; in_group = in_group->prev) {
+        const struct rk_job *other = RK_CONTAINER(in_group, struct rk_job, ended);
+        if (!rk_job_is_before(job, other)) break;
+        if (other->topic == job->topic) in_topic = other->topic_ended.prev;
+    }
+    rk_list_insert_between(&job->ended, in_group, in_group->next);
+    rk_list_insert_between(&job->topic_ended, in_topic, in_topic->next);
+}
+
+void rk_job_ended_remove(struct rk_job *job)
+{
+    rk_list_remove(&job->ended);
+    rk_list_remove(&job->topic_ended);
+}
+
+const struct rk_list *rk_jobs_ended_in(const struct rk_machine *machine,
+                                       struct rk_slice name)
+{
+    const struct rk_job_topic *topic = find(machine, name);
+    return topic != NULL ? &topic->ended : NULL;
 }
 
 /* The new ID keeps both lists in the order that a restore gives them. */

@@ -71,8 +71,7 @@ static uint16_t assign_record(const struct rk_machine *machine,
         if (topic != NULL) name = rk_topic_name(topic);
         return topic_account(machine, RK_HOLDS_PUBLISH_IDS, name);
     case RK_OBJECT_JOB:
-        name = rk_slice_of(AS(rk_job)->texts[RK_JOB_TOPIC].data,
-                           AS(rk_job)->texts[RK_JOB_TOPIC].size);
+        name = rk_job_text(AS(rk_job), RK_JOB_TOPIC);
         return topic_account(machine, RK_HOLDS_JOBS, name);
     case RK_OBJECT_WATERMARK:
         return topic_account(machine, RK_HOLDS_WATERMARKS,

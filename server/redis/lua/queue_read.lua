@@ -1,5 +1,5 @@
--- queue.info, queue.job, queue.peek, queue.tenants, usage, message_usage, numbers (info for the
--- node that checks the topic) and await (a node wants to be notified of messages).
+-- queue.info, queue.job, queue.finished, queue.peek, queue.tenants, usage, message_usage, numbers
+-- (info for the node that checks the topic) and await (a node wants to be notified of messages).
 -- Beside what became due or is reclaimed nothing changes.
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
@@ -252,6 +252,40 @@ local function job_show(home, id)
     return answer
 end
 
+-- The response has the cursor, which is a line of `:ended` or '', and then the jobs.
+local function finished(home)
+    local key, after, first = home.base .. ':ended', ARGV[RK_ENDED_AFTER], 0
+    if after ~= '' then
+        local rank = call('ZREVRANK', key, after)
+        if not rank then return refuse(RK_EGONE, 'after', 'that message is gone') end
+        first = rank + 1
+    end
+    local answer, examined_max, bytes = answer_of(''), ARGV[RK_ENDED_EXAMINED] + 0, 0
+    local lines = call('ZREVRANGE', key, first, first + examined_max)
+    for i, line in ipairs(lines) do
+        if i > examined_max or bytes > ARGV[RK_ENDED_BYTES] + 0 or
+            #answer == RK_RESULT_END + ARGV[RK_READ_LIMIT] then
+            answer[RK_RESULT_VALUE] = lines[i - 1]
+            break
+        end
+        local id, size = line:match('^%d+ (%S+) (%d+)$')
+        local job = job_read(home, id)
+        bytes = bytes + size
+        -- The record of a moved message is stored here, but can belong to another topic.
+        if job and job.topic == home.name and now < job.ended + job.keep_ms then
+            local is_small = #job.result <= 1 + ARGV[RK_ENDED_RESULT_BYTES] -- with its encoding
+            answer[#answer + 1] = {
+                [RK_ENDED_OUT_ID] = id, [RK_ENDED_OUT_STATE] = job.state,
+                [RK_ENDED_OUT_ATTEMPTS] = job.attempts, [RK_ENDED_OUT_PUBLISHED] = job.published,
+                [RK_ENDED_OUT_CONSUMER] = job.consumer, [RK_ENDED_OUT_TAKEN] = job.taken,
+                [RK_ENDED_OUT_AT] = job.ended,
+                [RK_ENDED_OUT_RESULT] = is_small and job.result or '',
+            }
+        end
+    end
+    return answer
+end
+
 -- The objects and bytes that count toward a quota, and those that count toward its allowance for
 -- waiting messages. core/state/quotas/usage.c has the rule.
 local function usage(topic, prefix)
@@ -285,6 +319,7 @@ end
 local function main()
     local topic, operation = topic_begin(), ARGV[RK_ARG_OP]
     if operation == 'job' then return job_show(topic, ARGV[RK_READ_ID]) end
+    if operation == 'finished' then return finished(topic) end
     if operation == 'usage' then return usage(topic, ARGV[RK_READ_PREFIX]) end
     if operation == 'message_usage' then return message_usage(topic, ARGV[RK_READ_ID]) end
     if operation == 'await' then

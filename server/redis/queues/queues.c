@@ -382,6 +382,7 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_QUEUE_STATS] = info,
         [RK_OP_QUEUE_DELETE] = rk_ids_start,
         [RK_OP_QUEUE_JOB] = rk_job_start,
+        [RK_OP_QUEUE_FINISHED] = rk_finished_start,
         [RK_OP_QUEUE_LIST] = rk_walk_start,
         [RK_OP_QUEUE_TABLE] = rk_walk_start,
         [RK_OP_QUEUE_FIND] = rk_figures_start,

@@ -319,6 +319,7 @@ void rk_ids_start(struct rk_ask *call);
 
 /* --- queues_jobs.c */
 
+void rk_finished_start(struct rk_ask *call);
 void rk_job_start(struct rk_ask *call); /* queue.job, internal.message_usage */
 /* False: this message on the wake channel is not about ended jobs. */
 bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload);

@@ -1,6 +1,8 @@
-/* queue.job and internal.message_usage. Both ask the topic that created the message, whose
- * number is in its ID. */
+/* queue.finished, queue.job and internal.message_usage. The last two ask the topic that
+ * created the message, whose number is in its ID. */
 #include "redis/queues/queues_internal.h"
+
+enum { FINISHED_PAGE_SIZE = 4 << 20 }; /* a page ends after this many bytes of records */
 
 static void job_read(const struct redisReply *reply, struct rk_job_out *out)
 {
@@ -142,4 +144,52 @@ void rk_job_start(struct rk_ask *call)
     }
     rk_index_find(call, rk_topic_identity(id.slot, id.message >> RK_NUMBER_BITS),
                   ask_topic);
+}
+
+static bool finished_line_read(struct rk_job_out *out, const struct redisReply *line)
+{
+    if (line->type != REDIS_REPLY_ARRAY || line->elements != RK_ENDED_OUT_END) return false;
+    *out = (struct rk_job_out){
+        .id = rk_answer_text_at(line, RK_ENDED_OUT_ID),
+        .state = rk_answer_text_at(line, RK_ENDED_OUT_STATE),
+        .attempts = (uint32_t)rk_answer_number(line, RK_ENDED_OUT_ATTEMPTS),
+        .published_at = rk_answer_number(line, RK_ENDED_OUT_PUBLISHED),
+        .consumer = rk_answer_text_at(line, RK_ENDED_OUT_CONSUMER),
+        .taken_at = rk_answer_number(line, RK_ENDED_OUT_TAKEN),
+        .ended_at = rk_answer_number(line, RK_ENDED_OUT_AT),
+        .result = rk_answer_value(line->element[RK_ENDED_OUT_RESULT]),
+    };
+    return true;
+}
+
+static void finished_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
+    out.after = rk_answer_text_at(reply, RK_RESULT_VALUE);
+    out.finished_count = (uint32_t)rk_answer_rest(reply, RK_RESULT_END);
+    out.finished = rk_arena_calloc(&call->store->replies, out.finished_count + 1,
+                                   sizeof(*out.finished));
+    enum rk_status status = out.finished != NULL ? RK_OK : RK_ENOMEM;
+    for (uint32_t i = 0; status == RK_OK && i < out.finished_count; i++)
+        if (!finished_line_read(&out.finished[i], reply->element[RK_RESULT_END + i]))
+            status = RK_EPROTO;
+    if (status == RK_OK)
+        rk_ask_answer(call, &out);
+    else
+        rk_ask_unreadable(call, status);
+}
+
+void rk_finished_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    uint32_t limit = call->request.limit != 0 ? (uint32_t)call->request.limit : 100;
+    rk_args_begin(&args, call, "finished", RK_ENDED_END, 0);
+    rk_args_number(&args, RK_READ_LIMIT, limit);
+    rk_args_set(&args, RK_ENDED_AFTER, call->request.after);
+    rk_args_number(&args, RK_ENDED_EXAMINED, RK_FINISHED_EXAMINED_MAX);
+    rk_args_number(&args, RK_ENDED_BYTES, FINISHED_PAGE_SIZE);
+    rk_args_number(&args, RK_ENDED_RESULT_BYTES, RK_FINISHED_RESULT_MAX);
+    call->reply_size = limit * (RK_FINISHED_RESULT_MAX + 2 * RK_NAME_MAX);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, finished_read);
 }

@@ -341,6 +341,25 @@ static void test_a_drop_of_many_jobs_goes_in_steps(void **state)
     free(ids);
 }
 
+static void test_finished_jobs_keep_their_order_after_a_restore(void **state)
+{
+    struct bench *bench = *state;
+    bench_raise(bench, RK_MACHINE_VERSION);
+    id_text *ids = deliver_many(bench, 3, (struct rk_message_in){0});
+    assert_int_equal(with_value(bench, RK_OP_QUEUE_ACK, ids[2], "2"), RK_OK);
+    assert_int_equal(with_value(bench, RK_OP_QUEUE_ACK, ids[1], "1"), RK_OK);
+    bench_pass(bench, 5);
+    assert_int_equal(with_value(bench, RK_OP_QUEUE_ACK, ids[0], "0"), RK_OK);
+    for (int round = 0; round < 2; round++) {
+        const struct rk_reply *reply = q_json(bench, RK_OP_QUEUE_FINISHED, "{'topic':'t'}");
+        assert_int_equal(reply->finished_count, 3);
+        for (int i = 0; i < 3; i++)
+            assert_int_equal(reply->finished[i].result.bytes.data[0], "021"[i]);
+        bench_restore(bench);
+    }
+    free(ids);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +370,7 @@ int main(void)
         JOB_TEST(test_a_nack_copies_no_headers),
         JOB_TEST(test_a_drop_forgets_the_jobs_of_its_topic),
         JOB_TEST(test_a_drop_of_many_jobs_goes_in_steps),
+        JOB_TEST(test_finished_jobs_keep_their_order_after_a_restore),
         JOB_TEST(test_many_failures_keep_the_last),
         JOB_TEST(test_the_oldest_go_for_room),
         JOB_TEST(test_the_oldest_go_where_memory_is_short),

@@ -2275,6 +2275,56 @@ export interface FoundTopic {
 }
 
 /**
+ * The request of `queue.finished`.
+ *
+ * Returns the jobs of a topic that ended within its `keep_ms`, newest first. Payloads are not kept.
+ * A job is not listed while its dead letter exists. A page can be short or empty, so continue until
+ * `after` is absent. Fails with `gone` if the job that `after` refers to is no longer kept.
+ *
+ * Permission: `queue.finished`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface QueueFinishedRequest {
+  /** Name of the topic. */
+  topic: string;
+  /** Maximum number of jobs to return. Default: 100. */
+  limit?: number | undefined;
+  /** Cursor: the `after` value of the previous response. */
+  after?: string | undefined;
+}
+
+/** The response of `queue.finished`. */
+export interface QueueFinishedResponse {
+  /** The jobs. */
+  jobs: QueueFinishedJob[];
+  /** Cursor for the next page: pass it as `after`. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/** An item of `jobs` in QueueFinishedResponse. */
+export interface QueueFinishedJob {
+  /** Message ID, for `queue.job`. */
+  id: string;
+  /** `done` (acknowledged), `removed`, or `dead` if its letter in a `dead_topic` was handled. */
+  state: string;
+  /** Number of deliveries. */
+  attempts: number;
+  /**
+   * Publish time in Unix milliseconds. 0 if the message was deleted before any recorded delivery.
+   */
+  published_at: number;
+  /** Name or client ID of the last consumer, if recorded. */
+  consumer?: string;
+  /** Time of the last delivery in Unix milliseconds, if recorded. */
+  taken_at?: number;
+  /** Time when the job ended, in Unix milliseconds. */
+  ended_at: number;
+  /** The `value` from `queue.ack`, if it has at most 1 KiB. `queue.job` returns larger ones. */
+  result?: unknown;
+}
+
+/**
  * The request of `queue.history`.
  *
  * Returns the data behind the web UI's charts. Every 5 s, each node samples the totals and the
@@ -4250,6 +4300,7 @@ export interface Operations {
   "queue.drop": { request: QueueDropRequest; response: QueueDropResponse };
   "queue.extend": { request: QueueExtendRequest; response: QueueExtendResponse };
   "queue.find": { request: QueueFindRequest; response: QueueFindResponse };
+  "queue.finished": { request: QueueFinishedRequest; response: QueueFinishedResponse };
   "queue.history": { request: QueueHistoryRequest; response: QueueHistoryResponse };
   "queue.info": { request: QueueInfoRequest; response: QueueInfoResponse };
   "queue.job": { request: QueueJobRequest; response: QueueJobResponse };
@@ -4461,6 +4512,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "queue.find": {
     effect: "read", isWrite: false, route: "none", routeFields: [], waits: false,
+  },
+  "queue.finished": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.history": {
     effect: "read", isWrite: false, route: "none", routeFields: [], waits: false,
