@@ -107,13 +107,13 @@ def test_abandoned_threads_are_replaced_and_cannot_ack(client, topic):
 
     together = threading.Barrier(2, timeout=60)
     app.handler(f"{topic}-2")(lambda job: together.wait())
-    queue.publish_many(range(4))
+    queue.publish_many(range(3))  # after the third timeout, the worker skips the topic
     with running(app):
-        wait_until(lambda: queue.info()["dead"] == 4)
+        wait_until(lambda: queue.info()["dead"] == 3)
         client.queue(f"{topic}-2").publish_many(range(2))
         wait_until(lambda: client.queue(f"{topic}-2").stats()["acked"] == 2)
     go.set()
-    wait_until(lambda: len(errors) == 4)
+    wait_until(lambda: len(errors) == 3)
 
 
 @pytest.mark.full
