@@ -465,3 +465,12 @@ void rk_raft_leader_lost_evidence(struct rk_raft *raft)
     if (!raft->options.early_vote || raft->role == RK_RAFT_LEADER) return;
     arm_early(raft);
 }
+
+void rk_raft_set_limits(struct rk_raft *raft, const struct rk_raft_options *options)
+{
+    RK_ASSERT(options->max_inflight_bytes == 0 ||
+              options->max_inflight_bytes >= raft->options.max_message_bytes);
+    raft->options.max_uncommitted_bytes = options->max_uncommitted_bytes;
+    raft->options.max_inflight_bytes = options->max_inflight_bytes;
+    raft->tracker.max_inflight_bytes = options->max_inflight_bytes;
+}

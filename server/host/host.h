@@ -248,6 +248,13 @@ bool rk_host_backup_has_snapshots(const struct rk_host *host);
 /* Done or given up; nothing if there is none. */
 void rk_host_backup_end(struct rk_host *host);
 
+/* These replace bounds[RK_ROOM_MEMORY], side_bytes and uncommitted_bytes of the options.
+ * None may be 0. */
+struct rk_host_memory {
+    uint64_t limit_bytes, side_bytes, uncommitted_bytes;
+};
+/* The node's memory limit has changed. Every size that is derived from it follows. */
+void rk_host_set_memory(struct rk_host *host, const struct rk_host_memory *memory);
 /* Where this node stands now. */
 void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
                        enum rk_host_level level);

@@ -190,6 +190,7 @@ void rk_worker_loop(struct rk_worker *worker)
         intake = rk_host_intake(worker->host);
         write_output(worker, intake);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
+        rk_budget_poll(worker);
         end_iteration(worker);
         if (worker->listeners->is_throttled) rk_listeners_resume(worker->listeners);
         if (worker->reactor.is_stopping) check_stop(worker);

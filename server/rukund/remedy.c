@@ -1,6 +1,7 @@
 #include "rukund/remedy.h"
 
 #include "base/shell/shell.h"
+#include "rukund/sys/data_dir.h"
 #include "storage/fs.h"
 
 #include <stdio.h>
@@ -42,4 +43,30 @@ void rk_remedy_log(struct rk_log *log, const struct rk_config *config)
     }
     rk_log_event(log, RK_LOG_ERROR, text, RK_LOG_TEXT("data", config->data),
                  RK_LOG_TEXT("command", command));
+}
+
+void rk_remedy_log_owner(struct rk_log *log, const char *data)
+{
+    struct rk_foreign_file file;
+    if (!rk_data_dir_find_foreign(&file, data)) return;
+    if (file.is_parent) {
+        rk_log_event(
+            log, RK_LOG_ERROR,
+            "a parent of the data directory belongs to another user; give the node's "
+            "user (runAsUser in Kubernetes) access to it, or change --data",
+            RK_LOG_TEXT("path", file.path), RK_LOG_NUMBER("owner", file.owner),
+            RK_LOG_NUMBER("user", geteuid()));
+        return;
+    }
+    char word[RK_SHELL_WORD_SIZE(RK_FS_PATH_MAX)], command[sizeof(word) + 64];
+    /* With the slash, chown follows a data directory that is a symbolic link. */
+    (void)snprintf(command, sizeof(command), "chown -R %u %s%s/", (unsigned)geteuid(),
+                   data[0] == '-' ? "./" : "",
+                   rk_shell_word(word, sizeof(word), rk_slice_of_string(data), "DIR"));
+    rk_log_event(
+        log, RK_LOG_ERROR,
+        "the data belongs to another user; run the node as the owner (runAsUser in "
+        "Kubernetes, --user in Docker), or run this command as root",
+        RK_LOG_TEXT("path", file.path), RK_LOG_NUMBER("owner", file.owner),
+        RK_LOG_NUMBER("user", geteuid()), RK_LOG_TEXT("command", command));
 }

@@ -1,6 +1,5 @@
 #include "rukund/worker.h"
 
-#include "base/alloc.h"
 #include "rukund/commands/backups.h"
 #include "rukund/sys/crash_loop.h"
 #include "rukund/sys/data_dir.h"
@@ -26,28 +25,7 @@ enum {
     STOP_US = 5000000, /* a graceful stop takes no longer */
     WRITE_RESTS = 3,   /* times as long as a block of a snapshot took on the disk */
     WRITE_REST_MAX_US = 200000,
-    /* Of the bound of memory: what a snapshot may keep aside, values that only slow readers
-     * still hold, and a group's proposals. */
-    SIDE_SHARE = 16,
-    SIDE_MIN = 8 << 20,
-    SIDE_MAX = 256 << 20,
-    WARM_SHARE = 16, /* and free blocks that stay at hand */
-    WARM_MAX = 64 << 20,
-    HELD_SHARE = 16,
-    HELD_MIN = 16 << 20,
-    HELD_MAX = 256 << 20,
-    OPEN_SHARE = 64,
-    OPEN_MIN = 8 << 20,
-    OPEN_MAX = 64 << 20,
 };
-
-static uint64_t part_of_memory(const struct rk_worker *worker, uint64_t share,
-                               uint64_t least, uint64_t most)
-{
-    uint64_t part = worker->memory.limit / share;
-    if (part < least) return least;
-    return part < most ? part : most;
-}
 
 /* What the host asks for. */
 
@@ -145,6 +123,7 @@ static void io_fatal(void *context, enum rk_status status, const char *text)
     rk_log_event(&worker->log, RK_LOG_ERROR, "fatal error; the node is exiting",
                  RK_LOG_TEXT("reason", text), RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) rk_remedy_log(&worker->log, worker->config);
+    if (status == RK_EDENIED) rk_remedy_log_owner(&worker->log, worker->config->data);
     if (status == RK_EFULL) say_free_space(worker);
     /* An entry of a newer version needs an upgrade, not a recovery. */
     if (status != RK_EUNSUPPORTED) rk_crash_loop_dying();
@@ -249,6 +228,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                                                          config->nodes[i].peer, "", ""};
     }
     if (count == 0) peers[count++] = self;
+    const struct rk_host_memory memory = rk_budget_divide(worker);
     struct rk_host_options options = {
         .struct_size = sizeof(options),
         .name = config->name,
@@ -271,15 +251,12 @@ static enum rk_status open_host(struct rk_worker *worker)
         .may_shed_segments = true,
         .has_store = worker->engine.ops->store_write != NULL,
         .store_hold_ms = (uint32_t)config->redis_hold_ms,
-        .side_bytes = part_of_memory(worker, SIDE_SHARE, SIDE_MIN, SIDE_MAX),
-        .uncommitted_bytes = part_of_memory(worker, OPEN_SHARE, OPEN_MIN, OPEN_MAX),
+        .side_bytes = memory.side_bytes,
+        .uncommitted_bytes = memory.uncommitted_bytes,
         .bounds = {[RK_ROOM_DISK] = worker->pressure.disk_bound,
-                   [RK_ROOM_MEMORY] = worker->memory.limit},
+                   [RK_ROOM_MEMORY] = memory.limit_bytes},
         .fs = rk_fs_posix(),
     };
-    worker->pressure.warm_size = part_of_memory(worker, WARM_SHARE, 0, WARM_MAX);
-    rk_alloc_keep_warm(worker->pressure.warm_size);
-    worker->answers_most = part_of_memory(worker, HELD_SHARE, HELD_MIN, HELD_MAX);
     if (getrandom(&options.seed, sizeof(options.seed), 0) != sizeof(options.seed))
         return RK_EIO;
     rk_random_init(&worker->random, options.seed ^ (uint64_t)getpid());
@@ -302,6 +279,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                      RK_LOG_TEXT("data", config->data), RK_LOG_TEXT("reason", error),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) rk_remedy_log(&worker->log, worker->config);
+    if (status == RK_EDENIED) rk_remedy_log_owner(&worker->log, config->data);
     if (status == RK_EFULL) say_free_space(worker);
     return status;
 }
@@ -339,6 +317,7 @@ static enum rk_status open_loop(struct rk_worker *worker)
         status = rk_background_new(
             &worker->lanes[i], &(struct rk_background_options){
                                    worker->reactor.base, names[i], worker, on_work_done});
+    if (status == RK_OK) status = rk_budget_open(worker);
     if (status == RK_OK)
         status = rk_converter_new(&worker->services.converter, worker->reactor.base);
     if (status == RK_OK)
@@ -444,7 +423,6 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     struct rk_engine *engine = &worker->engine;
     services->host = engine->host = worker->pressure.host = worker->host;
     worker->answers.converter = services->converter;
-    engine->memory_bound = worker->memory.limit;
     worker->pressure.disk = worker->disk;
     worker->documents.tls = worker->listeners->secure.tls;
     const struct rk_access_options access = {
@@ -552,6 +530,7 @@ static void close_all(struct rk_worker *worker)
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
     if (worker->engine.ops->close != NULL) worker->engine.ops->close(&worker->engine);
     rk_disk_free(worker->disk);
+    rk_budget_close(worker);
     for (int i = 0; i < RK_HOST_LANES; i++)
         rk_background_free(worker->lanes[i]);
     rk_listeners_free(worker->listeners);

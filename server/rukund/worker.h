@@ -5,6 +5,7 @@
 #ifndef RK_RUKUND_WORKER_H
 #define RK_RUKUND_WORKER_H
 
+#include "rukund/budget.h"
 #include "rukund/listener/listener.h"
 #include "rukund/runtime/services.h"
 #include "rukund/sys/alarm.h"
@@ -15,6 +16,7 @@ struct rk_worker {
     struct rk_log log;
     struct rk_random random;
     struct rk_memory memory;
+    struct rk_budget budget;
     struct rk_metrics metrics;
 
     struct rk_reactor reactor;

@@ -146,6 +146,30 @@ def test_restored_by_root(service, backup, owner, group, mode):
 
 
 @needs_root
+@pytest.mark.parametrize("part, group", [(".", 7401), (".", SERVICE), ("wal", SERVICE)])
+def test_data_of_another_user_gets_a_command_that_works(service, part, group):
+    os.umask(0o022)
+    os.chown(service.data.parent, SERVICE, SERVICE)
+    ok(serve(service), "/cache/put", k="own", v=1)
+    service.stop()
+    subprocess.run(["chown", "-R", f"7401:{group}", service.data / part], check=True)
+    service.start()
+    service.wait_exit(1)
+    found = re.search(f'runAsUser.* path=(.*) owner=7401 user={SERVICE} command="(.*)"',
+                      service.log_text())
+    assert found[1] == str(service.data / part)
+    subprocess.run(found[2], shell=True, check=True)
+    assert ok(serve(service), "/cache/get", k="own")["value"] == 1
+
+
+@needs_root
+def test_a_parent_of_another_user_is_named(service):
+    service.start()
+    service.wait_exit(1)
+    assert f"path={service.data.parent} owner=0 user={SERVICE}\n" in service.log_text()
+
+
+@needs_root
 def test_what_the_service_cannot_read_may_be_data(service, backup):
     for name in "lost+found", "n1":
         (service.data / name).mkdir(parents=True)

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from harness import redis_server
+from harness.cgroups import V2, Cgroup, share
 from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import Cluster
 from harness.waiting import SCALE
@@ -65,6 +66,23 @@ def test_the_local_cache_stays_within_a_quarter_of_the_memory_limit():
             call(node, "put", k=f"k{number}", v="v" * 50000)
             call(node, "get", k=f"k{number}")
         assert limit / 8 < node.metric("rukun_lru_bytes") <= limit / 4
+
+
+def test_the_local_cache_shrinks_with_the_cgroup_limit(tmp_path):
+    limit = 64 << 20
+    with Redis() as redis, Cluster(1, engine(redis), start=False) as nodes:
+        cgroup = Cgroup(tmp_path, nodes["n1"], V2)
+        nodes.start()
+        node = nodes.wait_ready()["n1"]
+
+        def fill():
+            for number in range(40):
+                call(node, "put", k=f"k{number}", v="v" * 500000)
+                call(node, "get", k=f"k{number}")
+            return node.metric("rukun_lru_bytes") > limit / 4
+        wait_until(fill, 60, "the local cache is filled")
+        cgroup.resize(limit)
+        assert node.metric("rukun_lru_bytes") <= share(limit) / 4
 
 
 def test_a_put_is_published_and_other_nodes_drop_their_copies(cluster, store):

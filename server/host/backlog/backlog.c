@@ -12,9 +12,9 @@ enum {
     LOG_LINES = 8,              /* about corrupt files, per beat */
 };
 
-static uint64_t memory_share(const struct rk_host_options *options)
+static uint64_t memory_share(uint64_t limit_bytes)
 {
-    uint64_t share = options->bounds[RK_ROOM_MEMORY] / MEMORY_SHARE;
+    uint64_t share = limit_bytes / MEMORY_SHARE;
     if (share == 0 || share > MEMORY_MAX) return MEMORY_MAX;
     return share < MEMORY_MIN ? MEMORY_MIN : share;
 }
@@ -22,6 +22,13 @@ static uint64_t memory_share(const struct rk_host_options *options)
 static uint64_t given_or(uint64_t given, uint64_t fallback)
 {
     return given != 0 ? given : fallback;
+}
+
+void rk_backlog_set_memory(struct rk_backlog *backlog, uint64_t limit_bytes)
+{
+    uint64_t share = memory_share(limit_bytes);
+    backlog->unwritten_limit = given_or(UNWRITTEN_SEGMENTS * backlog->spill_bytes, share);
+    backlog->cache.limit_bytes = given_or(backlog->page_cache_bytes, share);
 }
 
 enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
@@ -41,8 +48,8 @@ enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
     backlog->loop = loop;
     backlog->fs = options->fs;
     memcpy(backlog->dir, dir, strlen(dir) + 1);
-    backlog->unwritten_limit =
-        given_or(UNWRITTEN_SEGMENTS * options->spill_bytes, memory_share(options));
+    backlog->spill_bytes = options->spill_bytes;
+    backlog->page_cache_bytes = options->page_cache_bytes;
     backlog->slack_bytes = given_or(options->backlog_slack_bytes, SLACK_BYTES);
     backlog->reserve_bytes = options->bounds[RK_ROOM_DISK];
     backlog->verify_ms = options->verify_ms;
@@ -52,8 +59,8 @@ enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
     rk_list_init(&backlog->unwritten);
     rk_list_init(&backlog->garbage);
     rk_list_init(&backlog->corrupt);
-    rk_pages_init(&backlog->cache,
-                  given_or(options->page_cache_bytes, memory_share(options)));
+    rk_pages_init(&backlog->cache);
+    rk_backlog_set_memory(backlog, options->bounds[RK_ROOM_MEMORY]);
     *out = backlog;
     return RK_OK;
 }

@@ -49,6 +49,8 @@ void rk_backlog_query_end(struct rk_backlog *backlog, bool is_page_missing);
 /* While memory is short the page cache is a quarter of its size. A full cache would take
  * the memory that locks and consumes still need after publishes have stopped. */
 void rk_backlog_set_memory_short(struct rk_backlog *backlog, bool is_short);
+/* Derives the sizes that the options left open from the node's memory limit. */
+void rk_backlog_set_memory(struct rk_backlog *backlog, uint64_t limit_bytes);
 
 /* Backpressure: too many bytes wait for the disk, so do not apply or propose a spill now.
  * loop->has_more is set when this ends. Never true while writes fail, because consumes and

@@ -128,6 +128,7 @@ struct rk_backlog {
     struct rk_loop *loop;
     struct rk_fs *fs;
     char dir[RK_FS_PATH_MAX];
+    uint64_t spill_bytes, page_cache_bytes; /* see rk_host_options */
     uint64_t unwritten_limit, slack_bytes, reserve_bytes, verify_ms;
 
     struct rk_backlog_group groups[RK_HOST_GROUPS_MAX + 1];
@@ -185,7 +186,7 @@ void rk_copies_beat(struct rk_backlog *backlog);
 void rk_copies_free(struct rk_backlog *backlog);
 
 /* pages.c */
-void rk_pages_init(struct rk_page_cache *cache, uint64_t limit_bytes);
+void rk_pages_init(struct rk_page_cache *cache);
 void rk_pages_fini(struct rk_page_cache *cache);
 /* The callbacks of struct rk_segment_store. The context is the group. */
 const uint8_t *rk_pages_get(void *context, const struct rk_page_id *id);

@@ -101,14 +101,13 @@ static void page_free(struct rk_page_cache *cache, struct page *page)
     rk_free(page);
 }
 
-void rk_pages_init(struct rk_page_cache *cache, uint64_t limit_bytes)
+void rk_pages_init(struct rk_page_cache *cache)
 {
     rk_map_init(&cache->map);
     for (int use = 0; use < RK_PAGE_USES; use++)
         rk_list_init(&cache->pages[use]);
     rk_list_init(&cache->urgent);
     rk_list_init(&cache->ahead);
-    cache->limit_bytes = limit_bytes;
 }
 
 void rk_pages_fini(struct rk_page_cache *cache)

@@ -85,6 +85,18 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
     rk_host_disk_level_update(host);
 }
 
+void rk_host_set_memory(struct rk_host *host, const struct rk_host_memory *memory)
+{
+    RK_ASSERT(memory->limit_bytes != 0 && memory->side_bytes != 0 &&
+              memory->uncommitted_bytes != 0);
+    rk_shard_set_memory(host->shard, memory);
+    rk_files_set_memory(host->files, memory);
+    rk_backlog_set_memory(host->loop.backlog, memory->limit_bytes);
+    struct rk_usage usage = *rk_node_usage(host->node);
+    usage.bounds[RK_ROOM_MEMORY] = memory->limit_bytes;
+    rk_node_set_usage(host->node, &usage);
+}
+
 void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_COUNT])
 {
     struct rk_usage usage = *rk_node_usage(host->node);

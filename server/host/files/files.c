@@ -197,6 +197,12 @@ void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index
     rk_files_wish(files, &files->groups[group], index);
 }
 
+void rk_files_set_memory(struct rk_files *files, const struct rk_host_memory *memory)
+{
+    files->memory_bytes = memory->limit_bytes;
+    files->side_bytes = memory->side_bytes;
+}
+
 void rk_files_set_memory_short(struct rk_files *files, bool is_short)
 {
     files->is_memory_short = is_short;

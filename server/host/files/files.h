@@ -59,6 +59,8 @@ uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes);
 void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index);
 /* While memory is short, snapshots are taken early to keep the log's index small. */
 void rk_files_set_memory_short(struct rk_files *files, bool is_short);
+/* See rk_host_set_memory. */
+void rk_files_set_memory(struct rk_files *files, const struct rk_host_memory *memory);
 
 /* --- what shard and node leave ------------------------------------------------------- */
 

@@ -92,9 +92,33 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     return group;
 }
 
+static void raft_limits(const struct rk_shard *shard, struct rk_raft_options *options)
+{
+    if (shard->uncommitted_bytes != 0)
+        options->max_uncommitted_bytes = shard->uncommitted_bytes;
+    uint64_t window = shard->memory_bytes / WINDOW_DIVISOR;
+    if (shard->memory_bytes != 0 && window < options->max_inflight_bytes)
+        options->max_inflight_bytes = window > WINDOW_MIN ? window : WINDOW_MIN;
+}
+
+void rk_shard_set_memory(struct rk_shard *shard, const struct rk_host_memory *memory)
+{
+    shard->memory_bytes = memory->limit_bytes;
+    shard->uncommitted_bytes = memory->uncommitted_bytes;
+    shard->limiters.bytes_max = memory->limit_bytes / RK_LIMITERS_DIVISOR;
+    struct rk_raft_options options;
+    rk_raft_options_init(&options);
+    raft_limits(shard, &options);
+    for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++) {
+        struct rk_group *group = shard->groups[id];
+        if (group == NULL || group->raft == NULL) continue;
+        rk_feed_limit(&group->feed, shard->memory_bytes, shard->loop->group_count);
+        rk_raft_set_limits(group->raft, &options);
+    }
+}
+
 static void raft_options(const struct rk_group *group, struct rk_raft_options *options)
 {
-    struct rk_shard *shard = group->shard;
     struct rk_loop *loop = group->loop;
     rk_raft_options_init(options);
     options->id = loop->number;
@@ -120,11 +144,7 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     options->pre_vote = true;
     options->early_vote = true;
     options->step_down_on_removal = true;
-    if (shard->uncommitted_bytes != 0)
-        options->max_uncommitted_bytes = shard->uncommitted_bytes;
-    uint64_t window = shard->memory_bytes / WINDOW_DIVISOR;
-    if (shard->memory_bytes != 0 && window < options->max_inflight_bytes)
-        options->max_inflight_bytes = window > WINDOW_MIN ? window : WINDOW_MIN;
+    raft_limits(group->shard, options);
 }
 
 enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,

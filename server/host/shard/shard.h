@@ -99,6 +99,8 @@ struct rk_shard_options {
 enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
                             const struct rk_shard_options *options);
 void rk_shard_free(struct rk_shard *shard); /* may be NULL */
+/* See rk_host_set_memory. */
+void rk_shard_set_memory(struct rk_shard *shard, const struct rk_host_memory *memory);
 /* The first tick: two lives of a node must not have equal clocks. */
 void rk_shard_start(struct rk_shard *shard);
 /* The process stood still; what is read now may have come long before. */

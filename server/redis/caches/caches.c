@@ -546,6 +546,13 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     return RK_OK;
 }
 
+void rk_redis_caches_set_limits(struct rk_redis_caches *caches,
+                                const struct rk_redis_caches_options *options)
+{
+    caches->get_bytes = options->get_bytes;
+    rk_lru_resize(&caches->lru, options->lru_bytes);
+}
+
 void rk_redis_caches_free(struct rk_redis_caches *caches)
 {
     if (caches == NULL) return;

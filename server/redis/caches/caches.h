@@ -75,6 +75,9 @@ rk_redis_caches_new(struct rk_redis_caches **out,
                     const struct rk_redis_caches_options *options);
 /* Open calls are forgotten. Before rk_redis_free. NULL is fine. */
 void rk_redis_caches_free(struct rk_redis_caches *caches);
+/* Adopts lru_bytes and get_bytes, and ignores the other options. */
+void rk_redis_caches_set_limits(struct rk_redis_caches *caches,
+                                const struct rk_redis_caches_options *options);
 /* The history that positions carry, once it is known whose data Redis holds: calls wait
  * for it. Another one: the copies go. 0: not known any more. */
 void rk_redis_caches_history(struct rk_redis_caches *caches, uint64_t history);

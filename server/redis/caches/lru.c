@@ -65,6 +65,21 @@ void rk_lru_fini(struct rk_lru *lru)
     lru->marks = NULL;
 }
 
+static void evict(struct rk_lru *lru)
+{
+    while (lru->stats.bytes > lru->stats.bytes_max) {
+        struct entry *oldest = RK_CONTAINER(lru->order.next, struct entry, link);
+        lru->stats.evicted++;
+        drop(lru, oldest);
+    }
+}
+
+void rk_lru_resize(struct rk_lru *lru, uint64_t bytes_max)
+{
+    lru->stats.bytes_max = bytes_max;
+    evict(lru);
+}
+
 static struct entry *find(const struct rk_lru *lru, struct rk_slice name)
 {
     struct rk_map_node *node = rk_map_find(&lru->copies, name);
@@ -139,11 +154,7 @@ void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slic
     rk_list_push_back(&lru->order, &entry->link);
     lru->stats.bytes += bytes;
     lru->stats.entries++;
-    while (lru->stats.bytes > lru->stats.bytes_max) {
-        struct entry *oldest = RK_CONTAINER(lru->order.next, struct entry, link);
-        lru->stats.evicted++;
-        drop(lru, oldest);
-    }
+    evict(lru);
 }
 
 void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slice key,

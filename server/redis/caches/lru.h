@@ -47,6 +47,8 @@ struct rk_lru_ticket {
 /* bytes_max 0: keeps nothing. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_lru_init(struct rk_lru *lru, uint64_t bytes_max);
 void rk_lru_fini(struct rk_lru *lru);
+/* Evicts the copies that exceed the new limit. */
+void rk_lru_resize(struct rk_lru *lru, uint64_t bytes_max);
 
 /* The copy of a key as of now_ms, or NULL; lent until the next call. `after_us`: it must
  * have been read later than that by Redis's clock. Counts a hit or a miss. */

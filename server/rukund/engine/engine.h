@@ -62,6 +62,7 @@ struct rk_engine_ops {
     /* The rest is for an engine with an external store, and NULL in the embedded one. */
     enum rk_status (*open)(struct rk_engine *engine); /* logs why it failed */
     void (*close)(struct rk_engine *engine);          /* also without a successful open */
+    void (*resize)(struct rk_engine *engine);         /* memory_bound has changed */
     /* Sends this iteration's commands, so that the store works while the node responds. */
     void (*flush)(struct rk_engine *engine);
     /* Why the engine cannot serve although the nodes have a quorum, or "". */

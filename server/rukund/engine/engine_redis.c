@@ -414,23 +414,34 @@ static bool is_store_full(struct rk_engine *base)
     return rk_redis_is_full(redis_of(base)->redis);
 }
 
+static void cache_limits(struct rk_redis_caches_options *out, const struct rk_engine *base)
+{
+    out->lru_bytes = rk_smaller(base->config->lru_bytes, base->memory_bound / 4);
+    /* The values are copied twice on their way to the client. */
+    out->get_bytes = base->memory_bound / 4;
+}
+
+static void resize(struct rk_engine *base)
+{
+    struct rk_redis_caches_options options = {.struct_size = sizeof(options)};
+    cache_limits(&options, base);
+    rk_redis_caches_set_limits(redis_of(base)->caches, &options);
+}
+
 static enum rk_status open_caches(struct rk_redis_engine *engine)
 {
     struct rk_engine *base = engine->base;
-    uint64_t lru_bytes = base->config->lru_bytes, lru_max = base->memory_bound / 4;
     struct rk_redis_caches_options options = {
         .struct_size = sizeof(options),
         .base = base->reactor->base,
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .node = base->config->name,
-        .lru_bytes = lru_bytes < lru_max ? lru_bytes : lru_max,
-        /* The values are copied twice on their way to the client. */
-        .get_bytes = base->memory_bound / 4,
         .wait = engine->url.wait,
         .io = {engine, on_reply, group_of, leads_first, on_log, on_changed, on_marked,
                on_hears, has_tables},
     };
+    cache_limits(&options, base);
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);
     engine->events.caches = engine->caches;
     return status;
@@ -599,6 +610,7 @@ const struct rk_engine_ops rk_engine_redis = {
         "with the Redis engine the data is stored in Redis; back up Redis instead",
     .open = open_engine,
     .close = close_engine,
+    .resize = resize,
     .flush = flush,
     .call = call,
     .drop = drop,

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 enum { SEARCH_DEPTH = 6, SEARCH_ENTRIES = 20000 };
+enum { DATA_DEPTH = 2 }; /* of a node's own files, such as wal/id */
 
 /* Tells a restored backup from a file that was merely saved under the name "backup". */
 static const char restored_mark[] = "backup.restored";
@@ -178,6 +179,43 @@ void rk_data_dir_opened(const char *data, const char *engine)
     /* A full disk must not keep the node from starting. The next start tries again. */
     int mark = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (mark >= 0) (void)close(mark);
+}
+
+/* --- owner --------------------------------------------------------------------------- */
+
+/* NOLINTNEXTLINE(misc-no-recursion): limited by depth */
+static bool foreign_find(struct rk_foreign_file *out, const char *path, int depth_left)
+{
+    struct stat info;
+    if (stat(path, &info) != 0) return false;
+    int needed = R_OK | W_OK | (S_ISDIR(info.st_mode) ? X_OK : 0);
+    if (info.st_uid != geteuid() && access(path, needed) != 0 && errno == EACCES) {
+        (void)snprintf(out->path, sizeof(out->path), "%s", path);
+        out->owner = info.st_uid;
+        return true;
+    }
+    DIR *list = depth_left > 0 ? opendir(path) : NULL;
+    if (list == NULL) return false;
+    bool is_found = false;
+    const struct dirent *entry;
+    while (!is_found && (entry = readdir(list)) != NULL) {
+        char inner[RK_FS_PATH_MAX];
+        is_found = !is_ignored(entry->d_name) &&
+                   rk_fs_join(inner, path, entry->d_name) == RK_OK &&
+                   foreign_find(out, inner, depth_left - 1);
+    }
+    (void)closedir(list);
+    return is_found;
+}
+
+bool rk_data_dir_find_foreign(struct rk_foreign_file *out, const char *data)
+{
+    char path[RK_FS_PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s%s", data[0] == '/' ? "" : "./", data);
+    out->is_parent = false;
+    while (access(path, F_OK) != 0 && go_up(path))
+        out->is_parent = true;
+    return foreign_find(out, path, out->is_parent ? 0 : DATA_DEPTH);
 }
 
 /* --- restore ------------------------------------------------------------------------- */

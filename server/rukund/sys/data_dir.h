@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "storage/error.h"
+#include "storage/fs.h"
 
 /* Whether a node has been started in the directory. */
 bool rk_data_dir_has_log(const char *data);
@@ -18,6 +19,14 @@ RK_MUST_CHECK enum rk_status rk_data_dir_check_engine(const char *data, const ch
 /* A node has opened the directory, so its log now marks it as a data directory. Records the
  * engine. */
 void rk_data_dir_opened(const char *data, const char *engine);
+
+struct rk_foreign_file {
+    char path[RK_FS_PATH_MAX];
+    uint32_t owner;
+    bool is_parent; /* it keeps the process from reaching or creating the data directory */
+};
+/* Finds a file or directory of another user that this process needs and cannot use. */
+bool rk_data_dir_find_foreign(struct rk_foreign_file *out, const char *data);
 
 /* Before a restore. RK_EEXIST: the directory is inside another data directory. */
 RK_MUST_CHECK enum rk_status rk_data_dir_check_restore(const char *data,

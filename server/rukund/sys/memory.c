@@ -18,7 +18,7 @@ enum {
     MACHINE_PERCENT = 50,
     LOOK_US = 10000,
     SHORT_US = 1000000,
-    THREADS = 5,
+    THREADS = 6,
     STACK_SIZE = 2 << 20,
     CREDIT_SHARE = 8, /* of the limit: the most free heap that counts as available */
     KEEP_SHARE = 64,  /* of the limit: free pages that are kept near it */
@@ -66,32 +66,48 @@ static uint64_t limit_of(int resource)
     return limit.rlim_cur;
 }
 
-static uint64_t resident_limit(uint64_t configured)
+static uint64_t resident_limit(uint64_t configured, uint64_t group)
 {
-    uint64_t group = rk_memory_group_limit(""), machine = rk_memory_machine_size();
+    uint64_t machine = rk_memory_machine_size();
     if (group != UINT64_MAX) group = group / 100 * GROUP_PERCENT;
     if (configured != 0) return configured < group ? configured : group;
     if (machine != UINT64_MAX) machine = machine / 100 * MACHINE_PERCENT;
     return group < machine ? group : machine;
 }
 
+static uint64_t mapped_limit(const struct rk_memory *memory)
+{
+    return rk_smaller(memory->limits[RK_MEMORY_SPACE], memory->limits[RK_MEMORY_DATA]);
+}
+
+bool rk_memory_set_group_limit(struct rk_memory *memory, uint64_t group_limit)
+{
+    uint64_t resident = resident_limit(memory->configured, group_limit);
+    if (resident == 0) return false;
+    memory->limits[RK_MEMORY_RESIDENT] = resident;
+    uint64_t limit = rk_smaller(mapped_limit(memory), resident);
+    if (limit == memory->limit) return false;
+    memory->bound = memory->limit = limit;
+    memory->reserve_size = (size_t)rk_smaller(memory->limit / RESERVE_SHARE, RESERVE_MAX);
+    if (memory->reserve_size < RESERVE_MIN) memory->reserve_size = RESERVE_MIN;
+    (void)rk_alloc_reserve(memory->reserve_size);
+    return true;
+}
+
 void rk_memory_open(struct rk_memory *memory, uint64_t configured)
 {
     memset(memory, 0, sizeof(*memory));
-    memory->limits[RK_MEMORY_RESIDENT] = resident_limit(configured);
     memory->limits[RK_MEMORY_SPACE] = limit_of(RLIMIT_AS);
     memory->limits[RK_MEMORY_DATA] = limit_of(RLIMIT_DATA);
-    uint64_t mapped = rk_smaller(limit_of(RLIMIT_AS), limit_of(RLIMIT_DATA));
-    if (mapped != UINT64_MAX) rk_heap_save_address_space();
-    memory->bound = memory->limit = rk_smaller(mapped, memory->limits[RK_MEMORY_RESIDENT]);
+    if (mapped_limit(memory) != UINT64_MAX) rk_heap_save_address_space();
     memory->statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (held_read(memory, memory->bases)) {
         memory->bases[RK_MEMORY_SPACE] += THREADS * STACK_SIZE;
         memory->bases[RK_MEMORY_DATA] += THREADS * STACK_SIZE;
     }
-    memory->reserve_size = (size_t)rk_smaller(memory->limit / RESERVE_SHARE, RESERVE_MAX);
-    if (memory->reserve_size < RESERVE_MIN) memory->reserve_size = RESERVE_MIN;
-    (void)rk_alloc_reserve(memory->reserve_size);
+    memory->configured = configured;
+    uint64_t group = rk_memory_group_limit("");
+    (void)rk_memory_set_group_limit(memory, group != 0 ? group : UINT64_MAX);
 }
 
 void rk_memory_close(struct rk_memory *memory)

@@ -17,6 +17,7 @@ enum rk_memory_kind {
 };
 
 struct rk_memory {
+    uint64_t configured;              /* --memory-bytes */
     uint64_t limits[RK_MEMORY_KINDS]; /* UINT64_MAX: none */
     uint64_t limit;                   /* the lowest of them */
     uint64_t bases[RK_MEMORY_KINDS];  /* program, libraries, stacks */
@@ -33,6 +34,8 @@ void rk_memory_prepare(void);
 /* Before any data are loaded. configured: --memory-bytes. */
 void rk_memory_open(struct rk_memory *memory, uint64_t configured);
 void rk_memory_close(struct rk_memory *memory);
+/* Takes a result of rk_memory_group_limit. True: `limit` has changed. */
+bool rk_memory_set_group_limit(struct rk_memory *memory, uint64_t group_limit);
 /* Looks, if the last time was some milliseconds ago. live: bytes in use by all threads, see
  * rk_alloc_live. True: the level is another one now. The loop's thread. */
 bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live);

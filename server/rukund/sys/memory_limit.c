@@ -22,18 +22,26 @@ static uint64_t parse_limit(const char *text)
     return errno == 0 ? limit : UINT64_MAX;
 }
 
+/* The result for a file that did not open. A temporary failure must not lift the limit. */
+static uint64_t unread_limit(void)
+{
+    return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? 0 : UINT64_MAX;
+}
+
 static FILE *open_in(const char *folder, const char *name)
 {
     char path[PATH_SIZE];
     int size = snprintf(path, sizeof(path), "%s/%s", folder, name);
-    return size > 0 && (size_t)size < sizeof(path) ? fopen(path, "re") : NULL;
+    if (size > 0 && (size_t)size < sizeof(path)) return fopen(path, "re");
+    errno = ENAMETOOLONG;
+    return NULL;
 }
 
 static uint64_t read_limit(const char *folder, const char *name)
 {
     char text[64];
     FILE *file = open_in(folder, name);
-    if (file == NULL) return UINT64_MAX;
+    if (file == NULL) return unread_limit();
     bool has_text = fgets(text, sizeof(text), file) != NULL;
     (void)fclose(file);
     return has_text ? parse_limit(text) : UINT64_MAX;
@@ -47,7 +55,7 @@ static uint64_t read_inherited_limit(const char *folder)
     char line[128];
     uint64_t limit = UINT64_MAX;
     FILE *file = open_in(folder, "memory.stat");
-    if (file == NULL) return limit;
+    if (file == NULL) return unread_limit();
     while (fgets(line, sizeof(line), file) != NULL)
         if (strncmp(line, key, strlen(key)) == 0) limit = parse_limit(line + strlen(key));
     (void)fclose(file);
@@ -111,14 +119,16 @@ static uint64_t lowest(const char *root, const struct mount *mount, const char *
     char path[PATH_SIZE + 2 * LINE_SIZE];
     (void)snprintf(path, sizeof(path), "%s%s%s", root, mount->path, below);
     size_t top = strlen(root) + strlen(mount->path);
-    uint64_t limit = UINT64_MAX;
+    uint64_t limit = UINT64_MAX, inherited = UINT64_MAX;
     for (;;) {
         uint64_t own = read_limit(path, is_two ? "memory.max" : "memory.limit_in_bytes");
         /* Above memory.high the kernel throttles the process until it hardly runs. */
-        uint64_t other =
-            is_two ? read_limit(path, "memory.high") : read_inherited_limit(path);
+        uint64_t high = is_two ? read_limit(path, "memory.high") : UINT64_MAX;
+        /* One memory.stat is enough, and those of large groups are slow to compute. */
+        if (!is_two && inherited == UINT64_MAX) inherited = read_inherited_limit(path);
+        if (inherited < limit) limit = inherited;
         if (own < limit) limit = own;
-        if (other < limit) limit = other;
+        if (high < limit) limit = high;
         char *slash = strrchr(path, '/');
         if (slash == NULL || (size_t)(slash - path) < top) return limit;
         *slash = '\0';
@@ -134,13 +144,13 @@ static uint64_t group_limit(const char *root, const char *group, bool is_two)
     bool is_first = true, is_contained = false;
     (void)snprintf(path, sizeof(path), "%s/proc/self/mountinfo", root);
     FILE *file = fopen(path, "re");
-    if (file == NULL) return limit;
+    if (file == NULL) return unread_limit();
     while (fgets(line, sizeof(line), file) != NULL) {
         struct mount mount;
         if (!mount_parse(&mount, line, is_two)) continue;
-        if (is_first) first = lowest(root, &mount, "", is_two);
-        is_first = false;
         const char *below = path_below(&mount, group);
+        if (is_first && below == NULL) first = lowest(root, &mount, "", is_two);
+        is_first = false;
         if (below == NULL) continue;
         is_contained = true;
         uint64_t own = lowest(root, &mount, below, is_two);
@@ -156,7 +166,7 @@ uint64_t rk_memory_group_limit(const char *root)
     uint64_t limit = UINT64_MAX;
     (void)snprintf(path, sizeof(path), "%s/proc/self/cgroup", root);
     FILE *file = fopen(path, "re");
-    if (file == NULL) return limit;
+    if (file == NULL) return unread_limit();
     while (fgets(line, sizeof(line), file) != NULL) {
         /* "4:memory:/group", and of version 2 "0::/group". */
         char *names = strchr(line, ':');

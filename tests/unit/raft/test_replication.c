@@ -494,6 +494,28 @@ static void tight_bytes(struct rk_raft_options *options)
     options->max_inflight_bytes = 100;
 }
 
+static void test_limits_change_while_entries_are_in_flight(void **state)
+{
+    static const char entry[] = "0123456789012345678901234567890123456789";
+    (void)state;
+    cluster_open(&cluster, 3, 3, tight_bytes);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(cluster_propose(leader, entry), RK_OK);
+    cluster_turn(&cluster, leader);
+    assert_true(cluster_status(leader).progress[1].is_full);
+    struct rk_raft_options options = {.max_inflight_bytes = 1000,
+                                      .max_uncommitted_bytes = 50};
+    rk_raft_set_limits(leader->raft, &options);
+    assert_false(cluster_status(leader).progress[1].is_full);
+    assert_int_equal(cluster_propose(leader, entry), RK_EBUSY);
+    options.max_uncommitted_bytes = 1000;
+    rk_raft_set_limits(leader->raft, &options);
+    assert_int_equal(cluster_propose(leader, entry), RK_OK);
+    cluster_close(&cluster);
+}
+
 /* Delivers the first packet of that type between two nodes. */
 static void deliver_one(uint8_t type, uint64_t from, uint64_t to)
 {
@@ -703,6 +725,7 @@ int main(void)
         cmocka_unit_test(test_long_divergence),
         cmocka_unit_test(test_entries_stay_in_memory_until_sent_and_applied),
         cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_limits_change_while_entries_are_in_flight),
         cmocka_unit_test(test_byte_window),
         cmocka_unit_test(test_apply_may_be_held),
         cmocka_unit_test(test_unreachable_goes_back_to_probing),

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -133,6 +134,18 @@ static void test_groups(void **state)
     }
 }
 
+static void test_the_limit_is_unknown_without_file_descriptors(void **state)
+{
+    (void)state;
+    struct rlimit former;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &former), 0);
+    const struct rlimit none = {0, former.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+    uint64_t limit = rk_memory_group_limit("");
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &former), 0);
+    assert_int_equal(limit, 0);
+}
+
 static void test_machine(void **state)
 {
     (void)state;
@@ -144,6 +157,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_groups),
+        cmocka_unit_test(test_the_limit_is_unknown_without_file_descriptors),
         cmocka_unit_test(test_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
