@@ -357,7 +357,7 @@ spec:
       terminationGracePeriodSeconds: 120
       securityContext:
         fsGroup: 7400
-        fsGroupChangePolicy: OnRootMismatch
+        fsGroupChangePolicy: Always
         runAsGroup: 7400
         runAsNonRoot: true
         runAsUser: 7400

@@ -3,7 +3,8 @@
 
 It runs the first container of each pod in its own namespaces, with a new address, as the pod's
 user, without capabilities and on a read-only root. It implements volumes, Service variables, the
-readiness probe, preStop, grace periods and restarts, but not cgroups, seccomp or liveness probes.
+readiness probe, preStop, grace periods, restarts and logs, but not cgroups, seccomp or liveness
+probes. A claim with the label `no-fs-group` behaves like a volume without support for fsGroup.
 
 In the working directory, images/TAG holds the programs of an image and images/base the rest.
 logs/NAMESPACE.POD receives a pod's output, and exec/NAMESPACE.POD the command that enters it."""
@@ -11,6 +12,7 @@ logs/NAMESPACE.POD receives a pod's output, and exec/NAMESPACE.POD the command t
 import base64
 import contextlib
 import http.client
+import http.server
 import ipaddress
 import itertools
 import json
@@ -18,6 +20,7 @@ import os
 import pathlib
 import shlex
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -33,6 +36,7 @@ UNVERIFIED = ssl._create_unverified_context()
 REFRESH_SECONDS = 10  # of Secret and ConfigMap volumes
 
 numbers = itertools.count(10)
+log_starts = {}  # Pods with the same name share a file. This is the offset of the latest one.
 
 
 def now():
@@ -81,6 +85,7 @@ class Pod:
         self.url = f"{self.space}pods/{self.meta['name']}"
         self.group = self.spec["securityContext"].get("fsGroup", 0)
         self.log = open(STATE / "logs" / self.key, "a", buffering=1)
+        log_starts[self.key] = self.log.tell()
         self.deleted = threading.Event()
         self.grace_seconds = 1
         self.restarts = 0
@@ -103,8 +108,14 @@ class Pod:
         name = volume["persistentVolumeClaim"]["claimName"]
         claim = api(f"{self.space}persistentvolumeclaims/{name}")
         directory = STATE / "volumes" / claim["spec"]["volumeName"]
-        if directory.stat().st_gid != self.group:
-            shell(f"cd {directory}; chgrp -R {self.group} .; chmod -R g+rwX .; chmod g+s .")
+        if "no-fs-group" in claim["metadata"].get("labels", {}):
+            return directory
+        policy = self.spec["securityContext"].get("fsGroupChangePolicy", "Always")
+        if policy == "Always" or directory.stat().st_gid != self.group:
+            for path in (directory, *directory.rglob("*")):
+                with contextlib.suppress(FileNotFoundError):  # Another pod uses the volume.
+                    os.chown(path, -1, self.group)
+                    path.chmod(path.stat().st_mode | (0o2770 if path.is_dir() else 0o660))
         return directory
 
     def report(self, phase, is_ready, state):
@@ -264,6 +275,29 @@ class Pod:
             {"gracePeriodSeconds": 0, "preconditions": {"uid": self.meta["uid"]}})
 
 
+class Logs(http.server.BaseHTTPRequestHandler):
+    """Serves /containerLogs/NAMESPACE/POD/CONTAINER to the API server."""
+
+    def do_GET(self):
+        key = ".".join(self.path.split("/")[2:4])
+        body = (STATE / "logs" / key).read_bytes()[log_starts[key]:]
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+class Kubelet(http.server.ThreadingHTTPServer):
+    address_family = socket.AF_INET6 if NETWORK.version == 6 else socket.AF_INET
+
+    def server_bind(self):
+        """Unlike the base class, this needs no DNS."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain("api.crt", "api.key")
+        self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.socket.bind(self.server_address)
+
+
 def create_nodes():
     """Five ordinary nodes, and a tainted one in the pool "ssd"."""
     for i in range(6):
@@ -278,6 +312,7 @@ def create_nodes():
 
 
 def main():
+    threading.Thread(target=Kubelet(("", 10250), Logs).serve_forever, daemon=True).start()
     create_nodes()
     pods = {}
     while True:

@@ -1,5 +1,6 @@
 """The objects that the chart renders."""
 
+import re
 import subprocess
 
 import pytest
@@ -23,11 +24,13 @@ def test_plain_manifests_are_the_chart_with_its_defaults(render):
 
 
 def pod_templates(documents):
-    """The pod template of the StatefulSet, followed by those of the jobs."""
+    """The pod template of the StatefulSet, followed by those of the jobs and their pods."""
     found = by_name(documents)
     jobs = [one["spec"].get("jobTemplate", one) for one in documents
             if one["kind"] in ("Job", "CronJob")]
-    return [one["spec"]["template"] for one in (found["StatefulSet", "rukun"], *jobs)]
+    pods = [yaml.safe_load(one["data"]["pod.yaml"]) for one in documents
+            if "pod.yaml" in one.get("data", {})]
+    return [one["spec"]["template"] for one in (found["StatefulSet", "rukun"], *jobs)] + pods
 
 
 def test_every_pod_gets_the_values_for_pods(render):
@@ -40,7 +43,7 @@ def test_every_pod_gets_the_values_for_pods(render):
         "image": {"repository": "own/rukun", "tag": "7"},
         "podSecurityContext": {"runAsUser": None, "fsGroup": 5},
         "securityContext": {"readOnlyRootFilesystem": False}}))
-    assert len(pods) == 4
+    assert len(pods) == 5
     for pod in pods:
         spec, (container,) = pod["spec"], pod["spec"]["containers"]
         assert {name: spec[name] for name in fields} == fields
@@ -53,7 +56,17 @@ def test_every_pod_gets_the_values_for_pods(render):
             "readOnlyRootFilesystem": False, "allowPrivilegeEscalation": False,
             "capabilities": {"drop": ["ALL"]}}
         assert container["image"] == "own/rukun:7"
-    assert ["podAntiAffinity" in pod["spec"]["affinity"] for pod in pods] == [True] + [False] * 3
+    assert ["podAntiAffinity" in pod["spec"]["affinity"] for pod in pods] == [True] + [False] * 4
+
+
+def test_a_restore_creates_the_claim_that_the_statefulset_would(render):
+    found = by_name(render({**BACKUP, "storage": {"size": "3Gi", "class": "fast"}}))
+    claim = yaml.safe_load(found["ConfigMap", "rukun-restore"]["data"]["claim.yaml"])
+    nodes = found["StatefulSet", "rukun"]["spec"]
+    assert claim["metadata"] == {"name": "data-rukun-0", "labels": nodes["selector"]["matchLabels"]}
+    assert claim["spec"] == nodes["volumeClaimTemplates"][0]["spec"] == {
+        "accessModes": ["ReadWriteOnce"], "storageClassName": "fast",
+        "resources": {"requests": {"storage": "3Gi"}}}
 
 
 def test_jobs_have_the_limits_of_the_nodes(render):
@@ -61,7 +74,7 @@ def test_jobs_have_the_limits_of_the_nodes(render):
     _, *jobs = pod_templates(render({**BACKUP, "resources": {"limits": limits},
                                      "jobResources": {"requests": requests}}))
     assert [job["spec"]["containers"][0]["resources"] for job in jobs] == \
-        [{"limits": limits, "requests": requests}] * 3
+        [{"limits": limits, "requests": requests}] * 4
 
 
 @pytest.mark.parametrize("image", [{"repository": "own/rukun@sha256:abc"},
@@ -108,7 +121,7 @@ def test_probes_and_volumes(render):
 def test_an_overridden_name_is_used_everywhere(render, values, name):
     documents = render({**BACKUP, **ISSUED, **values}, release="shop")
     assert all(one["metadata"]["name"].startswith(name) for one in documents)
-    text = yaml.safe_dump(documents).replace("instance: shop", "").replace(name, "")
+    text = re.sub(r"instance\W+shop", "", str(documents)).replace(name, "")
     assert "shop" not in text
 
 
@@ -126,7 +139,7 @@ def test_services_select_the_nodes_and_no_job(render):
     for one in documents:
         if one["kind"] in ("Service", "PodDisruptionBudget"):
             selector = one["spec"]["selector"].get("matchLabels", one["spec"]["selector"])
-            assert [selector.items() <= own for own in labels] == [True] + [False] * 3
+            assert [selector.items() <= own for own in labels] == [True] + [False] * 4
 
 
 def test_the_pod_template_does_not_depend_on_the_replica_count(render):

@@ -95,6 +95,11 @@ def succeeds(release, job):
     assert has_succeeded, output
 
 
+def fails(release, job, cause):
+    has_succeeded, output = release.run_job(job)
+    assert not has_succeeded and cause in output, output
+
+
 @scenario
 def life_of_a_release(release):
     release.helm(chart=RELEASED_CHART, backup={"enabled": True}, **secure(release))
@@ -103,7 +108,7 @@ def life_of_a_release(release):
     start_load(release)
     members = release.numbers()
 
-    release.helm(*WAIT, image={"tag": VERSION})
+    release.helm(*WAIT, image={"tag": VERSION}, podSecurityContext={"runAsUser": 1000})
     release.settle(3)
     assert release.info()["version"] == VERSION and release.numbers() == members
 
@@ -150,8 +155,7 @@ def install_waits_with_backups_and_restores(release):
     release.cli("cache", "put", "kept", "2")
 
     def assert_rejected(cause):
-        has_succeeded, output = release.run_job("restore")
-        assert not has_succeeded and cause in output
+        fails(release, "restore", cause)
         assert len(release.get("persistentvolumeclaims")["items"]) == 4
 
     assert_rejected("the cluster is not stopped")
@@ -184,13 +188,34 @@ def backups_survive_a_typo_and_a_lost_claim(release):
 
     release.stop()
     release.kubectl("delete", "pvc", "data-rukun-0")
-    release.scale(1)
-    eventually(lambda: release.assert_pods(1))
-    release.stop()
+    release.helm(replicas=0, podSecurityContext={"runAsUser": 1000})
     succeeds(release, "restore")
+
+    # Only the pods of the other jobs keep the backup's claim in use.
+    jobs = [job["metadata"]["name"] for job in release.get("jobs", "apis/batch/v1")["items"]]
+    release.kubectl("delete", "job", *(job for job in jobs if not job.startswith("restore")))
+    release.kubectl("delete", "pvc", "rukun-backup", f"--timeout={WAIT_SECONDS}s")
+    fails(release, "restore", "the claim rukun-backup is missing")
     release.scale(1)
     release.settle(1)
+    release.kubectl("delete", "pod", "rukun-0")
+    release.scale(2)
+    release.settle(2)
     assert release.cli("cache", "get", "kept").strip() == "1"
+
+
+@scenario
+def a_changed_user_without_fs_group_gets_the_remedy(release):
+    release.helm(*WAIT, "--wait-for-jobs", replicas=1, backup={"enabled": True})
+    succeeds(release, "backup")
+    release.kubectl("label", "pvc", "--all", "no-fs-group=")
+    release.helm(podSecurityContext={"runAsUser": 1000})
+
+    def has_reported():
+        assert 'owner=7400 user=1000 command="chown -R 1000' in release.log("rukun-0")
+    eventually(has_reported)
+    release.stop()
+    fails(release, "restore", "belongs to user 7400, but this pod runs as user 1000")
 
 
 @scenario

@@ -14,7 +14,7 @@ PACKAGES = {
     "kubernetes-node=1.34": ["kube-proxy"], "kubernetes-client=1.34": ["kubectl"],
     "kubernetes-helm=4": ["helm"], "etcd": ["etcd"], "coredns": ["coredns"]}
 # What the chart's scripts and the tests run in a pod. All of it is in the real image.
-IMAGE_PROGRAMS = "sh cat curl date grep ls mv rm sed sleep sync tail test tr xargs".split()
+IMAGE_PROGRAMS = "sh cat curl date grep id ls mv rm sed sleep stat sync tail test tr xargs".split()
 
 
 def find():

@@ -23,6 +23,15 @@
 {{- include "rukun.override" (list $probe $given) }}
 {{- end }}
 
+{{- /* The spec of a node's volume claim. */}}
+{{- define "rukun.dataClaim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.class }}
+storageClassName: {{ . | quote }}
+{{- end }}
+resources: {requests: {storage: {{ .Values.storage.size }}}}
+{{- end }}
+
 {{- define "rukun.secrets" -}}
 {{- if include "rukun.tls" . }}
 - name: tls
@@ -43,9 +52,10 @@
 {{- end }}
 {{- end }}
 
-{{- /* The fields of every pod's spec. */}}
+{{- /* The fields of every pod's spec. Only their owner can write the files that a node creates. With
+the policy Always, the kubelet opens them to the group at each mount, so runAsUser can change. */}}
 {{- define "rukun.pod" -}}
-{{- $security := dict "runAsNonRoot" true "runAsUser" 7400 "runAsGroup" 7400 "fsGroup" 7400 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- $security := dict "runAsNonRoot" true "runAsUser" 7400 "runAsGroup" 7400 "fsGroup" 7400 "fsGroupChangePolicy" "Always" "seccompProfile" (dict "type" "RuntimeDefault") -}}
 securityContext: {{- include "rukun.override" (list $security .Values.podSecurityContext) | nindent 2 }}
 {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- with get $.Values $key }}

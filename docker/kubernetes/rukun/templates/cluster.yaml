@@ -54,9 +54,6 @@ data:
   replicas: {{ include "rukun.replicas" . | quote }}
   api: | {{- .Files.Get "files/api" | trim | nindent 4 }}
   member: | {{- .Files.Get "files/member" | trim | nindent 4 }}
-  {{- if .Values.backup.enabled }}
-  restore: | {{- .Files.Get "files/restore" | trim | nindent 4 }}
-  {{- end }}
 {{- if include "rukun.createsAccount" . }}
 ---
 apiVersion: v1

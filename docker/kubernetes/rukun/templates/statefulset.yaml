@@ -99,9 +99,4 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.class }}
-        storageClassName: {{ . | quote }}
-        {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+      spec: {{- include "rukun.dataClaim" . | nindent 8 }}
