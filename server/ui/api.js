@@ -45,7 +45,8 @@ async function showWho() {
     location.reload();
   };
   document.querySelector("header nav a[href='#/audit']").hidden = reply?.status === 404;
-  document.getElementById("who").replaceChildren(...who.ok && who.token || bearer ? [name(who.ok ? `${who.token} (${who.role})` : bearer.split(".")[0]), " ", button("Log out", leave)] : []);
+  const label = who.ok ? `${who.token} (${who.role})` : bearer?.split(".")[0];
+  document.getElementById("who").replaceChildren(...who.ok && who.token || bearer ? [name(label, { title: visible(label) }), " ", button("Log out", leave)] : []);
 }
 
 /* There is one login dialog, however many requests were rejected. After Cancel it stays closed

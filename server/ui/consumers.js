@@ -5,7 +5,7 @@ const tenantName = tenant => tenant === "" ? el("span", { class: "muted" }, "(no
 const backlogOf = stats => stats.ready + stats.delayed + stats.in_flight;
 
 function consumersPart(consumers, info) {
-  const none = info.subscriptions ? "None. The messages go to the subscribers." : el("span", { class: info.ready > 0 ? "bad" : null }, "No consumer has polled this topic in the last minute.");
+  const none = info.subscriptions ? "None. New messages go to the subscribers." : "No consumer has polled this topic in the last minute.";
   const shown = [...consumers].sort((a, b) => (b.waiting > 0) - (a.waiting > 0)).slice(0, CONSUMERS_SHOWN);
   return el("section", null, el("h2", null, "Consumers"),
     table([{ text: "Consumer" }, { text: "Address" }, { text: "Long polls", n: 1, wide: 1 }, { text: "Last seen", n: 1 }],

@@ -14,16 +14,16 @@ async function endedJob(id, job, topic) {
   const hasFailed = job.state !== "done" && job.failures > 0;
   const info = hasFailed && await optional(call("/queue/info", { topic }));
   const searchIn = to => listAddress("topics/" + encodeURIComponent(to), { search: id });
-  const block = (label, text) => [el("h3", null, label),
-    el("pre", { tabindex: 0, "aria-label": label }, el("bdi", null, visibleLines(text)))];
+  const block = (label, text) => [el("h3", null, label), textBlock(label, text)];
   return el("section", { class: "message", "aria-label": "Job" },
     el("div", { class: "bar" }, el("h2", null, "Job"), stateTag(job.state)),
     info?.dead_topic && el("p", null,
       el("a", { href: searchIn(info.dead_topic) }, "Find its dead letter in ",
         name(info.dead_topic))),
     facts([["Deliveries", count(job.attempts)],
-      job.published_at && ["Published", moment(job.published_at)],
+      job.published_at > 0 && ["Published", moment(job.published_at)],
       job.ended_at && ["Ended", moment(job.ended_at)],
+      runTime(job) && ["Run time", runTime(job)],
       job.consumer && ["Last consumer", name(job.consumer)],
       "progress" in job && ["Progress", name(printJson(job.progress, 0))]]),
     "result" in job && block("Result", printJson(job.result)),

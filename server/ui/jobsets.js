@@ -70,7 +70,7 @@ async function jobSetsView({ query }) {
   return [heading,
     el("div", { class: "bar" }, searchBox(jobSetList, "Search job sets", "Filter by topic prefix")),
     table([{ text: "Job set" }, { text: "Topic", wide: 1 }, { text: "Progress" },
-      { text: "Failed", n: 1 }, { text: "Created", wide: 1 }, { text: "" }],
+      { text: "Failed", n: 1 }, { text: "Created", wide: 1 }, { text: "", wide: 1 }],
     sets.map(jobSetRow), { label: "Job sets", empty }),
     pager(jobSetList, found?.after, sets.length)];
 }

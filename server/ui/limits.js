@@ -35,7 +35,7 @@ function memoryPart(lines) {
 async function quotasPart() {
   const found = await ifAllowed(call("/quota/list", page(quotaList))), quotas = found?.quotas ?? [];
   return [el("h2", null, "Quotas"), el("div", { class: "bar" }, searchBox(quotaList, "Search quotas", "Filter by prefix"), button("New quota …", () => editQuota())),
-    table([{ text: "Prefix" }, { text: "Size" }, { text: "Objects" }, { text: "Waiting in outboxes" }, { text: "" }],
+    table([{ text: "Prefix" }, { text: "Size" }, { text: "Objects" }, { text: "Waiting in outboxes", wide: 1 }, { text: "" }],
       quotas.map(one => [name(one.prefix), usage(one.bytes, one.bytes_max, bytes), usage(one.objects, one.objects_max, count), waiting(one), actions(button("Edit …", () => editQuota(one)), button("Delete …", () => deleteQuota(one.prefix), { class: "danger" }))]),
       { label: "Quotas", empty: !found ? "Your token does not have permission to list these quotas." : quotaList.search ? "No quotas match this prefix." : "No quotas." }),
     pager(quotaList, found?.after, quotas.length), found?.memory && memoryPart(found.memory)];

@@ -47,7 +47,7 @@ async function lockView({ parts: [resource] }) {
     el("p", { class: "muted" }, info.holders.some(holder => !holder.session_name) && "The process and host are unknown if the lock was acquired without a session, or if your token lacks the session.list permission."),
     el("h2", null, "Waiters, in grant order"),
     table([{ text: "Owner" }, { text: "Mode" }, { text: "Time waiting", n: 1 }, { text: "Priority", n: 1, wide: 1 }],
-      info.waiters.map(waiter => [name(waiter.owner), waiter.mode, span(waiter.waited_ms), waiter.priority ?? ""]), { label: "Waiters", empty: "No waiters." })];
+      info.waiters.map(waiter => [name(waiter.owner), waiter.mode, span(waiter.waited_ms), waiter.priority ?? 0]), { label: "Waiters", empty: "No waiters." })];
 }
 
 /* --- sessions: clients whose locks live as long as they are heard */

@@ -78,14 +78,14 @@ function theme(next) {
   document.documentElement.dataset.theme = now;
 }
 
-/* A topic's messages are below its charts, so an address that selects some scrolls to them. */
+/* Within a topic, the page scrolls only as far as it takes to show the start of the new list. */
 let lastPlace = null;
 function navigate() {
-  const place = where(), [topic, tab] = place.area === "topics" ? place.parts : [];
+  const place = where(), [topic] = place.area === "topics" ? place.parts : [];
   const isSameTopic = lastPlace?.area === "topics" && lastPlace.parts[0] === topic;
   if (place.path !== lastPlace?.path) endSearch();
   viewed.shown = revealed = null;
-  if (topic && (isSameTopic || tab || place.query.size)) reveal(".tabs, #messages", "start");
+  if (topic && isSameTopic) reveal(".tabs, #search", "nearest");
   else scrollTo(0, 0);
   lastPlace = place;
   refresh();

@@ -7,8 +7,13 @@ function stateFilter(info) {
     state ? `${state.replace("_", " ")} (${count(info[state])})` : "all",
     () => showMessages({ state }), { "aria-pressed": String(state === viewed.state) });
   return el("div", { class: "bar", role: "group", "aria-label": "Filter by state" },
-    el("span", { class: "muted" }, "State"), ["", ...messageStates].map(choice));
+    ["", ...messageStates].map(choice));
 }
+
+/* The controls share a row where they fit, to leave the first screen to the messages. */
+const messageTools = (info, hasReasons, more) => el("div", { class: "tools" },
+  searchForm(hasReasons),
+  isUpgraded && !viewed.isDead && !isDeadName(viewed.topic) && stateFilter(info), more);
 
 function deadLetterActions(topic, isDead, info, messages) {
   const total = isDead ? info.dead : info.ready + info.dead;
@@ -56,6 +61,13 @@ function payloadButton(message) {
     { class: "plain row", "aria-expanded": String(isOpen) });
 }
 
+function payloadCell(message) {
+  const task = taskOf(message), reason = reasonOf(message);
+  return [payloadButton(message),
+    task && el("small", null, name(short(taskSummary(task), PREVIEW_MAX))),
+    reason && el("small", { class: "narrow bad" }, name(firstLine(reason)))];
+}
+
 const suspectTag = () => el("span", { class: "tag dead",
   title: "Its deliveries keep timing out, so workers start it apart from other jobs." }, "suspect");
 
@@ -70,11 +82,10 @@ function messageColumns(messages) {
   return [
     { text: ids.length ? selectionBox("Select all", ids) : "",
       cell: message => selectionBox("Select message", [message.message_id]) },
-    { text: "Payload", cell: message => [payloadButton(message), reasonOf(message)
-      && el("small", { class: "narrow" }, name(firstLine(reasonOf(message))))] },
+    { text: messages.some(taskOf) ? "Task" : "Payload", cell: payloadCell },
     { text: "State", wide: hasFailed, cell: stateCell },
     hasFailed ? { text: "Failed", cell: timeOf("failed_at") }
-      : { text: "Published", cell: timeOf("published_at") },
+      : { text: "Published", wide: 1, cell: timeOf("published_at") },
     messages.some(message => message.tenant)
       && { text: "Tenant", wide: 1, cell: message => name(message.tenant ?? "") },
     { text: "Deliveries", n: 1, wide: 1, cell: message => count(message.attempt) },
@@ -110,8 +121,8 @@ async function allMessages(topic, isDead, info) {
   const empty = after ? "No matches yet. Select Next to continue the search." : none;
   const exportButton = button("Export CSV", () => exportMessages(topic, isDead, state),
     { title: "Download up to 100,000 messages" });
-  return [searchForm(isDead || messages.some(isDeadLetter) || messages.some(reasonOf)),
-    el("div", null, deadLetterActions(topic, isDead, info, messages)),
+  const hasReasons = isDead || messages.some(isDeadLetter) || messages.some(reasonOf);
+  return [messageTools(info, hasReasons, deadLetterActions(topic, isDead, info, messages)),
     await messagesTable(topic, messages, empty),
     el("div", { class: "bar" }, pager(viewed, after, messages.length),
       messages.length > 0 && exportButton)];
@@ -127,7 +138,7 @@ async function matchingMessages(topic, scan) {
 async function searchResults(topic, isDead, info, scan) {
   search.total = isDead ? info.dead : viewed.state ? info[viewed.state] : backlogOf(info);
   const results = viewed.isGrouped ? groupsPart(scan) : await matchingMessages(topic, scan);
-  return [searchForm(true),
+  return [messageTools(info, true),
     el("div", null, viewed.reason && el("p", null, "Failure reason: ", name(viewed.reason)),
       search.scan && progressBar(), matchActions(scan)),
     results];
@@ -140,6 +151,6 @@ async function messagesPart(topic, isDead, info) {
     el("a", { href: messagesAddress({ topic: info.dead_topic, isDead: false }) },
       "Look for them in ", name(info.dead_topic)), ".");
   return el("section", { id: "messages" },
-    el("div", null, isUpgraded && !isDead && !isDeadName(topic) && stateFilter(info), elsewhere),
+    el("div", null, elsewhere),
     scan ? await searchResults(topic, isDead, info, scan) : await allMessages(topic, isDead, info));
 }

@@ -3,10 +3,27 @@
 /* What was published, as a user would type it. */
 const dataText = message => "message_base64" in message ? showBytes(message.message_base64) : printJson(message.message);
 
+const PREVIEW_MAX = 90;
+
 function preview(message) {
-  const text = "message_base64" in message ? counted(bytesOf(message.message_base64).length, "byte") : printJson(message.message, 0);
-  return short(text, 90);
+  const task = taskOf(message);
+  const text = task ? taskTitle(task) : "message_base64" in message
+    ? counted(bytesOf(message.message_base64).length, "byte") : printJson(message.message, 0);
+  return short(text, PREVIEW_MAX);
 }
+
+const textBlock = (label, text) =>
+  el("pre", { tabindex: 0, "aria-label": label }, el("bdi", null, visibleLines(text)));
+
+const taskDetails = task => [
+  facts([[`${task.framework} task`, name(short(task.name ?? "unknown", 200))],
+    task.id && ["Task ID", el("code", null, name(short(task.id, 200)))],
+    task.eta && ["ETA", name(short(task.eta, 200))],
+    isNumber(task.retries) && task.retries > 0 && ["Retries", count(task.retries)]]),
+  (task.args?.length > 0 || Boolean(task.summary))
+    && [el("h3", null, "Arguments"), textBlock("Arguments", task.args?.join(",\n") ?? task.summary)],
+  !task.args && el("p", { class: "muted" }, "The body (", name(short(task.format, 200)),
+    ") cannot be shown as text.")];
 
 const stateTag = state => el("span", { class: "tag " + state }, state.replace("_", " "));
 
@@ -78,10 +95,12 @@ const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, {
 
 function messageDetails(message, topic, job, canClose) {
   const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason"), isText = !("message_base64" in message);
+  const task = taskOf(message), payload = textBlock("Payload", dataText(message));
   return el("section", { class: "message", "aria-label": "Message" },
     el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), canClose && button("Close", closeMessage)),
     reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(firstLine(reasonOf(message)))),
-    reasonOf(message)?.includes("\n") && el("pre", { tabindex: 0, "aria-label": "Failure details" }, el("bdi", null, visibleLines(reasonOf(message)))),
+    reasonOf(message)?.includes("\n") && textBlock("Failure details", reasonOf(message)),
+    task && taskDetails(task),
     facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
       message.tenant && ["Tenant", name(message.tenant)], message.published_at && ["Published", moment(message.published_at)], sourceOf(message) && ["Failed in", topicLink(sourceOf(message))],
       message.failed_at && ["Failed", moment(message.failed_at)],
@@ -90,8 +109,7 @@ function messageDetails(message, topic, job, canClose) {
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
     headers.length > 0 && el("h3", null, "Headers"),
     headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
-    el("h3", null, "Payload"),
-    el("pre", { tabindex: 0, "aria-label": "Payload" }, el("bdi", null, visibleLines(dataText(message)))),
+    task ? el("details", null, el("summary", null, "Raw payload"), payload) : [el("h3", null, "Payload"), payload],
     el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }
@@ -104,10 +122,10 @@ const exportMessages = (topic, isDead, state) => act("export the messages", asyn
     rows.push(...found.messages.map(message => [message.message_id, message.state, message.attempt, message.priority ?? 0, message.group, reasonOf(message),
       "message_base64" in message ? message.message_base64 : isNumber(message.message) ? message.message : printJson(message.message, 0),
       message.tenant, message.published_at && new Date(message.published_at).toISOString(),
-      message.failed_at && new Date(message.failed_at).toISOString()]));
+      message.failed_at && new Date(message.failed_at).toISOString(), taskOf(message)?.name]));
     after = found.after;
     if (!after) break;
   }
-  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data", "tenant", "published_at", "failed_at"], rows));
+  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data", "tenant", "published_at", "failed_at", "task"], rows));
   return `Exported ${counted(rows.length, "message")}.`;
 });

@@ -54,10 +54,11 @@ function startSearch() {
 }
 
 /* Takes the filters of the URL, and starts the search that they need. */
-function selectMessages(topic, isDead, query) {
+function selectMessages(topic, tab, query) {
+  const isDead = tab === "dead";
   const state = isUpgraded && !isDead && messageStates.find(one => one === query.get("state"));
   const filters = {
-    topic, isDead, state: state || "",
+    topic, tab, isDead, state: state || "",
     search: query.get("search") ?? "", reason: query.get("reason") ?? "",
   };
   const isGrouped = query.get("group") === "reason";
@@ -205,7 +206,8 @@ function localPage(items) {
   return { items: items.slice(from, to), after: to < items.length ? to : undefined };
 }
 
-const noMatches = scan => scan.status === "done" ? "No messages match." : "No matches so far.";
+const noMatches = scan => scan.status !== "done" ? "No matches so far."
+  : "No messages match. The search does not look inside base64, such as Celery's tasks over SQS.";
 
 function groupsPart(scan) {
   const { items, after } = localPage(scan.groups());

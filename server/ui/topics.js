@@ -190,16 +190,25 @@ const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)],
   usage.disk_messages > 0 && ["Only on disk", [bytes(usage.disk_bytes),
     el("small", null, counted(usage.disk_messages, "message"))]]];
 
-function topicFacts(topic, info, stats, { series, consumers, oldestMs, usage }) {
-  const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = deliveryLimits.filter(([key]) => info[key]);
-  return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], !isDeadName(topic) && ["Dead letters", worry(info.dead)],
-    oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
-    info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],
-    rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)], ...usage ? usageFacts(usage) : []]),
+function topicFacts(topic, info, stats, { consumers, oldestMs }) {
+  const limits = deliveryLimits.filter(([key]) => info[key]);
+  return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)],
+    !isDeadName(topic) && (!info.dead_topic || info.dead > 0) && ["Dead letters", worry(info.dead)],
+    oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", count(consumers.length)],
+    info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)]]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
-    usage && stats?.durability
-      && `Messages in memory are stored on disk too (${stats.durability}). `,
+    info.subscriptions > 0 && `New messages go to ${counted(info.subscriptions, "subscriber")}. `,
     limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
+}
+
+function topicActivity(topic, info, stats, { series, usage }) {
+  const rate = (text, key) => series && [text, perSecond(series.rate(key))];
+  return el("section", null, el("h2", null, "Activity"),
+    facts([rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"),
+      ["Size", bytes(info.bytes)], ...usage ? usageFacts(usage) : []]),
+    usage && stats?.durability
+      && el("p", { class: "muted" }, `Messages in memory are stored on disk too (${stats.durability}).`),
+    el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))));
 }
 
 const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") => el("div", { class: "bar" }, button("Publish …", () => publish(topic)),
@@ -207,26 +216,39 @@ const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") =>
   button("Settings …", () => configure(topic, info)), isUpgraded && !isDeadName(topic) && button("Subscribe …", () => subscribe({ topic }, true)),
   !info.isAbsent && [button("Purge …", () => purge(topic, info, false), { class: "danger" }), button("Delete topic …", () => drop(topic, info), { class: "danger" })]);
 
-const topicTabs = (topic, info, isDead) => el("nav", { class: "tabs", "aria-label": "Messages" }, [[false, "Messages", backlogOf(info)], [true, "Dead letters", info.dead]].map(([dead, text, number]) => {
-  const to = link(`${text} (${count(number)})`, "topics", topic, ...dead ? ["dead"] : []);
-  if (dead === isDead) to.setAttribute("aria-current", "page");
-  return to;
-}));
+function topicTabs(topic, info, current) {
+  const tab = (text, ...path) => {
+    const to = link(text, "topics", topic, ...path);
+    if (path[0] === current) to.setAttribute("aria-current", "page");
+    return to;
+  };
+  return el("nav", { class: "tabs", "aria-label": "Messages" },
+    tab(`Messages (${count(backlogOf(info))})`),
+    tab(info.dead_topic && info.dead === 0 ? "Dead letters" : `Dead letters (${count(info.dead)})`, "dead"),
+    (info.keep_ms > 0 || current === "finished") && tab("Finished", "finished"),
+    button("Consumers and charts ↓", () => document.querySelector(".panels").scrollIntoView(), { class: "plain wide" }));
+}
+
+function jobsPart(topic, tab, info) {
+  const denied = what => () => el("p", { class: "muted" }, `Your token does not have permission to ${what}.`);
+  if (tab === "finished") return ifAllowed(finishedPart(topic, info), denied("list finished jobs (queue.finished)"));
+  return !info.isAbsent && ifAllowed(messagesPart(topic, tab === "dead", info), denied("read the messages"));
+}
 
 async function topicView({ parts: [topic, tab], query }) {
-  const isDead = tab === "dead", isLate = lateness();
+  const isLate = lateness();
   await hasJobSystem();
-  if (!isLate()) selectMessages(topic, isDead, query);
+  if (!isLate()) selectMessages(topic, tab, query);
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
-  const [series, found, tenants, oldestMs, usage, routes, messages] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
+  const [series, found, tenants, oldestMs, usage, routes, jobs] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
     info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
-    !info.isAbsent && ifAllowed(messagesPart(topic, isDead, info), () => el("p", { class: "muted" }, "Your token does not have permission to read the messages."))]);
+    jobsPart(topic, tab, info)]);
+  const heading = el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused"),
+    info.sqs && el("span", { class: "tag" }, info.sqs === "fifo" ? "SQS FIFO queue" : "SQS queue"));
   /* Optional parts are wrapped, so that their appearance does not replace the elements after them. */
-  return [el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused"),
-    info.sqs && el("span", { class: "tag" }, info.sqs === "fifo" ? "SQS FIFO queue" : "SQS queue")),
-    topicFacts(topic, info, stats, { series, consumers: found?.consumers, oldestMs, usage }), topicActions(topic, info),
+  return [el("div", { class: "tools" }, heading, topicActions(topic, info)),
+    topicFacts(topic, info, stats, { consumers: found?.consumers, oldestMs }),
+    el("div", null, !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, tab), jobs),
     el("div", { class: "panels" }, found && consumersPart(found.consumers, info), tenants && tenantsPart(tenants, info)), el("div", null, routes),
-    el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))),
-    !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, isDead),
-    messages];
+    topicActivity(topic, info, stats, { series, usage })];
 }

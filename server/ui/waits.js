@@ -37,7 +37,7 @@ function layers(edges) {
   return columns.filter(Boolean).reverse();
 }
 
-const short = (text, max = 22) => { const seen = [...visible(text)]; return seen.length > max ? seen.slice(0, max - 1).join("") + "…" : seen.join(""); };
+const short = (text, max = 22) => { const seen = [...visible(String(text).slice(0, 2 * max + 2))]; return seen.length > max ? seen.slice(0, max - 1).join("") + "…" : seen.join(""); };
 
 function graph(edges) {
   const columns = layers(edges), ring = rings(edges), wide = 250, high = 56, place = new Map();

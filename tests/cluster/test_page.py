@@ -386,7 +386,8 @@ class TestBrowser:
             assert re.search(r"\([\d.]+ ([KM]i)?B free of 96 MiB\)", said), said
             assert "Free up space" in said and "recovers when 32 MiB is free" in said
             page.click("View")
-            page.wait("document.querySelector('td .bad')?.innerText.endsWith('free of 96 MiB')")
+            page.wait("[...document.querySelectorAll('td .bad')]"
+                      ".some(cell => cell.innerText.endsWith('free of 96 MiB'))")
             row = page.run("document.querySelector('td .bad').closest('tr').innerText")
             assert row.startswith("n3")
             disk.make_space()
