@@ -5722,6 +5722,37 @@ paths:
                 "$ref": "#/components/schemas/cluster.info.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /diagnosis:
+    get:
+      operationId: "node.diagnosis"
+      summary: "Returns the problems that the token may see, and the checks that could not run."
+      tags:
+        - "node"
+      parameters:
+        -
+          name: "scope"
+          in: "query"
+          description: "Only these checks: `node`, `cluster` or `data`."
+          schema:
+            type: "string"
+        -
+          name: "full"
+          in: "query"
+          description: "With `true`, lists are read to their end."
+          schema:
+            type: "boolean"
+      responses:
+        "200":
+          description: "The diagnosis."
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/Diagnosis"
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/Diagnosis"
+        default:
+          "$ref": "#/components/responses/Problem"
   /raft/state:
     get:
       operationId: "node.raft"
@@ -15303,6 +15334,84 @@ components:
           description: "The token, as NAME.SECRET."
       required:
         - "token"
+    Finding:
+      type: "object"
+      properties:
+        check:
+          type: "string"
+          description: "Name of the check."
+        level:
+          type: "string"
+          description: "`wrong` for an error, or `note` for a warning."
+        what:
+          type: "string"
+          description: "Description of the problem."
+        advice:
+          type: "string"
+          description: "What to do about it."
+        command:
+          type: "string"
+          description: "A shell command to which the advice refers."
+        node:
+          type: "string"
+          description: "The affected node."
+        topic:
+          type: "string"
+          description: "The affected topic."
+        lock:
+          type: "string"
+          description: "The affected lock."
+        schedule:
+          type: "string"
+          description: "The affected schedule."
+        prefix:
+          type: "string"
+          description: "Prefix of the affected quota."
+      required:
+        - "check"
+        - "level"
+        - "what"
+        - "advice"
+    Unchecked:
+      type: "object"
+      properties:
+        check:
+          type: "string"
+          description: "Name of the check."
+        reason:
+          type: "string"
+          description: "`forbidden`, `unavailable`, `limit` or `unsupported`."
+        what:
+          type: "string"
+          description: "What was not checked, and why."
+      required:
+        - "check"
+        - "reason"
+        - "what"
+    Diagnosis:
+      type: "object"
+      properties:
+        node:
+          type: "string"
+          description: "Name of the responding node."
+        findings:
+          type: "array"
+          items:
+            "$ref": "#/components/schemas/Finding"
+          description: "The problems."
+        unchecked:
+          type: "array"
+          items:
+            "$ref": "#/components/schemas/Unchecked"
+          description: "The checks that did not run completely."
+        dead_letters:
+          type: "integer"
+          format: "int64"
+          description: "Number of dead letters, if all topics were read."
+      required:
+        - "node"
+        - "findings"
+        - "unchecked"
     Login:
       type: "object"
       properties:

@@ -157,7 +157,7 @@ feature_suites=(
     tests/cluster/test_{quotas,several_topics,abandoned_consumes,fairness,fan_out,schedules}.py
     tests/cluster/test_{rate_limiter,drop,rights,isolation,tokens_in_use,full_redis}.py
     tests/cluster/test_{openapi,trace,readable_messages,role_changes,slow_fills,job_controls}.py
-    tests/cluster/test_{cluster_document,dead_letters,job_permissions,near}.py
+    tests/cluster/test_{cluster_document,dead_letters,diagnosis,job_permissions,near}.py
     tests/cluster/test_job_{sets,sets_operations,endings,history}.py
     tests/bindings/test_smoke.py)
 basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py -m 'not slow')

@@ -5,12 +5,11 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 # The commands are at the top level and in jobs. They use the other subdirectories, and never
 # the reverse.
 add_executable(rukun
-    bench.c cache.c certs.c cluster.c complete.c diagnosis.c diagnosis_node.c diagnosis_tls.c
+    bench.c cache.c certs.c cluster.c complete.c diagnosis.c reachability.c
     doctor.c help.c lines.c lock.c main.c manual.c manual_markdown.c manual_roff.c mask.c once.c
     options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
-    view_failures.c view_generic.c worker.c
+    usage.c view_failures.c view_generic.c worker.c
     jobs/control.c
-    jobs/diagnosis_backlog.c jobs/diagnosis_jobs.c jobs/diagnosis_stuck.c jobs/diagnosis_times.c
     jobs/failures.c jobs/jobset.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c
     jobs/schedule.c
@@ -20,7 +19,7 @@ add_executable(rukun
     process/guard.c process/spawn.c process/tree.c
     terminal/cell.c terminal/progress.c terminal/screen.c terminal/table.c)
 target_include_directories(rukun PRIVATE ..)
-target_link_libraries(rukun PRIVATE rk_flags rk_base rk_commit rk_api rk_pem rukun_client
+target_link_libraries(rukun PRIVATE rk_flags rk_base rk_commit rk_api rk_diagnosis rk_pem rukun_client
                       PkgConfig::JANSSON PkgConfig::OPENSSL Threads::Threads)
 
 # What the tool says of itself, made from its own tables.

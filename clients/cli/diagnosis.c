@@ -1,227 +1,13 @@
-/* Findings about the endpoints and about the cluster as a whole. */
+/* Requests GET /diagnosis from the nodes. If a node is too old for that, or its HTTP port
+ * cannot be used, the node's rules run here, so that the exit code means the same. */
 #include "diagnosis.h"
 
-#include <stdarg.h>
-#include <string.h>
+#include <stdlib.h>
+#include <time.h>
 
 #include "cli/node/stop.h"
-
-enum { TEXT_SIZE = 700 };
-
-void diagnosis_clean(char *text)
-{
-    cli_mask(text, strlen(text));
-    for (char *at = text; *at != '\0'; at++)
-        if (*at < ' ' || *at > '~') *at = '?';
-}
-
-void diagnosis_add(struct diagnosis *diagnosis, enum finding_level level, const char *node,
-                   const char *advice, const char *format, ...)
-{
-    char what[TEXT_SIZE];
-    size_t i;
-    json_t *finding;
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(what, sizeof(what), format, arguments);
-    va_end(arguments);
-    diagnosis_clean(what);
-    json_array_foreach(diagnosis->findings, i, finding)
-    {
-        if (strcmp(document_text(finding, "what"), what) == 0) return;
-    }
-    (void)json_array_append_new(diagnosis->findings,
-                                json_pack("{s:s,s:s?,s:s,s:s}", "level",
-                                          level == FINDING_WRONG ? "wrong" : "note", "node",
-                                          node, "what", what, "advice", advice));
-}
-
-bool diagnosis_is_wrong(const json_t *finding)
-{
-    return strcmp(document_text(finding, "level"), "wrong") == 0;
-}
-
-static bool is_node_address(const json_t *cluster, const char *address)
-{
-    size_t i;
-    json_t *node;
-    json_array_foreach(json_object_get(cluster, "nodes"), i, node)
-    {
-        if (strcmp(document_text(node, "rpc"), address) == 0 ||
-            strcmp(document_text(node, "http"), address) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* The name of a node that no longer lists itself as a member, else NULL. */
-static const char *removed_name(const json_t *hello)
-{
-    const char *name = document_text(hello, "node");
-    size_t i;
-    json_t *node;
-    json_array_foreach(json_object_get(hello, "nodes"), i, node)
-    {
-        if (strcmp(document_text(node, "name"), name) == 0) return NULL;
-    }
-    return name[0] != '\0' && survey_is_bootstrapped(hello) ? name : NULL;
-}
-
-/* Endpoints that are a node's own address are reported with that node. */
-static void check_endpoint(struct diagnosis *diagnosis, const struct probe *probe)
-{
-    const json_t *cluster = diagnosis->survey->cluster;
-    const char *removed = removed_name(probe->document);
-    if (is_node_address(cluster, probe->address)) return;
-    if (probe->document == NULL && (cluster == NULL || probe_has_response(probe)))
-        diagnosis_add(diagnosis, FINDING_WRONG, NULL, diagnosis_advice(probe),
-                      "the endpoint %s cannot be used: %s%s", probe->address,
-                      probe_error(probe), problem_hint(probe->problem));
-    else if (probe->document == NULL)
-        diagnosis_add(
-            diagnosis, FINDING_NOTE, NULL,
-            "Correct the address, or remove it from --endpoints or RUKUN_ENDPOINTS.",
-            "the endpoint %s is unreachable: %s", probe->address, probe_error(probe));
-    else if (strcmp(document_text(probe->document, "cluster"),
-                    document_text(cluster, "cluster")) != 0)
-        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
-                      "List only the nodes of one cluster as endpoints. To add a node, see "
-                      "rukun cluster add.",
-                      "the node at %s %s", probe->address,
-                      survey_is_bootstrapped(probe->document)
-                          ? "belongs to a different cluster"
-                          : "has not joined the cluster");
-    else if (removed != NULL)
-        diagnosis_add(diagnosis,
-                      diagnosis->survey->endpoint_count == 1 ? FINDING_WRONG : FINDING_NOTE,
-                      NULL, "Stop it, and list only members as endpoints.",
-                      "node %s at %s was removed from the cluster and serves no requests",
-                      removed, probe->address);
-}
-
-static void check_versions(struct diagnosis *diagnosis, const json_t *nodes)
-{
-    double newest = 0;
-    size_t i;
-    json_t *node;
-    json_array_foreach(nodes, i, node)
-    {
-        double version = document_number(node, "knows_version");
-        if (version > newest) newest = version;
-    }
-    json_array_foreach(nodes, i, node)
-    {
-        double version = document_number(node, "knows_version");
-        if (version > 0 && version < newest)
-            diagnosis_add(
-                diagnosis, FINDING_NOTE, document_text(node, "name"),
-                "Finish the rolling upgrade. New features become available when the last "
-                "node is upgraded.",
-                "node %s runs an older release: it supports state machine version "
-                "%.0f, others %.0f",
-                document_text(node, "name"), version, newest);
-    }
-}
-
-struct tally {
-    size_t voters, voters_up;
-    size_t healths;       /* nodes whose /health was read */
-    size_t with_quorum;   /* of these */
-    size_t without_store; /* of these: the engine does not serve, or lacks a shard */
-};
-
-static struct tally count_nodes(const struct survey *survey)
-{
-    struct tally tally = {0};
-    size_t i;
-    json_t *node;
-    json_array_foreach(json_object_get(survey->cluster, "nodes"), i, node)
-    {
-        const json_t *health =
-            survey_probe(survey, document_text(node, "name"), SURVEY_HTTP)->document;
-        bool is_voter = strcmp(document_text(node, "role"), "voter") == 0;
-        bool has_quorum = document_is_true(health, "quorum");
-        tally.voters += is_voter;
-        tally.voters_up += is_voter && document_is_true(node, "up");
-        tally.healths += health != NULL;
-        tally.with_quorum += has_quorum;
-        tally.without_store +=
-            (!has_quorum && document_text(health, "reason")[0] != '\0') ||
-            json_array_size(json_object_get(health, "missing_shards")) > 0;
-    }
-    return tally;
-}
-
-static void check_cluster(struct diagnosis *diagnosis)
-{
-    const json_t *cluster = diagnosis->survey->cluster;
-    const struct tally tally = count_nodes(diagnosis->survey);
-    size_t i, leaderless = 0;
-    json_t *group;
-    json_array_foreach(json_object_get(cluster, "groups"), i, group)
-    {
-        leaderless += document_text(group, "leader")[0] == '\0';
-    }
-    /* Nodes that join or leave vote in some groups, so the count alone can mislead. */
-    bool has_majority = tally.voters_up > tally.voters / 2 || tally.with_quorum > 0;
-    diagnosis->is_serving =
-        has_majority && (tally.healths == 0 || tally.without_store < tally.healths);
-    if (!has_majority)
-        diagnosis_add(
-            diagnosis, FINDING_WRONG, NULL,
-            "Restart or reconnect the missing nodes: more than half of the voters must "
-            "reach each other.",
-            "no quorum, only %zu of %zu voters are up: the cluster accepts no writes",
-            tally.voters_up, tally.voters);
-    else if (leaderless > 0)
-        diagnosis_add(
-            diagnosis, FINDING_WRONG, NULL,
-            "An election takes a second or two. If this persists, check the nodes' logs.",
-            "%zu of %zu Raft groups have no leader: requests to them are delayed",
-            leaderless, i);
-    if (json_is_false(json_object_get(cluster, "reconciled")))
-        diagnosis_add(diagnosis, FINDING_NOTE, NULL,
-                      "No action is needed. Follow the progress with rukun cluster info.",
-                      "a membership change is in progress");
-    if (tally.voters == 1)
-        diagnosis_add(
-            diagnosis, FINDING_NOTE, NULL,
-            "A cluster of three nodes tolerates one failure. See rukun cluster add.",
-            "the cluster is a single node: it has no redundancy");
-    else if (tally.voters > 0 && tally.voters % 2 == 0)
-        diagnosis_add(
-            diagnosis, FINDING_NOTE, NULL,
-            "Add or remove a node to get an odd number of voters.",
-            "the cluster has %zu voters, which tolerate no more failures than %zu",
-            tally.voters, tally.voters - 1);
-}
-
-/* Scripts restart the next node as soon as doctor finds no error. A cluster that is meant
- * to tolerate a failure must therefore do so, or there has to be an error. */
-static void check_tolerance(struct diagnosis *diagnosis, const json_t *nodes)
-{
-    char why[STOP_WHY_SIZE];
-    size_t i, voters = 0;
-    json_t *each;
-    json_array_foreach(diagnosis->findings, i, each)
-    {
-        if (diagnosis_is_wrong(each)) return;
-    }
-    json_array_foreach(nodes, i, each)
-    {
-        const char *role = document_text(each, "role");
-        voters += strcmp(role, "voter") == 0 || strcmp(role, "joining") == 0;
-    }
-    json_array_foreach(nodes, i, each)
-    {
-        if (voters < 3 || stop_is_safe(diagnosis->survey, each, true, why)) continue;
-        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
-                      "Do not stop a node until rukun cluster can-stop allows it.",
-                      "the cluster would not survive the loss of node %s: %s",
-                      document_text(each, "name"), why);
-        return;
-    }
-}
+#include "cli/process/spawn.h"
+#include "diagnosis/scan.h"
 
 /* The probe of an endpoint that rejected the token; NULL: none did. */
 static const struct probe *find_login_failure(const struct survey *survey)
@@ -245,6 +31,44 @@ static const struct probe *find_tls_failure(const struct survey *survey)
     return NULL;
 }
 
+static const struct probe *http_of(const struct survey *survey, size_t node)
+{
+    const char *name = document_text(json_array_get(survey->nodes, node), "name");
+    return survey_probe(survey, name, SURVEY_HTTP);
+}
+
+/* The HTTP port of the node whose view the survey has chosen. */
+static const struct probe *chosen_http(const struct survey *survey)
+{
+    return survey_probe(survey, document_text(survey->cluster, "node"), SURVEY_HTTP);
+}
+
+/* The same, unless only another node has a quorum. */
+static const struct probe *serving_http(const struct survey *survey)
+{
+    const struct probe *chosen = chosen_http(survey);
+    if (document_is_true(chosen->document, "quorum")) return chosen;
+    for (size_t i = 0; i < json_array_size(survey->nodes); i++)
+        if (document_is_true(http_of(survey, i)->document, "quorum"))
+            return http_of(survey, i);
+    return chosen;
+}
+
+static bool is_serving(const struct survey *survey)
+{
+    size_t count = 0, without_store = 0;
+    for (size_t i = 0; i < json_array_size(survey->nodes); i++) {
+        const json_t *health = http_of(survey, i)->document;
+        count += health != NULL;
+        without_store +=
+            (!document_is_true(health, "quorum") && !document_is(health, "reason", "")) ||
+            json_array_size(json_object_get(health, "missing_shards")) > 0;
+    }
+    return survey_is_bootstrapped(survey->cluster) &&
+           (count == 0 || without_store < count) &&
+           rk_diagnosis_has_majority(survey->cluster, serving_http(survey)->document);
+}
+
 bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *err)
 {
     char error[CONNECTION_ERROR_SIZE];
@@ -259,34 +83,179 @@ bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *e
         return false;
     }
     *out = (struct diagnosis){.survey = survey,
-                              .findings = json_array(),
+                              .is_serving = is_serving(survey),
                               .misconfigured = find_tls_failure(survey)};
-    const json_t *nodes = json_object_get(survey->cluster, "nodes");
-    bool is_bootstrapped = survey_is_bootstrapped(survey->cluster);
-    if (survey->cluster != NULL && !is_bootstrapped)
-        diagnosis_add(out, FINDING_WRONG, NULL,
-                      "A new cluster starts when all nodes in --peers reach each other. A "
-                      "node joins a running one after rukun cluster add or replace.",
-                      "the nodes that respond have not bootstrapped or joined a cluster");
-    for (size_t i = 0; i < json_array_size(nodes); i++)
-        diagnosis_check_node(out, json_array_get(nodes, i));
-    for (size_t i = 0; i < survey->endpoint_count; i++) {
+    rk_diagnosis_init(&out->report);
+    for (size_t i = 0; i < survey->endpoint_count; i++)
         out->is_reached |= probe_has_response(&survey->endpoints[i]) ||
                            survey->endpoints[i].connection.failure == CONNECTION_BROKEN;
-        check_endpoint(out, &survey->endpoints[i]);
-    }
-    diagnosis_check_certificates(out);
-    diagnosis_check_times(out);
-    check_versions(out, nodes);
-    if (is_bootstrapped) check_cluster(out);
-    if (is_bootstrapped) check_tolerance(out, nodes);
     return true;
 }
 
 void diagnosis_fini(struct diagnosis *diagnosis)
 {
     survey_free(diagnosis->survey);
-    json_decref(diagnosis->findings);
-    json_decref(diagnosis->memory);
+    rk_diagnosis_fini(&diagnosis->report);
     *diagnosis = (struct diagnosis){0};
+}
+
+/* Masks secrets and unprintable bytes in text from the network or from a certificate. */
+static void clean_text(json_t *value)
+{
+    if (!json_is_string(value)) return;
+    char *text = strdup(json_string_value(value));
+    if (text != NULL) cli_mask(text, strlen(text));
+    for (char *at = text; at != NULL && *at != '\0'; at++)
+        if (*at < ' ' || *at > '~') *at = '?';
+    (void)json_string_set(value, text != NULL ? text : "");
+    free(text);
+}
+
+/* Several nodes may report the same. */
+static void clean_list(json_t *list)
+{
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        const json_t *entry = json_array_get(list, i);
+        size_t first = 0;
+        while (!json_equal(json_array_get(list, first), entry))
+            first++;
+        clean_text(json_object_get(entry, "what"));
+        clean_text(json_object_get(entry, "advice"));
+        clean_text(json_object_get(entry, "command"));
+        if (first < i) (void)json_array_remove(list, i);
+    }
+}
+
+/* Unlike a node, the CLI prints a `node` of null. */
+static void clean_report(struct rk_diagnosis *report)
+{
+    for (size_t i = 0; i < json_array_size(report->findings); i++) {
+        json_t *finding = json_array_get(report->findings, i);
+        if (json_object_get(finding, "node") == NULL)
+            (void)json_object_set_new(finding, "node", json_null());
+    }
+    clean_list(report->findings);
+    clean_list(report->unchecked);
+}
+
+static void prepare(struct probe *out, const struct probe *http, const char *path)
+{
+    *out = (struct probe){.path = path, .is_due = http->document != NULL};
+    memcpy(out->address, http->address, sizeof(out->address));
+}
+
+/* Releases the probe. False: it has no diagnosis. */
+static bool merge(struct rk_diagnosis *report, struct probe *probe)
+{
+    bool is_merged = json_array_extend(report->findings,
+                                       json_object_get(probe->document, "findings")) == 0 &&
+                     json_array_extend(report->unchecked,
+                                       json_object_get(probe->document, "unchecked")) == 0;
+    probe_fini(probe);
+    return is_merged;
+}
+
+static void ask_members(struct rk_diagnosis *report, const struct survey *survey)
+{
+    size_t count = json_array_size(survey->nodes);
+    struct probe *probes = calloc(count + 1, sizeof(*probes));
+    report->is_failed |= probes == NULL;
+    if (probes == NULL) return;
+    for (size_t i = 0; i < count; i++)
+        prepare(&probes[i], http_of(survey, i), "/diagnosis?scope=node");
+    prepare(&probes[count], chosen_http(survey), "/diagnosis?scope=cluster");
+    probe_run(probes, count + 1, &survey->settings);
+    if (!merge(report, &probes[count]))
+        rk_diagnose_cluster(report, survey->cluster, serving_http(survey)->document);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *health = http_of(survey, i)->document;
+        if (merge(report, &probes[i])) continue;
+        if (json_object_get(health, "node") != NULL)
+            rk_diagnose_node(report, survey->cluster, health, (int64_t)time(NULL));
+        else
+            rk_diagnosis_skip(
+                report, "node", "unavailable",
+                "the links, files and certificates of node %s: it sent no report",
+                document_text(json_array_get(survey->nodes, i), "name"));
+    }
+    free(probes);
+}
+
+void diagnosis_ask_nodes(struct diagnosis *diagnosis)
+{
+    const struct survey *survey = diagnosis->survey;
+    const json_t *nodes = json_object_get(survey->cluster, "nodes");
+    char why[STOP_WHY_SIZE];
+    if (survey->cluster != NULL) ask_members(&diagnosis->report, survey);
+    diagnosis_check_reachability(diagnosis);
+    /* `cluster can-stop` also requires that this client finds the other nodes ready. */
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!stop_is_safe(survey, node, true, why))
+            rk_diagnose_stop_risk(&diagnosis->report, survey->cluster,
+                                  document_text(node, "name"), why);
+    }
+    clean_report(&diagnosis->report);
+}
+
+static void serve_request(struct rk_scan *scan, rukun_client *client,
+                          const struct rk_request *request)
+{
+    struct rk_reply reply = {0};
+    struct rk_arena arena;
+    struct rk_buf body;
+    rukun_text *text = NULL;
+    rukun_error err;
+    rukun_error_init(&err);
+    rk_arena_init(&arena);
+    rk_buf_init(&body);
+    rk_request_to_json(&body, request);
+    rk_buf_append(&body, "", 1);
+    enum rk_status status = RK_ENOMEM;
+    if (!body.is_failed)
+        status = (enum rk_status)rukun_call(&text, client, rk_op_info(request->op)->name,
+                                            (const char *)body.data, &err);
+    if (status == RK_OK)
+        status = rk_reply_from_json(
+            &reply, request->op, false,
+            rk_slice_of(rukun_text_data(text), rukun_text_size(text)), &arena);
+    reply.op = request->op;
+    reply.status = status;
+    (void)snprintf(reply.text, sizeof(reply.text), "%.200s", err.message);
+    rk_scan_take(scan, &reply);
+    rukun_text_free(text);
+    rk_buf_fini(&body);
+    rk_arena_fini(&arena);
+}
+
+static void scan_here(struct diagnosis *diagnosis, rukun_client *client)
+{
+    const struct rk_scan_options options = {.cluster = diagnosis->survey->cluster,
+                                            .has_quorum = client != NULL,
+                                            .is_full = true,
+                                            .now_ms = spawn_now_ms()};
+    struct rk_scan *scan = rk_scan_new(&diagnosis->report, &options);
+    struct rk_request request;
+    diagnosis->report.is_failed |= scan == NULL;
+    while (scan != NULL && rk_scan_next(&request, scan, spawn_now_ms()))
+        serve_request(scan, client, &request);
+    rk_scan_free(scan);
+}
+
+void diagnosis_ask_data(struct diagnosis *diagnosis, struct cli *cli)
+{
+    struct probe probe;
+    rukun_options options;
+    rukun_options_init(&options);
+    options.endpoints = cli->endpoints;
+    options.cluster = cli->cluster;
+    options.deadline_ms = RK_SCAN_REQUEST_MS;
+    if (!diagnosis->is_serving ||
+        rukun_client_open(&cli->client, &options, NULL) != RUKUN_OK)
+        cli->client = NULL;
+    prepare(&probe, serving_http(diagnosis->survey), "/diagnosis?scope=data&full=true");
+    probe.work_s = (RK_SCAN_FULL_MS + RK_SCAN_REQUEST_MS) / 1000;
+    probe_run(&probe, 1, &diagnosis->survey->settings);
+    if (!merge(&diagnosis->report, &probe)) scan_here(diagnosis, cli->client);
+    clean_report(&diagnosis->report);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/secrets/stderr.h"
+#include "cli/usage.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/table.h"
 
@@ -11,7 +12,7 @@ enum { INDENT = 2 };
 
 static void print_finding(const json_t *finding)
 {
-    int column = printf("%s: ", diagnosis_is_wrong(finding) ? "error" : "warning");
+    int column = printf("%s: ", rk_finding_is_wrong(finding) ? "error" : "warning");
     table_wrap(stdout, document_text(finding, "what"), column, column);
     printf("%*s", INDENT, "");
     table_wrap(stdout, document_text(finding, "advice"), INDENT, INDENT);
@@ -19,36 +20,39 @@ static void print_finding(const json_t *finding)
     if (command[0] != '\0') printf("%*s%s\n", 2 * INDENT, "", command);
 }
 
-/* Whether nothing is wrong. */
-static bool report(const struct cli *cli, const struct diagnosis *diagnosis,
-                   json_t *backlog)
+static void print_json(const struct rk_diagnosis *report, json_t *usage)
 {
-    size_t i, wrong = 0;
+    json_t *all = json_pack("{s:b,s:O,s:O}", "ok", rk_diagnosis_is_ok(report), "findings",
+                            report->findings, "unchecked", report->unchecked);
+    (void)json_object_update(all, usage);
+    char *lines = json_dumps(all, JSON_INDENT(2));
+    printf("%s\n", lines != NULL ? lines : "{}");
+    free(lines);
+    json_decref(all);
+}
+
+static void print_text(const struct cli *cli, const struct diagnosis *diagnosis,
+                       const json_t *usage)
+{
+    const struct rk_diagnosis *report = &diagnosis->report;
     size_t nodes = json_array_size(json_object_get(diagnosis->survey->cluster, "nodes"));
-    json_t *finding, *backup = diagnosis_last_backup(diagnosis);
-    if (backlog != NULL && !cli->is_json && !cli->is_quiet)
-        diagnosis_print_backlog(backlog);
-    if (!cli->is_json && !cli->is_quiet) diagnosis_print_memory(diagnosis);
-    if (backup != NULL && !cli->is_json && !cli->is_quiet)
-        diagnosis_print_last_backup(backup);
-    json_array_foreach(diagnosis->findings, i, finding)
-    {
-        wrong += diagnosis_is_wrong(finding);
-        if (!cli->is_json) print_finding(finding);
+    size_t skipped = json_array_size(report->unchecked);
+    if (!cli->is_quiet) usage_print(usage);
+    for (size_t i = 0; i < json_array_size(report->findings); i++)
+        print_finding(json_array_get(report->findings, i));
+    for (size_t i = 0; i < skipped; i++) {
+        const json_t *entry = json_array_get(report->unchecked, i);
+        /* Scripts treat any output of --quiet as news, and these two reasons are permanent.
+         */
+        if (cli->is_quiet && (document_is(entry, "reason", "forbidden") ||
+                              document_is(entry, "reason", "unsupported")))
+            continue;
+        int column = printf("not checked: ");
+        table_wrap(stdout, document_text(entry, "what"), column, INDENT);
     }
-    if (cli->is_json) {
-        json_t *all = json_pack("{s:b,s:O,s:O*,s:O*,s:O*}", "ok", wrong == 0, "findings",
-                                diagnosis->findings, "backlog", backlog, "memory",
-                                diagnosis->memory, "last_backup", backup);
-        char *lines = json_dumps(all, JSON_INDENT(2));
-        printf("%s\n", lines != NULL ? lines : "{}");
-        free(lines);
-        json_decref(all);
-    } else if (wrong == 0 && !cli->is_quiet) {
-        printf("Checked %zu node%s: no errors found.\n", nodes, nodes == 1 ? "" : "s");
-    }
-    json_decref(backup);
-    return wrong == 0;
+    if (rk_diagnosis_is_ok(report) && !cli->is_quiet)
+        printf("Checked %zu node%s: no errors found.%s\n", nodes, nodes == 1 ? "" : "s",
+               skipped > 0 ? " Some checks could not run." : "");
 }
 
 int cli_doctor(struct cli *cli)
@@ -57,12 +61,19 @@ int cli_doctor(struct cli *cli)
     rukun_error err;
     progress_begin("checking the nodes");
     bool is_done = diagnosis_init(&diagnosis, cli, &err);
-    if (is_done) diagnosis_check_jobs(&diagnosis, cli);
-    json_t *backlog = is_done ? diagnosis_backlog(&diagnosis, cli) : NULL;
+    if (is_done) diagnosis_ask_nodes(&diagnosis);
+    if (is_done && diagnosis.survey->cluster != NULL) diagnosis_ask_data(&diagnosis, cli);
+    json_t *usage = is_done ? usage_collect(diagnosis.survey, cli) : NULL;
     progress_end();
     if (!is_done) return cli_fail(&err);
-    int code = report(cli, &diagnosis, backlog) ? EXIT_DONE : EXIT_ERROR;
-    json_decref(backlog);
+    if (cli->is_json)
+        print_json(&diagnosis.report, usage);
+    else
+        print_text(cli, &diagnosis, usage);
+    json_decref(usage);
+    int code = rk_diagnosis_is_ok(&diagnosis.report) ? EXIT_DONE : EXIT_ERROR;
+    if (diagnosis.report.is_failed)
+        fprintf(rk_stderr(), "rukun: out of memory; the report is incomplete\n");
     if (!diagnosis.is_reached) {
         fprintf(rk_stderr(),
                 "rukun: no node is reachable; start one, or correct --endpoints or "

@@ -167,7 +167,7 @@ static const struct manual_entry details[] = {
     {"top", "Press q to quit. Without an interactive terminal, prints one report unless "
             "`--every` is given."},
     {"doctor", "Exits with 1 if it finds an error, and with 69 if no endpoint responds. "
-               "Warnings do not change the exit code."},
+               "Warnings, and checks that could not run, do not change the exit code."},
     {"bench",
      "Measures locks, a queue and a cache, with one caller and with many. The test "
      "data is deleted afterwards."},

@@ -194,9 +194,7 @@ static json_t *ask_cluster(const struct top *top)
 static uint64_t next_diagnosis_ms(const struct diagnosis *diagnosis, uint64_t began_ms)
 {
     uint64_t now_ms = spawn_now_ms(), pause_ms = 5 * (now_ms - began_ms);
-    bool is_wrong = false;
-    for (size_t i = 0; i < json_array_size(diagnosis->findings); i++)
-        is_wrong |= diagnosis_is_wrong(json_array_get(diagnosis->findings, i));
+    bool is_wrong = !rk_diagnosis_is_ok(&diagnosis->report);
     return now_ms + (is_wrong && pause_ms < DIAGNOSE_MS ? pause_ms : DIAGNOSE_MS);
 }
 
@@ -228,12 +226,13 @@ static json_t *look(struct top *top, rukun_error *err)
         uint64_t began_ms = spawn_now_ms();
         diagnosis_fini(diagnosis);
         if (!diagnosis_init(diagnosis, top->cli, err)) return NULL;
+        diagnosis_ask_nodes(diagnosis);
         top->due_ms = next_diagnosis_ms(diagnosis, began_ms);
         cluster = json_incref(diagnosis->survey->cluster);
     }
-    json_t *out =
-        json_pack("{s:i,s:o,s:o,s:O}", "time", 0, "nodes", list_of(cluster, "nodes"),
-                  "groups", list_of(cluster, "groups"), "findings", diagnosis->findings);
+    json_t *out = json_pack("{s:i,s:o,s:o,s:O}", "time", 0, "nodes",
+                            list_of(cluster, "nodes"), "groups", list_of(cluster, "groups"),
+                            "findings", diagnosis->report.findings);
     rukun_error_init(err);
     if (!diagnosis->is_serving) {
         err->code = cluster != NULL ? RUKUN_EUNAVAILABLE : RUKUN_ECONNECT;
@@ -459,7 +458,7 @@ static void draw(struct screen *screen, const json_t *now, const rukun_error *er
     if (json_array_size(json_object_get(now, "nodes")) > 0) draw_nodes(screen, now);
     json_array_foreach(json_object_get(now, "findings"), i, finding)
     {
-        bool is_wrong = diagnosis_is_wrong(finding);
+        bool is_wrong = rk_finding_is_wrong(finding);
         screen_put(screen, is_wrong ? SCREEN_BAD : SCREEN_SOFT, 0,
                    is_wrong ? "error:" : "warning:");
         draw_words(screen, document_text(finding, "what"));

@@ -135,9 +135,10 @@ groups:
           description: >-
             Schedule rukun snapshot save, or remove this rule if the data needs no backup.
       # The backlog alerts skip the topics in which the Celery transport keeps its records.
+      # Only those have rukun_topic_paused but no rukun_topic_oldest_ready_seconds.
       - alert: RukunBacklogOld
         expr: >-
-          max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds{topic!~".*kombu[.](bindings[.].*|expiry|parts)"}) > 300
+          max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
           unless on (job, namespace, service, topic) rukun_topic_paused == 1
         for: 1m
         labels: {severity: page}
@@ -147,8 +148,10 @@ groups:
             Consumers are missing or too slow. Start or add consumers.
       - alert: RukunBacklogGrows
         expr: >-
-          sum by (job, namespace, service, topic) (rukun_topic_ready_messages{topic!~".*kombu[.](bindings[.].*|expiry|parts)"}) > 1000
+          sum by (job, namespace, service, topic) (rukun_topic_ready_messages) > 1000
           and sum by (job, namespace, service, topic) (deriv(rukun_topic_ready_messages[5m])) > 0
+          unless on (job, namespace, service, topic)
+          (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
         for: 2m
         labels: {severity: ticket}
         annotations:

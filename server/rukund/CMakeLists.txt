@@ -23,7 +23,7 @@ endif()
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
 set(ui_scripts text series dom api charts waits topics consumers subscriptions scan tasks
     messages search message_list finished
-    jobs jobsets schedules locks caches limits nodes audit stuck overview main)
+    jobs jobsets schedules locks caches limits nodes audit overview main)
 set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css
     ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def)
 foreach(part ${ui_scripts})
@@ -74,10 +74,10 @@ rukund_library(rk_rukund_auth
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
-        runtime/consumers.c runtime/defrag.c runtime/history.c
+        runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
         runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
         ${ui_source}
-    DEPENDS rk_rukund_auth rk_rukund_engine rk_broker)
+    DEPENDS rk_rukund_auth rk_rukund_engine rk_broker rk_diagnosis)
 rukund_library(rk_rukund_listener
     SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c
     DEPENDS rk_rukund_runtime)
@@ -94,7 +94,7 @@ rukund_library(rk_rukund_http
         http/http_backup.c http/http_browser.c http/http_cache.c http/http_call.c
         http/http_connection.c http/http_events.c http/http_fields.c http/http_login.c
         http/http_message.c http/http_page.c http/http_raw.c http/http_read.c http/http_response.c
-        http/http_trace.c http/http_value.c http/media.c http/parser.c
+        http/http_diagnosis.c http/http_trace.c http/http_value.c http/media.c http/parser.c
     DEPENDS rk_rukund_listener rk_llhttp)
 add_subdirectory(sqs)
 rukund_library(rk_rukund_commands

@@ -63,6 +63,9 @@ LAYERS = {
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
                  PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
+    # Of time.h only the formatting of dates.
+    "core/diagnosis": ({"core/base", "core/api", "core/diagnosis"},
+                       PURE | {"jansson.h", "math.h", "time.h"}),
     "core/policy": ({"core/base", "core/policy"}, PURE),
     "core/cron": ({"core/base", "core/cron"}, PURE),
     "core/ring": ({"core/base", "core/ring"}, PURE),
@@ -91,13 +94,14 @@ LAYERS = {
                       | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
-                              "server/rukund"}, None),
+                              "core/diagnosis", "server/rukund"}, None),
     **{f"{SQS}/{name}": (CORE | HOST | uses | {f"{SQS}/{name}"}, None)
        for name, uses in SQS_USES.items()},
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),
     # Commands that contact single nodes use librukun's code for endpoints, HTTP and msgpack.
     "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/net",
-                     "core/api/api.h", "core/api/topic_settings.h", "clients/cli"}, None),
+                     "core/api/api.h", "core/api/topic_settings.h", "core/diagnosis",
+                     "clients/cli"}, None),
     "bindings": ({"clients/c/include", "bindings"}, None),
 }
 

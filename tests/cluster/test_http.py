@@ -66,6 +66,7 @@ def refused(answer, status, field, *words):
 
 PATHS = {
     "/livez": "GET, HEAD",
+    "/diagnosis": "GET, HEAD",
     "/health": "GET, HEAD",
     "/readyz": "GET, HEAD",
     "/": "GET, HEAD",

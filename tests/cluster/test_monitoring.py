@@ -30,10 +30,9 @@ def test_rules_fire_for_recorded_faults():
     promtool("test", "rules", ROOT / "tests" / "monitoring" / "alerts.test.yml")
 
 
-@pytest.mark.parametrize("topic, paused_in, count", [
-    ("mail", "staging", 1), ("mail", "production", 0), ("shop:kombu.bindings.x", "staging", 0)])
-def test_which_old_backlogs_are_alerts(tmp_path, topic, paused_in, count):
-    labels = '{job="rukun",namespace="%s",service="rukun-nodes",topic="' + topic + '"}'
+@pytest.mark.parametrize("paused_in, count", [("staging", 1), ("production", 0)])
+def test_which_old_backlogs_are_alerts(tmp_path, paused_in, count):
+    labels = '{job="rukun",namespace="%s",service="rukun-nodes",topic="mail"}'
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
         "interval": "1m",
         "input_series": [
@@ -42,6 +41,20 @@ def test_which_old_backlogs_are_alerts(tmp_path, topic, paused_in, count):
             {"series": "rukun_topic_paused" + labels % paused_in, "values": "1x5"}],
         "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
                               "eval_time": "4m", "exp_samples": [{"value": count}]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
+@pytest.mark.parametrize("has_age", [True, False])
+def test_growing_bookkeeping_is_no_alert(tmp_path: pathlib.Path, has_age: bool) -> None:
+    series = {"ready_messages": "2000+100x7", "paused": "0x7"}
+    if has_age:
+        series["oldest_ready_seconds"] = "0x7"
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": f'rukun_topic_{name}{{topic="t"}}', "values": values}
+                         for name, values in series.items()],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
+                              "eval_time": "7m", "exp_samples": [{"value": int(has_age)}]}]}]}))
     promtool("test", "rules", tmp_path / "test.yml")
 
 

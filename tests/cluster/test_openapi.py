@@ -478,6 +478,13 @@ def search_many_topics(api):
     api.do("queue.find", sort="ready")
 
 
+def diagnose(api):
+    name = next(api.names)
+    api.do("queue.publish", topic=name, data=1)
+    api.do("queue.nack", id=api.do("queue.consume", topic=name)["id"], dead=True)
+    wait_until(lambda: api.request("node.diagnosis").data.get("dead_letters"))
+
+
 def lose_the_quorum(api):
     own = api.node
     with Cluster() as nodes:
@@ -492,6 +499,7 @@ def lose_the_quorum(api):
             for name in ("node.ready", "node.health"):
                 wait_until(lambda: api.request(name, token=None).status == 503, what=name)
             wait_until(lambda: api.request("node.health", token=None)["peer_errors"])
+            wait_until(lambda: api.request("node.diagnosis", token=None)["unchecked"])
             assert api.call("lock.list", {"deadline_ms": 100}, token=None).status in (503, 504)
         finally:
             api.node = own
@@ -507,7 +515,7 @@ def use_tls(api, folder):
 
 @needs_events
 def test_each_described_response_occurs_and_matches(api, tmp_path):
-    for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
+    for use in (diagnose, call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
                 use_raw_routes, use_other_routes, search_many_topics, list_consumers, use_job_sets,
                 consume_with_details, time_out_a_job, consume_without_json_form, change_members):
         use(api)
@@ -518,7 +526,10 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # has the schema of any value, but is never binary. tests/sqs checks the field `sqs`,
         # test_usage_on_disk.py the problems of a backlog, and test_loading_from_disk.py `more`.
         # test_cluster_document.py checks `restored_at`. Two more need an impaired node.
-        assert api.unseen() <= {"cache.delete:results:code", "node.health:reason",
+        # Findings about these objects need a lasting fault, as in test_page_search.py.
+        faults = {f"node.diagnosis:findings:{name}"
+                  for name in ("command", "lock", "prefix", "schedule")}
+        assert api.unseen() <= {*faults, "cache.delete:results:code", "node.health:reason",
                                 "cluster.info:restored_at", "cluster.info:nodes:impaired",
                                 "cluster.info:nodes:inodes_low",
                                 "node.health:backlog:lost_segment", "node.health:backlog:problem",

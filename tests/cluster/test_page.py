@@ -148,9 +148,8 @@ class TestIncident:
         )
         dead_letters(node, topic, [({"file": "notes.txt"}, "not an <b>image</b>\n  in resize")])
         page = browser.open(f"http://{node.http}/ui")
-        page.wait("document.body.innerText.includes('31 messages are in dead-letter queues')")
-        page.click("View")
-        page.click(topic)
+        page.wait("document.body.innerText.includes('Topic thumbnails has 31 dead letters')")
+        page.click("View", "a[href$=thumbnails]")
         page.click("Dead letters (31)")
         page.wait("document.querySelector('main').dataset.view.endsWith('/dead')")
         page.click("Next ›")
@@ -350,7 +349,7 @@ class TestBrowser:
                 break
         assert node.post("/queue/publish", body).status == 507
         page = browser.open(f"http://{nodes['n2'].http}/ui")
-        problems = "document.querySelector('.problems')?.innerText"
+        problems = "document.querySelector('#diagnosis')?.innerText"
         page.wait(f"/Node n. is (near|at) its memory limit/.test({problems})")
         page.click("Topics")
         page.click("Size")
@@ -383,8 +382,8 @@ class TestBrowser:
             page = browser.open(f"http://{nodes['n2'].http}/ui")
             page.wait("document.querySelector('.problems')?.innerText.includes('node n3 is full')")
             said = page.run("document.querySelector('.problems').innerText")
-            assert re.search(r"\([\d.]+ ([KM]i)?B free of 96 MiB\)", said), said
-            assert "Free up space" in said and "recovers when 32 MiB is free" in said
+            assert re.search(r"\([\d.]+ ([KM]i)?B of 96 MiB free\)", said), said
+            assert "Free space" in said and "until 32 MiB are free" in said
             page.click("View")
             page.wait("[...document.querySelectorAll('td .bad')]"
                       ".some(cell => cell.innerText.endsWith('free of 96 MiB'))")

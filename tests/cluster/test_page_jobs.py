@@ -207,7 +207,7 @@ def test_quotas_and_rate_limiters(node, open_page):
         ok(node, "limit.take", name=f"api/{number}", rate=1, per_ms=600000)
     wait_until(lambda: fact(page, "Denied") == fact(page, "Allowed") != "0", what="the decisions")
     view(page, "")
-    shows(page, ".problems", 'The quota for "team/" is used up')
+    shows(page, ".problems", "The quota of prefix team/ is full")
     view(page, "limits")
     page.click("Delete")
     page.click("Delete the quota")
@@ -245,7 +245,9 @@ def test_a_team_sees_its_own_dead_letters_in_the_overview(node, open_page):
         ok(node, "queue.nack", id=ok(node, "queue.consume", topic=topic)["id"], dead=True)
     ok(node, "role.set", name="failing", rules=["queue.* failing/"])
     page = open_page("", ok(node, "token.create", name="failing", role="failing")["token"])
-    shows(page, ".problems", "2 messages are in dead-letter queues")
+    shows(page, "[aria-label=Warnings]", "Topic failing/mail has 2 dead letters")
+    shows(page, "[aria-label='Not checked']", "Quotas: the token lacks the permission quota.list")
+    assert not re.search("failing-too|No problems", page.text())
 
 
 def test_a_cluster_in_mid_upgrade_gets_no_new_requests(node, open_page):

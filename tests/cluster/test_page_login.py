@@ -11,7 +11,7 @@ from harness.stores import redis_server
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="no chromium")]
 
 ADMIN = "root." + "5" * 40
-HEALTHY = "document.querySelector('main .good')"
+HEALTHY = "document.querySelector('#diagnosis') && !document.querySelector('.problems')"
 # Records every alarm that the page shows, also for a moment, and counts its refreshes.
 WATCH = """(() => {
   window.alarms = [];
@@ -150,12 +150,12 @@ def test_a_real_outage_is_shown(fresh, open_page):
     page = open_page(cluster["n1"], "main .good")
     cluster["n2"].kill()
     cluster["n3"].kill()
-    page.wait("document.body.innerText.includes('n1 cannot reach a majority')", timeout=60)
+    page.wait("document.body.innerText.includes('No quorum, only 1 of 3')", timeout=60)
 
 
 def test_an_outage_of_redis_is_not_a_lost_majority(fresh, open_page):
     with redis_server.Redis() as redis:
         flags = ["--engine", "redis", "--redis-url", f"redis://{redis.address}"]
-        page = open_page(fresh(size=1, flags=flags).wait_ready()["n1"], "main .good")
-    page.wait("document.body.innerText.includes('Node n1 is not ready. Redis: ')", timeout=60)
-    assert "majority" not in json.dumps(page.run("alarms"))
+        page = open_page(fresh(size=1, flags=flags).wait_ready()["n1"], "#diagnosis")
+    page.wait("document.body.innerText.includes('Node n1 is not ready: Redis: ')", timeout=60)
+    assert "No quorum" not in json.dumps(page.run("alarms"))

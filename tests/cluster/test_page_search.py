@@ -218,12 +218,15 @@ def test_the_overview_and_doctor_list_stuck_work(fresh, browser):  # noqa: F811
         view(page, "")
         shows(page, ".stuck", "Schedule sweep is blocked")
         page.wait("document.querySelector('.stuck').innerText.includes('lock import')", 120)
-        shows(page, ".stuck", f"Topic {MARKUP} has 1 ready message and no consumers",
-              "Topic billing is not accepting 2 messages from orders", f"holder is {MARKUP}")
+        shows(page, ".stuck", f"Topic {MARKUP} has a backlog of 1 and no consumers",
+              f"holder is {MARKUP}")
+        shows(page, ".problems", "from topic orders to billing is stuck: it holds 2 messages")
         assert not re.search("busy|paused|kombu", page.text()) and page.troubles() == []
         page.send("Page.close")
         report = subprocess.run([TOOL, "doctor", "--endpoints", node.rpc, "-o", "json"], text=True,
                                 capture_output=True, timeout=60 * SLOW, check=False).stdout
         found = " ".join(finding["what"] for finding in json.loads(report)["findings"])
         assert f"topic {MARKUP} has a backlog of 1" in found and "lock import" in found
+        named = {pair for one in node.get("/diagnosis")["findings"] for pair in one.items()}
+        assert {("lock", "import"), ("schedule", "sweep"), ("topic", MARKUP)} <= named
         assert not re.search("topic (busy|paused|shop)", found)

@@ -159,7 +159,7 @@ def test_the_web_ui(node):
 
 @embedded
 @pytest.mark.slow
-def test_doctor_reports_a_segment_that_no_node_has(fresh):
+def test_doctor_reports_a_segment_that_no_node_has(fresh, monkeypatch):
     node = fresh(size=1, flags=["--memory-bytes", "128MiB", "--snapshot-bytes", "1MiB"])
     node = node.wait_ready()["n1"]
     fill(node)
@@ -180,6 +180,13 @@ def test_doctor_reports_a_segment_that_no_node_has(fresh):
     text = " ".join(text.split())
     assert code == 1 and re.search(r"node n1 has \d+ corrupt or missing segment file", text), text
     assert ".seg is missing or corrupt on every node" in text and "queue discard-lost" in text
+    ok(node, "/role/set", name="c", rules=["queue.* c/"])
+    admin = ok(node, "/token/create", name="admin", role="admin")["token"]
+    team = post(node, "token.create", admin, name="c", role="c")["token"]
+    for path in "/health", "/diagnosis":
+        body = node.request("GET", path, headers={"Authorization": f"Bearer {team}"}).body.decode()
+        assert "has no valid copy" in body and not any(topic in body for topic in COUNTS)
+    monkeypatch.setenv("RUKUN_TOKEN", admin)
 
     for path, data in saved.items():
         path.write_bytes(data)

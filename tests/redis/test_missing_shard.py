@@ -124,6 +124,8 @@ def test_health_and_doctor_name_the_shard(outage: Outage) -> None:
                            "-o", "json"], capture_output=True, text=True, timeout=60)
     assert done.returncode == 1
     assert f"Redis shard {outage.lost.address} (slots {shard['slots']}" in done.stdout
+    unchecked = outage.node.get("/diagnosis", timeout=60)["unchecked"]
+    assert {"locks", "topics"} <= {one["check"] for one in unchecked}
 
 
 @pytest.mark.slow

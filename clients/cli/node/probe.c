@@ -10,22 +10,6 @@
 
 enum { RESPONSE_MAX = 1 << 20, RESPONSE_HEAD = 0x94 /* an array of four */ };
 
-const char *document_text(const json_t *object, const char *key)
-{
-    const char *value = json_string_value(json_object_get(object, key));
-    return value != NULL ? value : "";
-}
-
-double document_number(const json_t *object, const char *key)
-{
-    return json_number_value(json_object_get(object, key));
-}
-
-bool document_is_true(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 const char *problem_hint(const json_t *problem)
 {
     const char *detail = document_text(problem, "detail");
@@ -106,7 +90,7 @@ static json_t *ask_http(struct probe *probe, const struct connection_settings *s
                                 out, &size);
         (void)fclose(out);
     }
-    json_t *body = status != 0 ? json_loads(bytes, 0, NULL) : NULL;
+    json_t *body = status != 0 ? json_loads(bytes, JSON_ALLOW_NUL, NULL) : NULL;
     free(bytes);
     if (status != 0 && body == NULL) {
         (void)snprintf(error, sizeof(error), "HTTP status %d, but not from a Rukun node",
@@ -128,12 +112,14 @@ static void *run(void *context)
     const struct job *job = context;
     struct probe *probe = job->probe;
     json_t *body = NULL;
-    if (connection_open(&probe->connection, job->settings, probe->address, PROBE_TIMEOUT_S))
+    if (connection_open(&probe->connection, job->settings, probe->address,
+                        PROBE_TIMEOUT_S + probe->work_s))
         body = probe->path != NULL ? ask_http(probe, job->settings)
                                    : ask_rpc(probe, job->settings);
     if (json_object_get(body, "code") != NULL) {
         probe->problem = body;
     } else if (json_object_get(body, "nodes") != NULL ||
+               json_object_get(body, "findings") != NULL ||
                json_object_get(body, "status") != NULL) {
         probe->document = body;
     } else {

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "cli/node/connection.h"
+#include "diagnosis/document.h"
 
 #define CLI_TOKEN_HINT " (set RUKUN_TOKEN to a valid token)"
 
@@ -14,6 +15,7 @@ enum { PROBE_TIMEOUT_S = 3 };
 struct probe {
     char address[RK_ADDRESS_SIZE];
     const char *path; /* an HTTP GET; NULL: the RPC hello, which returns the cluster */
+    int work_s;       /* how much longer than PROBE_TIMEOUT_S the node may take */
     bool is_due;      /* probe_run runs it, and clears this */
     /* The result is a document, a problem document, or the connection's failure. */
     json_t *document;
@@ -32,9 +34,4 @@ const char *probe_error(const struct probe *probe);
 
 /* A suffix for a problem document's detail that names the variable to set; may be "". */
 const char *problem_hint(const json_t *problem);
-
-/* Members of a document; "", 0 or false if they are missing. */
-const char *document_text(const json_t *object, const char *key);
-double document_number(const json_t *object, const char *key);
-bool document_is_true(const json_t *object, const char *key);
 #endif

@@ -7,6 +7,8 @@
 #include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
+
+#include "diagnosis/diagnosis.h"
 #include <wchar.h>
 
 #include "cli/process/spawn.h"
@@ -230,12 +232,7 @@ void screen_number(struct screen *screen, enum screen_look look, int width, doub
 
 void screen_bytes(char out[SCREEN_BYTES_SIZE], double number)
 {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-    int unit = 0;
-    for (; number >= 1024 && unit < 5; unit++)
-        number /= 1024;
-    (void)snprintf(out, SCREEN_BYTES_SIZE, "%.*f %s", unit > 0 && number < 9.95 ? 1 : 0,
-                   number, units[unit]);
+    rk_bytes_text(out, number);
 }
 
 void screen_line(struct screen *screen)

@@ -96,6 +96,9 @@ static const struct parameter snapshot_parameters[] = {
         "confirm", "query", "boolean",
         "With `true`, the backup counts as complete only after `POST /snapshot-confirm`."),
     END};
+static const struct parameter diagnosis_parameters[] = {
+    PLAIN("scope", "query", "string", "Only these checks: `node`, `cluster` or `data`."),
+    PLAIN("full", "query", "boolean", "With `true`, lists are read to their end."), END};
 static const struct parameter event_parameters[] = {
     PLAIN("cache", "query", "array", "Send `cache.invalidated` for these caches."),
     PLAIN("topic", "query", "array", "Send `queue.ready` for these topics."),
@@ -182,6 +185,10 @@ static const struct route routes[] = {
     {"/cluster", {"get"}, "node.cluster", "node",
      "Returns the nodes, the groups with their leaders, and the slot map.",
      .responses = {{"200", "The cluster, as this node sees it.", .schema = "cluster.info.reply"}}},
+    {"/diagnosis", {"get"}, "node.diagnosis", "node",
+     "Returns the problems that the token may see, and the checks that could not run.",
+     .parameters = diagnosis_parameters,
+     .responses = {{"200", "The diagnosis.", .schema = "Diagnosis"}}},
     {"/raft/state", {"get"}, "node.raft", "node", "Returns the Raft state of this node.",
      .responses = {{"200", "The state of each group.", .schema = "RaftState"}}},
     {"/health", {"get"}, "node.health", "node", "Same as /readyz.",

@@ -102,6 +102,8 @@ void rk_http_serve(struct http_request *in)
                         "the query string has invalid percent-encoding");
         return;
     }
-    if (rk_http_events(in) || rk_http_operation(in) || rk_http_raw(in)) return;
+    if (rk_http_events(in) || rk_http_operation(in) || rk_http_raw(in) ||
+        rk_http_diagnosis(in))
+        return;
     refuse_path(in);
 }

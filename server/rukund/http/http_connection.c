@@ -334,6 +334,7 @@ static enum rk_status open_http(struct rk_listener *listener)
     rk_list_init(&http->retries);
     rk_list_init(&http->answers);
     rk_list_init(&http->streams);
+    rk_list_init(&http->scans);
     rk_events_init(&http->events, http->services);
     return RK_OK;
 }

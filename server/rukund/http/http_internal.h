@@ -14,6 +14,7 @@ struct rk_http {
     struct rk_list retries; /* struct http_request: conditional writes to serve again */
     struct rk_list answers; /* struct http_request: large responses that can continue */
     struct rk_list streams; /* struct http_stream: readers of /events */
+    struct rk_list scans;   /* see rk_scans_join */
     struct rk_events events;
     struct http_request *backup; /* the reader of /snapshot, or NULL */
     bool is_backup_drained;      /* it is ready for the next piece */
@@ -225,8 +226,8 @@ bool rk_http_is_own_origin(const struct http_request *in, const char *url);
 /* http_login.c: who asks. False: the request is answered, or served again in a while. */
 bool rk_http_login(struct http_request *in);
 void rk_http_forget_token(struct http_connection *connection);
-/* Whoever asks has to log in, and did not: for pages that answer everybody. */
-bool rk_http_is_stranger(const struct http_request *in);
+/* The caller of a page that responds to everybody. NULL: it has to log in, and did not. */
+const struct rk_who *rk_http_viewer(const struct http_request *in);
 /* Lifts the time limit for the first request if its headers carry a valid token. */
 void rk_http_trust_early(struct http_request *in);
 /* Raises the body limit for an authenticated client. Results as for rk_connection_login. */
@@ -239,9 +240,12 @@ bool rk_http_page(struct http_request *in);
 bool rk_http_login_page(struct http_request *in);
 bool rk_http_raw(struct http_request *in);
 bool rk_http_backup(struct http_request *in);
+bool rk_http_diagnosis(struct http_request *in);
 bool rk_http_events(struct http_request *in);
 bool rk_http_operation(struct http_request *in);
 
+/* http_page.c: sends JSON text, as msgpack if the client prefers that. */
+void rk_http_send_document(struct http_request *in, int code, struct rk_slice json);
 /* Sends a large answer in pieces; false: there is no memory to begin it. */
 bool rk_http_answer_start(struct http_request *in, const struct rk_reply *reply);
 

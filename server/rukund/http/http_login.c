@@ -148,15 +148,16 @@ bool rk_http_login(struct http_request *in)
     return log_in(in, token) && rk_http_may(in, RK_OP_CLUSTER_INFO);
 }
 
-bool rk_http_is_stranger(const struct http_request *in)
+const struct rk_who *rk_http_viewer(const struct http_request *in)
 {
     struct rk_access *access = in->http->services->access;
     const char *header = rk_http_header(in, "Authorization");
     struct rk_login login;
-    if (rk_access_is_open(access)) return false;
     struct rk_slice token = cookie_of(in);
     if (header != NULL) token = rk_bearer_of(rk_slice_of_string(header));
-    return rk_access_login(access, &login, token, true) != RK_OK || !login.who->is_known;
+    if (rk_access_is_open(access)) token = RK_SLICE_EMPTY;
+    if (rk_access_login(access, &login, token, true) != RK_OK) return NULL;
+    return login.who->is_known ? login.who : NULL;
 }
 
 /* --- /ui/login, /ui/logout ----------------------------------------------------------- */

@@ -5,7 +5,8 @@
 
 struct page {
     const char *path;
-    /* Appends the document; false: status 503. */
+    /* Appends the document; false: status 503. NULL: the health, which depends on
+     * the caller. */
     bool (*print)(struct rk_buf *out, const struct rk_services *services);
     const char *type; /* NULL: JSON, or msgpack where that is asked for */
     uint32_t right;   /* needed to see it; 0: none */
@@ -67,8 +68,8 @@ static bool print_ui(struct rk_buf *out, const struct rk_services *services)
 
 static const struct page pages[] = {
     {"/raft/state", print_raft, NULL, RK_OP_CLUSTER_INFO},
-    {"/health", rk_document_health, NULL, 0},
-    {"/readyz", rk_document_health, NULL, 0},
+    {"/health", NULL, NULL, 0},
+    {"/readyz", NULL, NULL, 0},
     {"/livez", print_live, NULL, 0},
     {"/cluster", print_cluster, NULL, RK_OP_CLUSTER_INFO},
     {"/metrics", print_metrics, "text/plain; version=0.0.4; charset=utf-8",
@@ -78,37 +79,39 @@ static const struct page pages[] = {
     {"/", print_ui, "text/html; charset=utf-8", 0},
 };
 
+void rk_http_send_document(struct http_request *in, int code, struct rk_slice json)
+{
+    struct rk_arena *arena = in->http->services->reply_arena;
+    struct rk_value value = {json, RK_ENCODING_JSON}, packed;
+    rk_arena_reset(arena);
+    if (in->answer.encoding == RK_ENCODING_MSGPACK &&
+        rk_value_convert(&packed, value, RK_ENCODING_MSGPACK, arena) == RK_OK)
+        rk_http_send(in, code, in->answer.type, packed.bytes);
+    else
+        rk_http_send(in, code, rk_media_json.type, json);
+}
+
 static void send_page(struct http_request *in, const struct page *page)
 {
     const struct rk_services *services = in->http->services;
     struct rk_buf *text = services->scratch;
-    const char *type = page->type;
     rk_buf_reset(text);
-    bool is_ok = page->print(text, services);
-    if (page->print == rk_document_health && rk_http_is_stranger(in)) {
-        rk_buf_reset(text); /* the status alone */
-        rk_buf_printf(text, "{\"status\":\"%s\"}", is_ok ? "ok" : "unavailable");
-    }
+    bool is_ok = page->print != NULL
+                     ? page->print(text, services)
+                     : rk_document_health(text, services, rk_http_viewer(in));
     struct rk_slice body = rk_buf_slice(text);
     if (text->is_failed) {
         rk_http_problem(in, RK_ENOMEM, NULL,
                         "out of memory while generating %s; retry later", page->path);
         return;
     }
-    if (type == NULL) type = rk_media_json.type;
-    if (page->type == NULL && in->answer.encoding == RK_ENCODING_MSGPACK) {
-        struct rk_value json = {body, RK_ENCODING_JSON}, packed;
-        rk_arena_reset(services->reply_arena);
-        if (rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, services->reply_arena) ==
-            RK_OK) {
-            body = packed.bytes;
-            type = in->answer.type;
-        }
-    }
     if (page->print == print_ui)
         rk_http_add_header(in, "Content-Security-Policy", rk_ui_policy);
     if (!is_ok) rk_http_add_header(in, "Retry-After", "1");
-    rk_http_send(in, is_ok ? 200 : 503, type, body);
+    if (page->type == NULL)
+        rk_http_send_document(in, is_ok ? 200 : 503, body);
+    else
+        rk_http_send(in, is_ok ? 200 : 503, page->type, body);
 }
 
 static bool may_see(struct http_request *in, const struct page *page)

@@ -1,4 +1,5 @@
 /* /metrics, second part: topics, caches and locks. */
+#include "diagnosis/bookkeeping.h"
 #include "rukund/metrics/figures.h"
 #include "rukund/metrics/metrics.h"
 
@@ -95,6 +96,7 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
         print_topic_row(out, figures, &topic_rows[i]);
     rk_metrics_head(out, oldest);
     for (uint32_t i = 0; i < figures->topic_count; i++) {
+        if (rk_topic_is_bookkeeping(figures->topics[i].name)) continue;
         named(out, oldest, "{topic=\"", figures->topics[i].name);
         rk_buf_printf(out, "%.3f\n", (double)figures->topics[i].oldest_ms / 1000);
     }

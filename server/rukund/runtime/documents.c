@@ -131,8 +131,8 @@ static void print_slots(struct rk_buf *out, struct rk_documents *documents,
     if (text->is_failed) out->is_failed = true;
 }
 
-void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
-                         bool is_hello)
+static void print_cluster(struct rk_buf *out, const struct rk_services *services,
+                          bool is_hello, bool has_slots)
 {
     struct rk_host_status status;
     rk_engine_status(services->engine, &status);
@@ -177,8 +177,19 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
         rk_buf_append_string(out, "}");
     }
     rk_buf_append_string(out, "]");
-    print_slots(out, services->documents, &status);
+    if (has_slots) print_slots(out, services->documents, &status);
     rk_buf_append_string(out, "}");
+}
+
+void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
+                         bool is_hello)
+{
+    print_cluster(out, services, is_hello, true);
+}
+
+void rk_document_members(struct rk_buf *out, const struct rk_services *services)
+{
+    print_cluster(out, services, false, false);
 }
 
 static void print_group(struct rk_buf *out, const struct rk_host_group_status *group)
@@ -216,8 +227,7 @@ void rk_document_raft(struct rk_buf *out, const struct rk_services *services)
     rk_buf_append_string(out, "]}");
 }
 
-/* For rukun doctor: the peers that this node cannot connect to, and when its TLS expires.
- */
+/* The peers that this node cannot connect to, and when its TLS expires. */
 static void print_connectivity(struct rk_buf *out, const struct rk_documents *documents,
                                const struct rk_host_status *status)
 {
@@ -240,8 +250,18 @@ static void print_connectivity(struct rk_buf *out, const struct rk_documents *do
                   (long long)life.end);
 }
 
+/* The full text may name any topic. */
+static const char *loss_text(const char *full, const struct rk_who *viewer)
+{
+    if (rk_rights_have(viewer->rights.all, RK_OP_QUEUE_LIST) ||
+        rk_rights_have(viewer->rights.all, RK_OP_QUEUE_DISCARD_LOST))
+        return full;
+    return "a segment file has no valid copy; a token that may list all topics gets the "
+           "details";
+}
+
 static void print_backlog(struct rk_buf *out, struct rk_host *host,
-                          const struct rk_host_status *status)
+                          const struct rk_host_status *status, const struct rk_who *viewer)
 {
     const struct rk_host_backlog *store = &status->backlog;
     struct rk_node_backlog backlog;
@@ -259,7 +279,7 @@ static void print_backlog(struct rk_buf *out, struct rk_host *host,
     if (store->problem != NULL && store->problem[0] != '\0')
         text_field(out, "problem", store->problem);
     if (status->lost_segment != NULL && status->lost_segment[0] != '\0')
-        text_field(out, "lost_segment", status->lost_segment);
+        text_field(out, "lost_segment", loss_text(status->lost_segment, viewer));
     bool_field(out, "can_spill", backlog.can_spill);
     rk_buf_append_string(out, "}");
 }
@@ -295,7 +315,8 @@ static void print_missing_shard(void *context, const struct rk_missing_shard *sh
     rk_buf_append_string(out, "}");
 }
 
-bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
+bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
+                        const struct rk_who *viewer)
 {
     const struct rk_pressure *pressure = services->pressure;
     struct rk_engine *engine = services->engine;
@@ -304,6 +325,10 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     bool is_ready = status.has_quorum && status.is_caught_up && !status.is_damaged &&
                     !services->reactor->is_stopping;
     rk_buf_printf(out, "{\"status\":\"%s\"", is_ready ? "ok" : "unavailable");
+    if (viewer == NULL) {
+        rk_buf_append_string(out, "}");
+        return is_ready;
+    }
     text_field(out, "node", status.name);
     text_field(out, "state", services->reactor->is_stopping ? "stopping" : status.state);
     bool_field(out, "quorum", status.has_quorum);
@@ -321,7 +346,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
                       (unsigned long long)space.free_bytes,
                       (unsigned long long)space.total_bytes);
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
-    if (engine->ops->has_host_data) print_backlog(out, services->host, &status);
+    if (engine->ops->has_host_data) print_backlog(out, services->host, &status, viewer);
     print_connectivity(out, services->documents, &status);
     print_times(out, services);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))

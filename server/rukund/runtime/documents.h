@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 
 struct rk_services;
+struct rk_who;
 
 struct rk_documents {
     /* For /health, set by the owner. */
@@ -20,11 +21,14 @@ struct rk_documents {
  * `node` and `protocol`, the answer to an RPC hello. */
 void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
                          bool is_hello);
+/* The same without the slot map. */
+void rk_document_members(struct rk_buf *out, const struct rk_services *services);
 /* GET /raft/state: group 0 on top, then all groups. */
 void rk_document_raft(struct rk_buf *out, const struct rk_services *services);
 /* GET /health and /readyz: true when the node has a quorum, has caught up and is not
- * stopping. */
-bool rk_document_health(struct rk_buf *out, const struct rk_services *services);
+ * stopping. Without a viewer, it has only the status. */
+bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
+                        const struct rk_who *viewer);
 /* GET /metrics, in the Prometheus text format. */
 void rk_document_metrics(struct rk_buf *out, const struct rk_services *services);
 /* The page for operators, and the content security policy that lets it run and nothing

@@ -1,0 +1,329 @@
+/* Findings about quotas, job sets, topics, schedules and locks. Work that waits can be
+ * intended, so only a full quota and a stuck outbox are errors. */
+#include "diagnosis/scan_internal.h"
+
+#include "base/slot.h"
+#include "diagnosis/bookkeeping.h"
+
+#include <inttypes.h>
+
+/* The arguments of "%.*s". */
+#define TEXT(slice) (int)(slice).size, (slice).size > 0 ? (const char *)(slice).data : ""
+
+enum {
+    STUCK_MS = 60000,
+    OUTBOX_SLOW_MS = 5000,
+    QUOTA_HIGH_PERCENT = 90,
+    JOBSETS_PERCENT = 10, /* of the used memory, from which job sets are named */
+};
+
+static const struct {
+    const char *name, *subject;
+    size_t shown_max;
+} checks[SCAN_CHECK_COUNT] = {
+    [SCAN_QUOTAS] = {"quotas", "quotas", SCAN_RANKED_MAX},
+    [SCAN_JOBSETS] = {"jobsets", "the memory of job sets", SCAN_WARNINGS_MAX},
+    [SCAN_OUTBOXES] = {"outboxes", "outboxes", SCAN_RANKED_MAX},
+    [SCAN_DEAD_LETTERS] = {"dead_letters", "dead letters", SCAN_WARNINGS_MAX},
+    [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
+    [SCAN_SCHEDULES] = {"schedules", "schedules", SCAN_WARNINGS_MAX},
+    [SCAN_LOCKS] = {"locks", "lock waits", SCAN_WARNINGS_MAX},
+    [SCAN_TOPICS] = {"topics", "topics (dead letters, backlogs and outboxes)", 0},
+};
+
+void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reason,
+                  const char *why)
+{
+    if (scan->rankings[check].is_incomplete) return;
+    scan->rankings[check].is_incomplete = true;
+    rk_diagnosis_skip(scan->diagnosis, checks[check].name, reason, "%s: %s",
+                      checks[check].subject, why);
+}
+
+struct finding {
+    enum scan_check check;
+    double weight; /* an error must outweigh every warning of its check */
+    bool is_wrong;
+    const char *kind; /* the member that names the object */
+    struct rk_slice name;
+    const char *advice;
+};
+
+/* Keeps the finding if it is among the worst of its check. */
+__attribute__((format(printf, 3, 4))) static void
+report(struct rk_scan *scan, struct finding finding, const char *format, ...)
+{
+    struct scan_ranking *ranking = &scan->rankings[finding.check];
+    struct rk_diagnosis *kept = &ranking->kept;
+    size_t count = json_array_size(kept->findings), at = count;
+    char what[RK_FINDING_TEXT_SIZE];
+    va_list arguments;
+    ranking->count++;
+    for (; at > 0 && ranking->weights[at - 1] < finding.weight; at--)
+        ranking->weights[at] = ranking->weights[at - 1];
+    if (at == checks[finding.check].shown_max) return;
+    ranking->weights[at] = finding.weight;
+
+    va_start(arguments, format);
+    (void)vsnprintf(what, sizeof(what), format, arguments);
+    va_end(arguments);
+    json_t *added = rk_diagnosis_add(kept, checks[finding.check].name,
+                                     finding.is_wrong ? RK_FINDING_WRONG : RK_FINDING_NOTE,
+                                     NULL, finding.advice, "%s", what);
+    rk_finding_set(kept, added, finding.kind, finding.name);
+    /* It moves from the end to its rank, and may displace the last one. */
+    kept->is_failed |= json_array_insert(kept->findings, at, added) != 0;
+    (void)json_array_remove(kept->findings, count + 1);
+    (void)json_array_remove(kept->findings, checks[finding.check].shown_max);
+}
+
+static void name_set(struct scan_name *out, struct rk_slice name)
+{
+    out->size = name.size < sizeof(out->bytes) ? name.size : sizeof(out->bytes);
+    if (out->size > 0) memcpy(out->bytes, name.data, out->size);
+}
+
+static void add_budget(struct rk_scan *scan, struct rk_slice prefix, double used_size)
+{
+    if (scan->budget_count == SCAN_BUDGETS_MAX) {
+        rk_data_skip(scan, SCAN_JOBSETS, "limit", "too many quotas are nearly full");
+        return;
+    }
+    struct scan_budget *budget = &scan->budgets[scan->budget_count++];
+    name_set(&budget->prefix, prefix);
+    budget->used_size = used_size;
+}
+
+static void count_jobset(struct rk_scan *scan, const struct rk_jobset_line *set)
+{
+    for (size_t i = 0; i < scan->budget_count; i++) {
+        struct scan_budget *budget = &scan->budgets[i];
+        if (!rk_slice_has_prefix(set->topic, scan_name_slice(&budget->prefix))) continue;
+        budget->sets_size += (double)set->bytes;
+        if ((double)set->bytes <= budget->largest_size) continue;
+        budget->largest_size = (double)set->bytes;
+        name_set(&budget->largest_topic, set->topic);
+        name_set(&budget->largest_name, set->name);
+    }
+}
+
+static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
+{
+    static const char advice[] =
+        "A set keeps its results until it expires. List the sets with rukun jobset list. "
+        "Store smaller results, or keep finished sets for less time.";
+    char all[RK_FIGURE_TEXT_SIZE], largest[RK_FIGURE_TEXT_SIZE];
+    struct rk_slice prefix = scan_name_slice(&budget->prefix);
+    struct rk_slice topic = scan_name_slice(&budget->largest_topic);
+    struct rk_slice name = scan_name_slice(&budget->largest_name);
+    if (budget->sets_size * 100 <= budget->used_size * JOBSETS_PERCENT) return;
+    report(scan,
+           (struct finding){SCAN_JOBSETS, budget->sets_size, false, "topic", topic, advice},
+           "job sets hold %s of %s%.*s; the largest is %.*s in topic %.*s, with %s",
+           rk_bytes_text(all, budget->sets_size),
+           prefix.size > 0 ? "the quota of prefix " : "each node's memory", TEXT(prefix),
+           TEXT(name), TEXT(topic), rk_bytes_text(largest, budget->largest_size));
+}
+
+/* A quota has two accounts, each with the same limits. */
+struct account {
+    const char *name;
+    uint64_t bytes, objects;
+    const char *advice;
+};
+
+/* Writes that would exceed a quota are rejected, so its usage may never reach the limit. It
+ * counts as full if another object of the average size does not fit. True: reported. */
+static bool check_usage(struct rk_scan *scan, const struct rk_quota_line *quota,
+                        const struct account *account, bool is_bytes)
+{
+    double objects = (double)account->objects;
+    double used = is_bytes ? (double)account->bytes : objects;
+    double max = (double)(is_bytes ? quota->bytes_max : quota->objects_max);
+    double needed = used + (objects > 0 ? used / objects : 0);
+    bool is_full = needed > max;
+    if (max == 0 || (!is_full && used * 100 < max * QUOTA_HIGH_PERCENT)) return false;
+    report(scan,
+           (struct finding){SCAN_QUOTAS, needed / max, is_full, "prefix", quota->prefix,
+                            account->advice},
+           "the %s of prefix %.*s is %s: %.0f of %.0f %s are used", account->name,
+           TEXT(quota->prefix), is_full ? "full" : "nearly full", used, max,
+           is_bytes ? "bytes" : "objects");
+    return true;
+}
+
+static void check_quota(struct rk_scan *scan, const struct rk_quota_line *quota)
+{
+    const struct account stored = {
+        "quota", quota->bytes, quota->objects,
+        "A full quota rejects writes that add data under the prefix. Consume or delete "
+        "data there, or raise the limit with rukun quota set."};
+    const struct account waiting = {
+        "outbox allowance", quota->waiting_bytes, quota->waiting_objects,
+        "A full allowance rejects publishes to the topics with the largest outboxes. "
+        "Consume or purge the destinations that rukun queue outbox lists, or raise the "
+        "limit with rukun quota set."};
+    if (check_usage(scan, quota, &stored, true))
+        add_budget(scan, quota->prefix, (double)quota->bytes);
+    (void)check_usage(scan, quota, &stored, false);
+    (void)check_usage(scan, quota, &waiting, true);
+    (void)check_usage(scan, quota, &waiting, false);
+}
+
+static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *one)
+{
+    static const char advice[] = "It skips its firings until that message is acknowledged "
+                                 "or deleted. Check the consumers of the topic.";
+    if (!one->blocked || one->paused) return;
+    report(scan,
+           (struct finding){SCAN_SCHEDULES, (double)one->skipped, false, "schedule",
+                            one->name, advice},
+           "schedule %.*s is blocked by its previous message in topic %.*s",
+           TEXT(one->name), TEXT(one->topic));
+}
+
+static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
+{
+    static const char advice[] =
+        "Run rukun lock info for details. A standby process waits by design.";
+    char span[RK_FIGURE_TEXT_SIZE];
+    double waited_ms = (double)lock->waited_ms;
+    if (waited_ms < STUCK_MS) return;
+    report(scan, (struct finding){SCAN_LOCKS, waited_ms, false, "lock", lock->name, advice},
+           "a client has waited for lock %.*s for %s%s%.*s", TEXT(lock->name),
+           rk_span_text(span, waited_ms), lock->owner.size > 0 ? "; its holder is " : "",
+           TEXT(lock->owner));
+}
+
+static void look_up(struct rk_scan *scan, enum scan_check check,
+                    const struct rk_topic_line *topic)
+{
+    struct scan_lookups *lookups =
+        check == SCAN_OUTBOXES ? &scan->outboxes : &scan->backlogs;
+    struct scan_lookup *items = lookups->items;
+    uint64_t count = check == SCAN_OUTBOXES ? topic->stats.outbox : topic->stats.ready;
+    if (lookups->count == SCAN_LOOKUPS_MAX) {
+        rk_data_skip(scan, check, "limit", "only the largest were examined");
+        if (count <= items[0].message_count) return;
+        memmove(items, items + 1, --lookups->count * sizeof(*items));
+    }
+    size_t at = lookups->count++;
+    for (; at > 0 && items[at - 1].message_count > count; at--)
+        items[at] = items[at - 1];
+    items[at] = (struct scan_lookup){
+        .check = check, .message_count = count, .oldest_ms = topic->oldest_ms};
+    name_set(&items[at].topic, topic->name);
+}
+
+static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
+{
+    static const char advice[] = "Find the cause with rukun queue failures. Then redrive "
+                                 "or delete the messages.";
+    const struct rk_topic_stats *stats = &topic->stats;
+    const struct rk_scan_options *options = &scan->options;
+    struct rk_slice base = rk_topic_base(topic->name);
+    if (rk_topic_is_bookkeeping(base)) return;
+    bool is_dead_queue = base.size < topic->name.size;
+    bool holds_dead = options->holds_dead_letters != NULL &&
+                      options->holds_dead_letters(options->context, topic->name);
+    uint64_t dead = is_dead_queue ? 0 : stats->dead;
+    if (holds_dead) dead += stats->ready + stats->delayed;
+    scan->dead_count += dead;
+    if (dead > 0)
+        report(scan,
+               (struct finding){SCAN_DEAD_LETTERS, (double)dead, false, "topic",
+                                topic->name, advice},
+               "topic %.*s has %" PRIu64 " dead letter%s", TEXT(topic->name), dead,
+               dead == 1 ? "" : "s");
+    if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);
+    /* A consumer that is busy for long does not poll, but has a message in flight. */
+    if (topic->oldest_ms >= STUCK_MS && stats->in_flight == 0 && !stats->paused &&
+        !is_dead_queue && !holds_dead)
+        look_up(scan, SCAN_BACKLOGS, topic);
+}
+
+static void check_outbox(struct rk_scan *scan, const struct rk_outbox_line *outbox)
+{
+    static const char advice[] =
+        "The destination is probably full. Check rukun queue info and rukun quota list, "
+        "then consume its messages or raise the limit. Purging the destination discards "
+        "the waiting messages.";
+    char span[RK_FIGURE_TEXT_SIZE];
+    double age_ms = (double)outbox->oldest_ms;
+    bool is_stuck = age_ms >= STUCK_MS;
+    if (age_ms < OUTBOX_SLOW_MS) return;
+    report(
+        scan,
+        (struct finding){SCAN_OUTBOXES, age_ms, is_stuck, "topic", outbox->topic, advice},
+        "the outbox from topic %.*s to %.*s is %s: it holds %" PRIu64
+        " message%s, the oldest for %s",
+        TEXT(outbox->topic), TEXT(outbox->to), is_stuck ? "stuck" : "delayed",
+        outbox->count, outbox->count == 1 ? "" : "s", rk_span_text(span, age_ms));
+}
+
+void rk_data_begin(struct rk_scan *scan, const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    if (document_is(cluster, "engine", "redis")) return; /* the nodes hold no job sets */
+    for (size_t i = 0; i < json_array_size(nodes) && scan->budget_count == 0; i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (document_is_true(node, "up") && !document_is(node, "memory", "calm"))
+            add_budget(scan, RK_SLICE_EMPTY, document_number(node, "memory_used"));
+    }
+}
+
+void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->quota_count; i++)
+        check_quota(scan, &reply->quotas[i]);
+    for (uint32_t i = 0; i < reply->schedule_count; i++)
+        check_schedule(scan, &reply->schedules[i]);
+    for (uint32_t i = 0; i < reply->listed_count; i++)
+        check_lock(scan, &reply->listed[i]);
+    for (uint32_t i = 0; i < reply->jobset_count; i++)
+        count_jobset(scan, &reply->jobsets[i]);
+    /* queue.top repeats topics that queue.table has listed. */
+    for (uint32_t i = 0; i < reply->topic_count; i++)
+        if (rk_slice_compare(reply->topics[i].name, rk_buf_slice(&scan->after)) > 0)
+            check_topic(scan, &reply->topics[i]);
+}
+
+void rk_data_check_lookup(struct rk_scan *scan, const struct scan_lookup *lookup,
+                          const struct rk_reply *reply)
+{
+    struct rk_slice topic = scan_name_slice(&lookup->topic);
+    char span[RK_FIGURE_TEXT_SIZE];
+    if (lookup->check == SCAN_OUTBOXES) {
+        for (uint32_t i = 0; i < reply->outbox_count; i++)
+            check_outbox(scan, &reply->outboxes[i]);
+        if (reply->after.size > 0)
+            rk_data_skip(scan, SCAN_OUTBOXES, "limit", "a topic has too many destinations");
+    } else if (reply->consumer_count == 0) {
+        report(scan,
+               (struct finding){
+                   SCAN_BACKLOGS, (double)lookup->message_count, false, "topic", topic,
+                   "Start a consumer, or pause the topic if this is intended."},
+               "topic %.*s has a backlog of %" PRIu64
+               " and no consumers; the oldest message has waited for %s",
+               TEXT(topic), lookup->message_count,
+               rk_span_text(span, (double)lookup->oldest_ms));
+    }
+}
+
+void rk_data_end(struct rk_scan *scan)
+{
+    struct rk_diagnosis *diagnosis = scan->diagnosis;
+    for (size_t i = 0; i < scan->budget_count; i++)
+        check_budget(scan, &scan->budgets[i]);
+    for (int i = 0; i < SCAN_CHECK_COUNT; i++) {
+        const struct rk_diagnosis *kept = &scan->rankings[i].kept;
+        uint64_t omitted = scan->rankings[i].count - json_array_size(kept->findings);
+        diagnosis->is_failed |=
+            kept->is_failed || json_array_extend(diagnosis->findings, kept->findings) != 0;
+        if (omitted > 0)
+            rk_diagnosis_add(diagnosis, checks[i].name, RK_FINDING_NOTE, NULL,
+                             "Only the worst are listed. Resolve those to see the others.",
+                             "%" PRIu64 " more finding%s about %s", omitted,
+                             omitted == 1 ? "" : "s", checks[i].subject);
+    }
+}

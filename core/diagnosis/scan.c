@@ -1,0 +1,237 @@
+/* The order of a scan's requests, and its limits. */
+#include "diagnosis/scan_internal.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+
+#include <stdio.h>
+
+enum {
+    PAGE_ROWS = 250,
+    QUICK_PAGES_MAX = 20, /* full pages of each list */
+    LISTS_PERCENT = 80,   /* of the time; the rest is reserved for lookups */
+    JOBS_VERSION = 8,     /* the state machine version that has these operations */
+    WAITS_VERSION = 13,   /* and the one that reports lock waits and blocked schedules */
+};
+
+static const struct list {
+    enum rk_op op;
+    enum scan_check check;
+    bool is_fallback; /* it is read only if the previous list was not enough */
+} lists[] = {
+    {RK_OP_QUOTA_LIST, SCAN_QUOTAS, false},
+    {RK_OP_SCHEDULE_LIST, SCAN_SCHEDULES, false},
+    {RK_OP_LOCK_TOP, SCAN_LOCKS, false},
+    {RK_OP_LOCK_LIST, SCAN_LOCKS, true}, /* lock.top needs permission for all locks */
+    {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false},
+    {RK_OP_QUEUE_TOP, SCAN_TOPICS, true}, /* the largest of the topics that remain */
+    {RK_OP_JOBSET_LIST, SCAN_JOBSETS, false},
+};
+enum { LIST_COUNT = sizeof(lists) / sizeof(lists[0]) };
+
+/* Lookups follow the lists, which select them. */
+static const struct scan_lookup *next_lookup(const struct rk_scan *scan)
+{
+    const struct scan_lookups *lookups =
+        scan->outboxes.count > 0 ? &scan->outboxes : &scan->backlogs;
+    if (scan->list < LIST_COUNT || lookups->count == 0) return NULL;
+    return &lookups->items[lookups->count - 1];
+}
+
+static bool is_needless(const struct rk_scan *scan, const struct list *list)
+{
+    return list->is_fallback || (list->check == SCAN_JOBSETS && scan->budget_count == 0);
+}
+
+static void next_check(struct rk_scan *scan)
+{
+    scan->row_count = 0;
+    rk_buf_reset(&scan->after);
+    scan->list++;
+    while (scan->list < LIST_COUNT && is_needless(scan, &lists[scan->list]))
+        scan->list++;
+}
+
+static void skip_lists(struct rk_scan *scan, const char *reason, const char *why)
+{
+    for (; scan->list < LIST_COUNT; next_check(scan))
+        rk_data_skip(scan, lists[scan->list].check, reason, why);
+}
+
+static void skip_lookups(struct rk_scan *scan, struct scan_lookups *lookups,
+                         const char *why)
+{
+    if (lookups->count > 0) rk_data_skip(scan, lookups->items[0].check, "limit", why);
+    lookups->count = 0;
+}
+
+static bool has_node_below(const json_t *cluster, int needed)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        double version = document_number(json_array_get(nodes, i), "knows_version");
+        if (version > 0 && version < needed) return true;
+    }
+    return false;
+}
+
+struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
+                            const struct rk_scan_options *options)
+{
+    struct rk_scan *scan = rk_calloc(1, sizeof(*scan));
+    if (scan == NULL) return NULL;
+    scan->diagnosis = diagnosis;
+    scan->options = *options;
+    scan->options.cluster = NULL;
+    rk_buf_init(&scan->after);
+    for (int i = 0; i < SCAN_CHECK_COUNT; i++)
+        rk_diagnosis_init(&scan->rankings[i].kept);
+    rk_data_begin(scan, options->cluster);
+    if (!options->has_quorum)
+        skip_lists(scan, "unavailable", "the cluster is unavailable");
+    else if (has_node_below(options->cluster, JOBS_VERSION))
+        skip_lists(scan, "unsupported", "a node runs a release before 0.2.0");
+    else if (options->holds_dead_letters == NULL)
+        rk_data_skip(scan, SCAN_DEAD_LETTERS, "unsupported",
+                     "counting those in a dead_topic needs the HTTP port of a node with "
+                     "release 0.4.0 or later");
+    if (has_node_below(options->cluster, WAITS_VERSION)) {
+        rk_data_skip(scan, SCAN_LOCKS, "unsupported", "a node runs a release before 0.3.0");
+        rk_data_skip(scan, SCAN_SCHEDULES, "unsupported",
+                     "a node runs a release before 0.3.0");
+    }
+    return scan;
+}
+
+void rk_scan_free(struct rk_scan *scan)
+{
+    if (scan == NULL) return;
+    for (int i = 0; i < SCAN_CHECK_COUNT; i++)
+        rk_diagnosis_fini(&scan->rankings[i].kept);
+    rk_buf_fini(&scan->after);
+    rk_free(scan);
+}
+
+/* False: none is left. */
+static bool build_request(struct rk_request *out, const struct rk_scan *scan)
+{
+    const struct scan_lookup *lookup = next_lookup(scan);
+    if (lookup != NULL) {
+        bool is_outbox = lookup->check == SCAN_OUTBOXES;
+        rk_request_init(out, is_outbox ? RK_OP_QUEUE_OUTBOX : RK_OP_QUEUE_CONSUMERS);
+        out->topic = scan_name_slice(&lookup->topic);
+        if (is_outbox) out->limit = RK_BATCH_MAX;
+        return true;
+    }
+    if (scan->list == LIST_COUNT) return false;
+    rk_request_init(out, lists[scan->list].op);
+    bool is_paged = out->op != RK_OP_LOCK_TOP && out->op != RK_OP_QUEUE_TOP;
+    out->limit = RK_BATCH_MAX;
+    if (is_paged) out->limit = PAGE_ROWS;
+    if (is_paged && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
+    return true;
+}
+
+bool rk_scan_next(struct rk_request *out, struct rk_scan *scan, uint64_t now_ms)
+{
+    uint64_t limit_ms = scan->options.is_full ? RK_SCAN_FULL_MS : RK_SCAN_QUICK_MS;
+    const char *late = "the scan reached its time limit";
+    uint64_t spent_ms = now_ms - scan->options.now_ms;
+    if (spent_ms * 100 >= limit_ms * LISTS_PERCENT) skip_lists(scan, "limit", late);
+    if (spent_ms >= limit_ms) {
+        skip_lookups(scan, &scan->outboxes, late);
+        skip_lookups(scan, &scan->backlogs, late);
+    }
+    if (scan->rankings[SCAN_BACKLOGS].count == SCAN_WARNINGS_MAX)
+        skip_lookups(scan, &scan->backlogs, "only the largest were examined");
+    while (build_request(out, scan)) {
+        enum rk_status status = rk_request_check(out, NULL);
+        if (status == RK_OK) return true;
+        rk_scan_take(scan, &(struct rk_reply){.op = out->op, .status = status});
+    }
+    rk_data_end(scan);
+    return false;
+}
+
+static void skip_failed(struct rk_scan *scan, enum scan_check check,
+                        const struct rk_reply *reply)
+{
+    char why[RK_FINDING_TEXT_SIZE];
+    const char *name = rk_op_info(reply->op)->name;
+    bool is_denied = reply->status == RK_EDENIED || reply->status == RK_EAUTH;
+    if (is_denied)
+        (void)snprintf(why, sizeof(why), "the token lacks the permission %s", name);
+    else
+        (void)snprintf(why, sizeof(why), "%s failed: %s", name,
+                       reply->text[0] != '\0' ? reply->text
+                                              : rk_status_text(reply->status));
+    rk_data_skip(scan, check, is_denied ? "forbidden" : "unavailable", why);
+}
+
+/* The fallback continues at the same cursor. */
+static void abandon_list(struct rk_scan *scan)
+{
+    if (scan->list + 1 < LIST_COUNT && lists[scan->list + 1].is_fallback)
+        scan->list++;
+    else
+        next_check(scan);
+}
+
+static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
+{
+    enum scan_check check = lists[scan->list].check;
+    if (reply->status != RK_OK) {
+        if (reply->op != RK_OP_LOCK_TOP || reply->status != RK_EDENIED)
+            skip_failed(scan, check, reply);
+        if (reply->status == RK_EDENIED)
+            abandon_list(scan);
+        else
+            next_check(scan);
+        return;
+    }
+    rk_data_check_page(scan, reply);
+    if (reply->op == RK_OP_LOCK_TOP && reply->listed_count == RK_BATCH_MAX)
+        rk_data_skip(scan, check, "limit", "only the most contended locks were examined");
+    scan->row_count += reply->quota_count + reply->schedule_count + reply->listed_count +
+                       reply->topic_count + reply->jobset_count;
+    rk_buf_reset(&scan->after);
+    rk_buf_append_slice(&scan->after, reply->after);
+    scan->diagnosis->is_failed |= scan->after.is_failed;
+    if (scan->after.size == 0) {
+        next_check(scan);
+    } else if (!scan->options.is_full && scan->row_count / PAGE_ROWS >= QUICK_PAGES_MAX) {
+        rk_data_skip(scan, check, "limit",
+                     "there are too many for a quick scan; run rukun doctor");
+        abandon_list(scan);
+    }
+}
+
+void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply)
+{
+    const struct scan_lookup *lookup = next_lookup(scan);
+    if (lookup == NULL) {
+        RK_ASSERT(scan->list < LIST_COUNT && reply->op == lists[scan->list].op);
+        take_page(scan, reply);
+        return;
+    }
+    if (reply->status == RK_OK)
+        rk_data_check_lookup(scan, lookup, reply);
+    else if (reply->status != RK_ENOENT) /* which means that the topic was just deleted */
+        skip_failed(scan, lookup->check, reply);
+    (lookup->check == SCAN_OUTBOXES ? &scan->outboxes : &scan->backlogs)->count--;
+}
+
+void rk_scan_hide_dead_topic(struct rk_scan *scan, struct rk_slice source)
+{
+    char why[RK_FINDING_TEXT_SIZE];
+    (void)snprintf(why, sizeof(why), "the token may not list the dead_topic of %.*s",
+                   (int)source.size, (const char *)source.data);
+    rk_data_skip(scan, SCAN_DEAD_LETTERS, "forbidden", why);
+}
+
+bool rk_scan_dead_letters(uint64_t *out, const struct rk_scan *scan)
+{
+    *out = scan->dead_count;
+    return !scan->rankings[SCAN_TOPICS].is_incomplete &&
+           !scan->rankings[SCAN_DEAD_LETTERS].is_incomplete;
+}

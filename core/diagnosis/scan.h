@@ -1,0 +1,44 @@
+/* scan.h - the scope "data" of a diagnosis: quotas, schedules, locks, topics and job sets.
+ *
+ * A scan asks its owner for ordinary read requests, one at a time. The owner makes them
+ * with the caller's token, so a scan sees only what that token may see. It keeps no page,
+ * and a bounded number of findings. */
+#ifndef RK_DIAGNOSIS_SCAN_H
+#define RK_DIAGNOSIS_SCAN_H
+
+#include "api/api.h"
+#include "diagnosis/diagnosis.h"
+
+enum {
+    RK_SCAN_REQUEST_MS = 3000, /* the owner fails a request that takes longer */
+    RK_SCAN_QUICK_MS = 5000,
+    RK_SCAN_FULL_MS = 30000,
+};
+
+struct rk_scan;
+
+struct rk_scan_options {
+    const json_t *cluster; /* borrowed during rk_scan_new */
+    bool has_quorum;
+    bool is_full; /* reads lists to their end, and may take RK_SCAN_FULL_MS */
+    uint64_t now_ms;
+    /* Whether a topic's messages are dead letters that no listed topic counts as its own.
+     * NULL: that is unknown. */
+    bool (*holds_dead_letters)(void *context, struct rk_slice topic);
+    void *context;
+};
+
+/* The scan adds to `diagnosis`, which must outlive it. NULL: out of memory. */
+struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
+                            const struct rk_scan_options *options);
+void rk_scan_free(struct rk_scan *scan); /* NULL is fine */
+/* The request to make, which borrows from the scan until rk_scan_take. It stays the same
+ * until then, unless time runs out. False: the scan has ended; do not call this again. */
+bool rk_scan_next(struct rk_request *out, struct rk_scan *scan, uint64_t now_ms);
+/* The response to that request, or its error. */
+void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply);
+/* Records that a topic sends its dead letters where the token cannot count them. */
+void rk_scan_hide_dead_topic(struct rk_scan *scan, struct rk_slice source);
+/* The number of dead letters, once the scan has ended. False: it missed some topics. */
+bool rk_scan_dead_letters(uint64_t *out, const struct rk_scan *scan);
+#endif

@@ -1,0 +1,86 @@
+/* scan_internal.h - shared by scan.c, which reads the lists, and data.c, which judges. */
+#ifndef RK_DIAGNOSIS_SCAN_INTERNAL_H
+#define RK_DIAGNOSIS_SCAN_INTERNAL_H
+
+#include "diagnosis/scan.h"
+
+enum {
+    SCAN_RANKED_MAX = 100,  /* findings of one check */
+    SCAN_LOOKUPS_MAX = 100, /* topics for which one check makes a further request */
+    SCAN_WARNINGS_MAX = 10, /* findings of a check that has no errors */
+    SCAN_BUDGETS_MAX = 10,
+};
+
+enum scan_check {
+    SCAN_QUOTAS,
+    SCAN_JOBSETS,
+    SCAN_OUTBOXES,
+    SCAN_DEAD_LETTERS,
+    SCAN_BACKLOGS,
+    SCAN_SCHEDULES,
+    SCAN_LOCKS,
+    SCAN_TOPICS, /* has no findings: the list from which three other checks start */
+    SCAN_CHECK_COUNT
+};
+
+struct scan_name {
+    size_t size;
+    uint8_t bytes[RK_NAME_MAX + 8]; /* with the suffix of a dead-letter queue */
+};
+
+/* The worst findings of a check, the worst first. */
+struct scan_ranking {
+    struct rk_diagnosis kept;
+    double weights[SCAN_RANKED_MAX + 1];
+    uint64_t count; /* including those that were not kept */
+    bool is_incomplete;
+};
+
+/* A topic that needs a request of its own. */
+struct scan_lookup {
+    enum scan_check check;
+    struct scan_name topic;
+    uint64_t message_count, oldest_ms;
+};
+
+/* The topics with the most waiting messages, in ascending order. */
+struct scan_lookups {
+    struct scan_lookup items[SCAN_LOOKUPS_MAX];
+    size_t count;
+};
+
+/* Memory that is nearly used up, and the job sets in it. */
+struct scan_budget {
+    struct scan_name prefix; /* of a quota; empty for the nodes' memory */
+    double used_size, sets_size, largest_size;
+    struct scan_name largest_topic, largest_name;
+};
+
+struct rk_scan {
+    struct rk_diagnosis *diagnosis;
+    struct rk_scan_options options;
+    size_t list; /* the index of the one that is being read */
+    uint64_t row_count;
+    struct rk_buf after;
+    struct scan_lookups outboxes, backlogs;
+    struct scan_ranking rankings[SCAN_CHECK_COUNT];
+    struct scan_budget budgets[SCAN_BUDGETS_MAX];
+    size_t budget_count;
+    uint64_t dead_count;
+};
+
+static inline struct rk_slice scan_name_slice(const struct scan_name *name)
+{
+    return rk_slice_of(name->bytes, name->size);
+}
+
+/* data.c */
+void rk_data_begin(struct rk_scan *scan, const json_t *cluster);
+void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply);
+void rk_data_check_lookup(struct rk_scan *scan, const struct scan_lookup *lookup,
+                          const struct rk_reply *reply);
+/* Only a check's first reason is reported. */
+void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reason,
+                  const char *why);
+void rk_data_end(struct rk_scan *scan);
+#endif
