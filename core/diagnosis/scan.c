@@ -8,10 +8,10 @@
 
 enum {
     PAGE_ROWS = 250,
-    QUICK_PAGES_MAX = 20, /* full pages of each list */
-    LISTS_PERCENT = 80,   /* of the time; the rest is reserved for lookups */
-    JOBS_VERSION = 8,     /* the state machine version that has these operations */
-    WAITS_VERSION = 13,   /* and the one that reports lock waits and blocked schedules */
+    QUICK_PAGES_MAX = 8, /* full pages of each list */
+    LISTS_PERCENT = 70,  /* of the time; the rest is for queue.top and lookups */
+    JOBS_VERSION = 8,    /* the state machine version that has these operations */
+    WAITS_VERSION = 13,  /* and the one that reports lock waits and blocked schedules */
 };
 
 static const struct list {
@@ -50,6 +50,20 @@ static void next_check(struct rk_scan *scan)
     scan->list++;
     while (scan->list < LIST_COUNT && is_needless(scan, &lists[scan->list]))
         scan->list++;
+}
+
+/* The fallback continues at the same cursor. */
+static void abandon_list(struct rk_scan *scan)
+{
+    if (scan->list + 1 < LIST_COUNT && lists[scan->list + 1].is_fallback)
+        scan->list++;
+    else
+        next_check(scan);
+}
+
+static bool is_paged(enum rk_op op)
+{
+    return op != RK_OP_LOCK_TOP && op != RK_OP_QUEUE_TOP;
 }
 
 static void skip_lists(struct rk_scan *scan, const char *reason, const char *why)
@@ -125,10 +139,9 @@ static bool build_request(struct rk_request *out, const struct rk_scan *scan)
     }
     if (scan->list == LIST_COUNT) return false;
     rk_request_init(out, lists[scan->list].op);
-    bool is_paged = out->op != RK_OP_LOCK_TOP && out->op != RK_OP_QUEUE_TOP;
     out->limit = RK_BATCH_MAX;
-    if (is_paged) out->limit = PAGE_ROWS;
-    if (is_paged && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
+    if (is_paged(out->op)) out->limit = PAGE_ROWS;
+    if (is_paged(out->op) && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
     return true;
 }
 
@@ -137,8 +150,13 @@ bool rk_scan_next(struct rk_request *out, struct rk_scan *scan, uint64_t now_ms)
     uint64_t limit_ms = scan->options.is_full ? RK_SCAN_FULL_MS : RK_SCAN_QUICK_MS;
     const char *late = "the scan reached its time limit";
     uint64_t spent_ms = now_ms - scan->options.now_ms;
-    if (spent_ms * 100 >= limit_ms * LISTS_PERCENT) skip_lists(scan, "limit", late);
+    while (spent_ms * 100 >= limit_ms * LISTS_PERCENT && scan->list < LIST_COUNT &&
+           is_paged(lists[scan->list].op)) {
+        rk_data_skip(scan, lists[scan->list].check, "limit", late);
+        abandon_list(scan);
+    }
     if (spent_ms >= limit_ms) {
+        skip_lists(scan, "limit", late);
         skip_lookups(scan, &scan->outboxes, late);
         skip_lookups(scan, &scan->backlogs, late);
     }
@@ -166,15 +184,6 @@ static void skip_failed(struct rk_scan *scan, enum scan_check check,
                        reply->text[0] != '\0' ? reply->text
                                               : rk_status_text(reply->status));
     rk_data_skip(scan, check, is_denied ? "forbidden" : "unavailable", why);
-}
-
-/* The fallback continues at the same cursor. */
-static void abandon_list(struct rk_scan *scan)
-{
-    if (scan->list + 1 < LIST_COUNT && lists[scan->list + 1].is_fallback)
-        scan->list++;
-    else
-        next_check(scan);
 }
 
 static void take_page(struct rk_scan *scan, const struct rk_reply *reply)

@@ -194,8 +194,10 @@ def test_the_largest_outboxes_are_examined(node: Node) -> None:
 def test_a_quick_scan_reports_its_limit(fresh: Fresh) -> None:
     node = fresh(size=1).wait_ready()["n1"]
     with node.connect() as rpc:
-        for number in range(5100):
-            rpc.call("queue.publish", topic=f"t{number}", data=1)
+        for batch in range(21):
+            for sent in [rpc.send("queue.publish", topic=f"t{batch}.{number}", data=1)
+                         for number in range(100)]:
+                rpc.wait(sent)
     for topic in "a", "z":
         fail_jobs(node, topic, 1)
         ok(node, "queue.publish", topic=topic, messages=[{"data": 1}] * 5)
