@@ -7,6 +7,7 @@
 
 #include "cli/node/stop.h"
 #include "cli/process/spawn.h"
+#include "cli/terminal/screen.h"
 #include "diagnosis/scan.h"
 
 /* The probe of an endpoint that rejected the token; NULL: none did. */
@@ -105,9 +106,9 @@ static void clean_text(json_t *value)
     if (!json_is_string(value)) return;
     char *text = strdup(json_string_value(value));
     if (text != NULL) cli_mask(text, strlen(text));
-    for (char *at = text; at != NULL && *at != '\0'; at++)
-        if (*at < ' ' || *at > '~') *at = '?';
-    (void)json_string_set(value, text != NULL ? text : "");
+    char *shown = text != NULL ? screen_visible(text) : NULL;
+    if (json_string_set(value, shown) != 0) (void)json_string_set(value, "?");
+    free(shown);
     free(text);
 }
 

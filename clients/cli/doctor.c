@@ -2,6 +2,7 @@
 #include "diagnosis.h"
 
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/secrets/stderr.h"
 #include "cli/usage.h"
@@ -55,13 +56,35 @@ static void print_text(const struct cli *cli, const struct diagnosis *diagnosis,
                skipped > 0 ? " Some checks could not run." : "");
 }
 
+static bool lacks_only_tolerance(const struct rk_diagnosis *report)
+{
+    for (size_t i = 0; i < json_array_size(report->findings); i++) {
+        const json_t *finding = json_array_get(report->findings, i);
+        if (rk_finding_is_wrong(finding) && !document_is(finding, "check", "tolerance"))
+            return false;
+    }
+    return !rk_diagnosis_is_ok(report);
+}
+
+/* Just after a leadership transfer, a healthy cluster cannot tell whether a node may stop.
+ * That error therefore counts only if it is still there a second later. */
+static bool check_nodes(struct diagnosis *out, const struct cli *cli, rukun_error *err)
+{
+    for (bool is_last = false;; is_last = true) {
+        if (!diagnosis_init(out, cli, err)) return false;
+        diagnosis_ask_nodes(out);
+        if (is_last || !lacks_only_tolerance(&out->report)) return true;
+        diagnosis_fini(out);
+        (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+    }
+}
+
 int cli_doctor(struct cli *cli)
 {
     struct diagnosis diagnosis;
     rukun_error err;
     progress_begin("checking the nodes");
-    bool is_done = diagnosis_init(&diagnosis, cli, &err);
-    if (is_done) diagnosis_ask_nodes(&diagnosis);
+    bool is_done = check_nodes(&diagnosis, cli, &err);
     if (is_done && diagnosis.survey->cluster != NULL) diagnosis_ask_data(&diagnosis, cli);
     json_t *usage = is_done ? usage_collect(diagnosis.survey, cli) : NULL;
     progress_end();

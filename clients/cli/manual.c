@@ -258,7 +258,8 @@ static const struct manual_entry json_outputs[] = {
     {"top", "one line per report, with `time`, `nodes`, `groups`, `findings`, `queues`, "
             "`caches`, `locks` and `topics`"},
     {"doctor",
-     "`ok` and `findings`, each with `level`, `node`, `what` and `advice`. The level "
+     "`ok`, `unchecked` and `findings`. A finding has `check`, `level`, `node`, `what` "
+     "and `advice`. The level "
      "is `wrong` for an error and `note` for a warning. A finding about lost messages "
      "also has `command`. If messages are on disk, `backlog` "
      "lists `nodes` and `topics`, each with `memory_bytes`, `disk_bytes` and "

@@ -219,6 +219,9 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
 {
     static const char advice[] = "Find the cause with rukun queue failures. Then redrive "
                                  "or delete the messages.";
+    static const char holder_advice[] =
+        "This topic collects dead letters as its own messages. Find the cause with rukun "
+        "queue failures. Then redrive or delete them.";
     const struct rk_topic_stats *stats = &topic->stats;
     const struct rk_scan_options *options = &scan->options;
     struct rk_slice base = rk_topic_base(topic->name);
@@ -232,7 +235,7 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
     if (dead > 0)
         report(scan,
                (struct finding){SCAN_DEAD_LETTERS, (double)dead, false, "topic",
-                                topic->name, advice},
+                                topic->name, holds_dead ? holder_advice : advice},
                "topic %.*s has %" PRIu64 " dead letter%s", TEXT(topic->name), dead,
                dead == 1 ? "" : "s");
     if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);

@@ -16,7 +16,7 @@ const views = {
 };
 /* Views that are reached through another one instead of the header. */
 const parents = new Map([["sessions", "locks"], ["subscriptions", "topics"], ["jobs", "topics"]]);
-const EVERY_MS = 2000, SLOWEST_MS = 15000;
+const EVERY_MS = 2000, SLOWEST_MS = 15000, STALE_MS = 15000;
 
 /* "#/topics/a%2Fb/dead?x=y" */
 function where() {
@@ -39,6 +39,9 @@ async function refresh() {
   const main = document.querySelector("main"), state = document.getElementById("state");
   for (const to of document.querySelectorAll("header nav a")) to.toggleAttribute("aria-current", to.hash === "#/" + (parents.get(area) ?? (Object.hasOwn(views, area) ? area : "")));
   let pause = EVERY_MS;
+  const watchdog = setTimeout(() => {
+    if (mine === ticket && !login && loggedInAt < began) state.textContent = "Waiting for this node. The page may be out of date.";
+  }, STALE_MS);
   try {
     const parts = await view(place);
     if (mine !== ticket) return;
@@ -58,6 +61,8 @@ async function refresh() {
     const [status, ...content] = failure(error, area);
     state.textContent = status;
     if (content.length) patchChildren(main, [el("h1", null, title), ...content]);
+  } finally {
+    clearTimeout(watchdog);
   }
   timer = setTimeout(() => document.hidden || refresh(), pause);
 }

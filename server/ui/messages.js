@@ -20,8 +20,8 @@ const taskDetails = task => [
     task.id && ["Task ID", el("code", null, name(short(task.id, 200)))],
     task.eta && ["ETA", name(short(task.eta, 200))],
     isNumber(task.retries) && task.retries > 0 && ["Retries", count(task.retries)]]),
-  (task.args?.length > 0 || Boolean(task.summary))
-    && [el("h3", null, "Arguments"), textBlock("Arguments", task.args?.join(",\n") ?? task.summary)],
+  Boolean(task.summary ?? task.args?.length)
+    && [el("h3", null, "Arguments"), textBlock("Arguments", task.summary ?? task.args.join(",\n"))],
   !task.args && el("p", { class: "muted" }, "The body (", name(short(task.format, 200)),
     ") cannot be shown as text.")];
 
@@ -109,7 +109,8 @@ function messageDetails(message, topic, job, canClose) {
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
     headers.length > 0 && el("h3", null, "Headers"),
     headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
-    task ? el("details", null, el("summary", null, "Raw payload"), payload) : [el("h3", null, "Payload"), payload],
+    task ? el("details", null, el("summary", null, "Raw payload"),
+      task.summary !== undefined && task.args?.length > 0 && textBlock("Raw arguments", task.args.join(",\n")), payload) : [el("h3", null, "Payload"), payload],
     el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }

@@ -31,7 +31,7 @@ function argumentList(args, kwargs) {
 }
 
 /* Protocol 2 describes the arguments in headers, whatever the serializer. A producer can replace
- * these texts to keep secrets off the screen, so lists prefer them to the body. */
+ * these texts to keep secrets off the screen, so the UI prefers them to the body. */
 function describedArguments(headers) {
   const args = textIn(headers, "argsrepr"), kwargs = textIn(headers, "kwargsrepr");
   if (args === undefined && kwargs === undefined) return undefined;
@@ -54,8 +54,8 @@ function celeryTask(envelope) {
   if (!textIn(fields, "task")) return isJson ? undefined : { framework: "Celery", format };
   const [args, kwargs] = body instanceof Map
     ? [body.get("args") ?? [], body.get("kwargs") ?? new Map()] : Array.isArray(body) ? body : [];
-  return { framework: "Celery", name: fields.get("task"), id: textIn(fields, "id"),
-    eta: textIn(fields, "eta"), retries: fields.get("retries"), format,
+  return { framework: "Celery", name: textIn(fields, "shadow") || fields.get("task"),
+    id: textIn(fields, "id"), eta: textIn(fields, "eta"), retries: fields.get("retries"), format,
     args: argumentList(args, kwargs), summary: describedArguments(headers) };
 }
 

@@ -76,6 +76,13 @@ def test_a_team_sees_only_its_own_dead_letters(node: Node) -> None:
     wait_until(lambda: diagnose(node, only_dead).get("dead_letters") == 2)
 
 
+def test_doctor_keeps_letters_and_escapes_line_breaks(node: Node) -> None:
+    fail_jobs(node, "names/é\nx", 1)
+    token = team(node, "names", "queue.* names/")
+    wait_until(lambda: diagnose(node, token).get("dead_letters") == 1)
+    doctor(node.rpc, 0, "topic names/é\\", RUKUN_TOKEN=token)
+
+
 def test_permissions_and_parameters(node: Node) -> None:
     report = diagnose(node, team(node, "blind", "cache.get"))
     assert reasons(report) == dict.fromkeys(DATA_CHECKS, "forbidden")

@@ -153,6 +153,15 @@ def test_a_real_outage_is_shown(fresh, open_page):
     page.wait("document.body.innerText.includes('No quorum, only 1 of 3')", timeout=60)
 
 
+def test_a_hung_node_is_shown(fresh, open_page):
+    node = fresh(size=1).wait_ready()["n1"]
+    page = open_page(node, "#diagnosis")
+    node.pause()
+    page.wait("document.body.innerText.includes('may be out of date')", timeout=90)
+    node.resume()
+    page.wait("!document.body.innerText.includes('may be out of date')", timeout=60)
+
+
 def test_an_outage_of_redis_is_not_a_lost_majority(fresh, open_page):
     with redis_server.Redis() as redis:
         flags = ["--engine", "redis", "--redis-url", f"redis://{redis.address}"]

@@ -35,6 +35,11 @@ test("a list shows the description that the producer chose", () => {
   assert.deepStrictEqual(shown(envelope({ headers })), ["send", "<secret>"]);
 });
 
+test("a shadow name replaces the task's", () => {
+  for (const [shadow, name] of [["alias", "alias"], [null, "send"]])
+    assert.strictEqual(shown(envelope({ headers: { task: "send", shadow } }))[0], name);
+});
+
 test("a corrupt body leaves the name", () => {
   for (const body of ["", "%", "/w==", ...["null", "[1, 2]", "[[", "[".repeat(1e5)].map(base64)])
     assert.deepStrictEqual(shown(envelope({ body })), ["send", "not decoded: application/json"]);

@@ -7,11 +7,10 @@
 #include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
-
-#include "diagnosis/diagnosis.h"
 #include <wchar.h>
 
 #include "cli/process/spawn.h"
+#include "diagnosis/diagnosis.h"
 
 enum { USUAL_WIDTH = 100, USUAL_ROWS = 60 };
 

@@ -121,7 +121,7 @@ static const struct rk_list *cursor_link(const struct rk_machine *machine,
 {
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, request->after) != RK_OK ||
-        id.history != machine->history)
+        id.slot != rk_slot_of_topic(request->topic) || id.history != machine->history)
         return NULL;
     const struct rk_job *job = rk_job_find(machine, id.message);
     if (job == NULL || !rk_list_is_linked(&job->topic_ended) ||

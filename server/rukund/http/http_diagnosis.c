@@ -56,12 +56,48 @@ static void respond(struct query *query, json_t *dead_count)
         reject_memory(in);
 }
 
+/* Empties the buffer. NULL: out of memory. */
+static json_t *take_document(struct rk_buf *text)
+{
+    json_t *document = text->is_failed ? NULL
+                                       : json_loadb((const char *)text->data, text->size,
+                                                    JSON_ALLOW_NUL, NULL);
+    rk_buf_reset(text);
+    return document;
+}
+
+static json_t *cluster_document(const struct rk_services *services)
+{
+    rk_buf_reset(services->scratch);
+    rk_document_members(services->scratch, services);
+    return take_document(services->scratch);
+}
+
+/* Runs after the scan, so that it names an outage that made the scan fail. */
+static void check_nodes(struct query *query)
+{
+    const struct rk_services *services = query->in->http->services;
+    struct rk_diagnosis *diagnosis = &query->diagnosis;
+    if (!query->has_node && !query->has_cluster) return;
+    json_t *cluster = cluster_document(services);
+    (void)rk_document_health(services->scratch, services, query->in->login.who);
+    json_t *health = take_document(services->scratch);
+    diagnosis->is_failed |= cluster == NULL || health == NULL;
+    if (query->has_node)
+        rk_diagnose_node(diagnosis, cluster, health,
+                         (int64_t)(rk_host_now(services->host).wall_ms / 1000));
+    if (query->has_cluster) rk_diagnose_cluster(diagnosis, cluster, health);
+    json_decref(cluster);
+    json_decref(health);
+}
+
 static void on_scanned(struct rk_scan_waiter *waiter, const struct rk_diagnosis *result,
                        const struct rk_scan *scan)
 {
     struct query *query = RK_CONTAINER(waiter, struct query, waiter);
     struct rk_diagnosis *diagnosis = &query->diagnosis;
     uint64_t count;
+    check_nodes(query);
     diagnosis->is_failed |= result->is_failed ||
                             json_array_extend(diagnosis->findings, result->findings) != 0 ||
                             json_array_extend(diagnosis->unchecked, result->unchecked) != 0;
@@ -83,42 +119,25 @@ static void on_logged_out(struct rk_login *login)
                     "the token was revoked or has expired; authenticate again");
 }
 
-/* Empties the buffer. NULL: out of memory. */
-static json_t *take_document(struct rk_buf *text)
-{
-    json_t *document = text->is_failed ? NULL
-                                       : json_loadb((const char *)text->data, text->size,
-                                                    JSON_ALLOW_NUL, NULL);
-    rk_buf_reset(text);
-    return document;
-}
-
 static void run(struct query *query)
 {
     struct http_request *in = query->in;
     const struct rk_services *services = in->http->services;
     struct rk_diagnosis *diagnosis = &query->diagnosis;
     rk_reactor_count(services->reactor);
-    rk_buf_reset(services->scratch);
-    rk_document_members(services->scratch, services);
-    json_t *cluster = take_document(services->scratch);
-    (void)rk_document_health(services->scratch, services, in->login.who);
-    json_t *health = take_document(services->scratch);
-
     rk_diagnosis_init(diagnosis);
-    diagnosis->is_failed |= cluster == NULL || health == NULL;
-    if (query->has_node)
-        rk_diagnose_node(diagnosis, cluster, health,
-                         (int64_t)(rk_host_now(services->host).wall_ms / 1000));
-    if (query->has_cluster) rk_diagnose_cluster(diagnosis, cluster, health);
-    const struct rk_scan_order order = {services, &in->connection->base.listener->metrics,
-                                        &in->login, cluster, query->is_full};
-    if (query->has_data && !diagnosis->is_failed)
-        diagnosis->is_failed =
+    if (query->has_data) {
+        json_t *cluster = cluster_document(services);
+        const struct rk_scan_order order = {services,
+                                            &in->connection->base.listener->metrics,
+                                            &in->login, cluster, query->is_full};
+        diagnosis->is_failed |=
+            cluster == NULL ||
             rk_scans_join(&in->http->scans, &query->waiter, &order) != RK_OK;
-    json_decref(cluster);
-    json_decref(health);
+        json_decref(cluster);
+    }
     if (query->waiter.shared == NULL) {
+        check_nodes(query);
         respond(query, NULL);
         return;
     }

@@ -39,7 +39,7 @@ def test_names_and_arguments(python: pathlib.Path, programs: pathlib.Path, tmp_p
         assert page.run(ROWS) == expected
         page.click(expected[0][0])
         arguments = page.wait("document.querySelector('[aria-label=Arguments]')?.textContent")
-        assert arguments == f'7,\nto="{TEXT}"'
+        assert arguments.replace("\n", " ") == expected[0][1]
 
         with node.connect() as rpc:
             ids = [rpc.call("queue.consume", topic=topic)["id"] for _ in expected]
