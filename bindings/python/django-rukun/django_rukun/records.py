@@ -67,7 +67,10 @@ class Record:
         return cls(**{name: value for name, value in stored.items() if name in names})
 
     def to_json(self) -> dict[str, Any]:
-        return dataclasses.asdict(self)
+        stored = dataclasses.asdict(self)
+        if not self.precedes_commit:
+            del stored["precedes_commit"]  # other tasks keep the released format
+        return stored
 
     def failed(self, error: BaseException) -> Record:
         """Returns a copy that has ended with this error."""
