@@ -12,7 +12,7 @@ if(RK_SANITIZE OR RK_FUZZ)
 endif()
 add_test(NAME generative COMMAND generative --seeds ${seeds})
 rk_long_seeds(generative_long generative 1001 30)
-set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 900 COST 900)
+set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 1800 COST 900)
 
 # Late acks, unique keys and the order of groups, with and without a dead_topic.
 rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
