@@ -11,6 +11,7 @@
 #include "state/queues/relocate.h"
 
 enum { STORED_PINNED = 128 }; /* added to the state in a record */
+_Static_assert(sizeof(struct rk_job) <= RK_JOB_BYTES, "a job is larger than it counts");
 
 struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 {

@@ -60,7 +60,6 @@ struct rk_job {
     uint32_t text_sizes[RK_JOB_TEXTS];
     uint8_t *texts[RK_JOB_TEXTS]; /* blobs, held; the jobs of one ack share their result */
 };
-_Static_assert(sizeof(struct rk_job) <= RK_JOB_BYTES, "a job is larger than it counts");
 
 static inline struct rk_slice rk_job_text(const struct rk_job *job, enum rk_job_text which)
 {
