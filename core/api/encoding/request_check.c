@@ -417,7 +417,7 @@ enum rk_status rk_check_together(const struct rk_place *place, struct rk_request
     if (request->op == RK_OP_QUEUE_ACK && request->message_count > 0 && request->is_bulk)
         return rk_fault(place, RK_EINVAL, "publish",
                         "cannot be combined with ids; pass a single id");
-    if ((RK_HAS(request, JOBSET_OFFSET) || RK_HAS(request, JOBSET_CHECKSUM) ||
+    if ((RK_HAS(request, JOBSET_OFFSET) || request->checksum != 0 ||
          RK_HAS(request, JOBSET_INCARNATION)) &&
         request->jobset.size == 0)
         return rk_fault(place, RK_EINVAL, "jobset",
