@@ -281,6 +281,37 @@ void rk_diagnose_stop_risk(struct rk_diagnosis *diagnosis, const json_t *cluster
                          why);
 }
 
+static bool is_settled(const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!document_is(node, "role", "learner") &&
+            !(document_is(node, "role", "voter") && document_is(node, "health", "ok")))
+            return false;
+    }
+    return document_is_true(cluster, "reconciled");
+}
+
+/* No node may stop until a new leader has reported the progress of its followers. If that
+ * takes an election timeout, their health becomes "behind". */
+static void check_tolerance(struct rk_diagnosis *diagnosis, const json_t *cluster)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!json_is_false(json_object_get(node, "can_stop"))) continue;
+        if (is_settled(cluster) && count_members(cluster).voters >= 3)
+            rk_diagnosis_skip(diagnosis, "tolerance", "unavailable",
+                              "whether a node may stop: a leader has not yet confirmed "
+                              "that its followers are up to date");
+        else
+            rk_diagnose_stop_risk(diagnosis, cluster, document_text(node, "name"),
+                                  document_text(node, "stop_risk"));
+        return;
+    }
+}
+
 static void check_backup(struct rk_diagnosis *diagnosis, const json_t *health)
 {
     char text[RK_FIGURE_TEXT_SIZE];
@@ -310,10 +341,5 @@ void rk_diagnose_cluster(struct rk_diagnosis *diagnosis, const json_t *cluster,
         check_member(diagnosis, cluster, json_array_get(nodes, i));
     check_versions(diagnosis, nodes);
     check_backup(diagnosis, health);
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        if (json_is_false(json_object_get(node, "can_stop")))
-            rk_diagnose_stop_risk(diagnosis, cluster, document_text(node, "name"),
-                                  document_text(node, "stop_risk"));
-    }
+    check_tolerance(diagnosis, cluster);
 }

@@ -134,6 +134,29 @@ def test_redis_is_full(fresh):
             assert node.is_ready()
 
 
+@pytest.mark.slow
+def test_the_first_diagnosis_names_a_hung_redis(fresh):
+    with Redis() as server:
+        url = f"redis://127.0.0.1:{server.port}"
+        (node,) = fresh(size=1, flags=["--engine", "redis", "--redis-url", url]).wait_ready()
+        server.pause()
+        report = node.get("/diagnosis", timeout=60 * SLOW)
+        server.resume()
+        assert report["unchecked"]
+        assert any(one["level"] == "wrong" and "Redis" in one["what"] for one in report["findings"])
+
+
+@pytest.mark.slow
+def test_doctor_succeeds_right_after_a_leadership_transfer(fresh):
+    cluster = fresh(flags=["--groups", "1"]).wait_ready()
+    doctor(cluster["n1"].rpc, 0)
+    for node in [*cluster] * 2:
+        assert node.post("/cluster/transfer", {"group": 0, "to": node.name}).status == 200
+        done = subprocess.run([TOOL, "--endpoints", node.rpc, "doctor"], capture_output=True,
+                              text=True, timeout=60 * SLOW)
+        assert done.returncode == 0, done.stdout
+
+
 @pytest.mark.full
 def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     authority, other = Authority(tmp_path / "ca"), Authority(tmp_path / "other", "other")
