@@ -122,7 +122,8 @@ const exportTopics = () => act("export the topics", async () => {
 
 /* --- one topic */
 
-const viewed = { topic: null, isDead: false, state: "", stack: [""], selected: new Set() };
+/* `deadTopic` is the last topic in which the dead letters of another topic were listed. */
+const viewed = { topic: null, deadTopic: null, isDead: false, state: "", stack: [""], selected: new Set() };
 
 async function publish(topic) {
   await ask({ title: "Publish a message", verb: "Publish", success: "Message published.",
@@ -190,13 +191,17 @@ const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)],
   usage.disk_messages > 0 && ["Only on disk", [bytes(usage.disk_bytes),
     el("small", null, counted(usage.disk_messages, "message"))]]];
 
+/* A count of 0 would mislead if the dead letters are ordinary messages of this or another topic. */
+const showsDeadCount = (topic, info) => info.dead > 0 || (!info.dead_topic && viewed.deadTopic !== topic);
+
 function topicFacts(topic, info, stats, { consumers, oldestMs }) {
   const limits = deliveryLimits.filter(([key]) => info[key]);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)],
-    !isDeadName(topic) && (!info.dead_topic || info.dead > 0) && ["Dead letters", worry(info.dead)],
+    !isDeadName(topic) && showsDeadCount(topic, info) && ["Dead letters", worry(info.dead)],
     oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", count(consumers.length)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)]]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
+    viewed.deadTopic === topic && "Dead letters from other topics are listed under Messages. ",
     info.subscriptions > 0 && `New messages go to ${counted(info.subscriptions, "subscriber")}. `,
     limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
 }
@@ -224,7 +229,7 @@ function topicTabs(topic, info, current) {
   };
   return el("nav", { class: "tabs", "aria-label": "Messages" },
     tab(`Messages (${count(backlogOf(info))})`),
-    tab(info.dead_topic && info.dead === 0 ? "Dead letters" : `Dead letters (${count(info.dead)})`, "dead"),
+    tab(showsDeadCount(topic, info) ? `Dead letters (${count(info.dead)})` : "Dead letters", "dead"),
     (info.keep_ms > 0 || current === "finished") && tab("Finished", "finished"),
     button("Consumers and charts ↓", () => document.querySelector(".panels").scrollIntoView(), { class: "plain wide" }));
 }

@@ -105,6 +105,8 @@ def test_groups_and_matches_are_redriven_or_deleted(rpc, visit, topic, holder):
     page = visit(f"topics/{topic}/dead")
     if not is_own:
         page.click(f"Look for them in {holder}")
+        shows(page, "main", "Dead letters from other topics are listed under Messages.")
+        assert "Dead letters (0)" not in page.run("document.querySelector('main').innerText")
     page.find("Move all")
     page.click("Group by reason")
     shows(page, "#progress", "Searched 1,103 messages")
