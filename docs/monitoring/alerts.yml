@@ -140,6 +140,7 @@ groups:
         expr: >-
           max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
           unless on (job, namespace, service, topic) rukun_topic_paused == 1
+          unless on (job, namespace, service, topic) rukun_topic_is_dead_topic
         for: 1m
         labels: {severity: page}
         annotations:
@@ -152,6 +153,7 @@ groups:
           and sum by (job, namespace, service, topic) (deriv(rukun_topic_ready_messages[5m])) > 0
           unless on (job, namespace, service, topic)
           (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
+          unless on (job, namespace, service, topic) rukun_topic_is_dead_topic
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -159,13 +161,24 @@ groups:
           description: >-
             Messages are published faster than they are consumed. Add consumers, and check whether
             the topic is paused.
+      # The ready messages of a dead_topic are dead letters. The second half is for a topic whose
+      # first sample already has letters, where delta() sees no change.
       - alert: RukunDeadLetters
-        expr: sum by (job, namespace, service, topic) (delta(rukun_topic_dead_messages[5m])) > 0
+        expr: >-
+          sum by (job, namespace, service, topic) (
+            delta(rukun_topic_dead_messages[5m]) > 0
+            or (delta(rukun_topic_ready_messages[5m]) > 0 and rukun_topic_is_dead_topic)
+            or (
+              rukun_topic_dead_messages > 0
+              or (rukun_topic_ready_messages > 0 and rukun_topic_is_dead_topic)
+            ) unless on (job, namespace, service, topic)
+            last_over_time(rukun_topic_dead_messages[1h] offset 5m)
+          )
         labels: {severity: ticket}
         annotations:
           summary: "Rukun topic {{ $labels.topic }} has new dead letters"
           description: >-
-            Inspect them with "rukun queue peek TOPIC --dead", fix the consumer, then run "rukun
+            Inspect them with "rukun queue failures TOPIC", fix the consumer, then run "rukun
             queue redrive TOPIC".
       - alert: RukunRelayBlocked
         expr: sum by (job, namespace, service, reason) (rukun_relay_blocked_lanes) > 0

@@ -2,8 +2,10 @@
 
 import contextlib
 import http.client
+import itertools
 import json
 import pathlib
+import re
 import socket
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -125,6 +127,41 @@ def test_bookkeeping_has_no_age_in_the_metrics(node: Node) -> None:
         ok(node, "queue.publish", topic=topic, messages=[{"data": 1}] * 20)
     wait_until(lambda: topics_of("rukun_topic_paused") == topics)
     assert topics_of("rukun_topic_oldest_ready_seconds") == {"m:kombu.parts2"}
+
+
+@pytest.mark.sanitize
+def test_the_metrics_mark_a_dead_topic(fresh: Fresh) -> None:
+    def marked() -> list[str]:
+        page = node.get("/metrics").body.decode()
+        return re.findall(r'rukun_topic_is_dead_topic\{topic="(.*)"\} 1', page)
+
+    node = fresh(size=1).wait_ready()["n1"]
+    ok(node, "queue.subscribe", topic="events", to="b")
+    for count, (topic, to) in enumerate({"b": "a", "c": "z", "d": "z"}.items(), 1):
+        ok(node, "queue.configure", topic=topic, dead_topic=to)
+        fail_jobs(node, topic, count)
+    wait_until(lambda: marked() == ["a", "z"])
+    for topic in "bc":
+        ok(node, "queue.configure", topic=topic, dead_topic="")
+    wait_until(lambda: marked() == ["z"])
+
+
+@pytest.mark.full
+def test_a_leadership_transfer_is_no_loss_of_tolerance(fresh: Fresh) -> None:
+    def is_unchecked_after_a_transfer() -> bool:
+        target = next(targets)
+        target.post("/cluster/transfer", {"group": 0, "to": target.name})
+        reports = [diagnose(node, query="?scope=cluster") for node in [*cluster] * 5]
+        for report in reports:
+            assert not texts(report, "tolerance") or texts(report, "replication")
+        return any(reasons(report) == {"tolerance": "unavailable"} and not report["findings"]
+                   for report in reports)
+
+    cluster = fresh(flags=["--groups", "1"]).wait_ready()
+    targets = itertools.cycle(cluster)
+    doctor(cluster["n1"].rpc, 0)
+    wait_until(is_unchecked_after_a_transfer)
+    wait_until(lambda: not any(reasons(diagnose(node)) for node in cluster))
 
 
 @pytest.mark.sanitize

@@ -58,6 +58,32 @@ def test_growing_bookkeeping_is_no_alert(tmp_path: pathlib.Path, has_age: bool) 
     promtool("test", "rules", tmp_path / "test.yml")
 
 
+@pytest.mark.parametrize("is_dead_topic", [True, False])
+@pytest.mark.parametrize("letters, fires", [
+    ({"n1": "0+200x20"}, True),
+    ({"n1": "_x18 1x2"}, True),
+    ({"n1": "1x20"}, False),
+    ({"n1": "_x18 0x2"}, False),
+    ({"n1": "1x17 stale", "n2": "_x18 1x2"}, False),
+], ids=["growing", "first", "old", "none", "new leader"])
+def test_new_dead_letters_raise_one_alert(tmp_path, is_dead_topic, letters, fires):
+    inputs = []
+    for node, values in letters.items():
+        none, one, old = (re.sub(r"[\d+]+x", f"{value}x", values) for value in (0, 1, 400))
+        series = {"dead_messages": values, "ready_messages": none}
+        if is_dead_topic:
+            series = {"dead_messages": none, "ready_messages": values, "is_dead_topic": one,
+                      "oldest_ready_seconds": old}
+        inputs += [{"series": f'rukun_topic_{name}{{instance="{node}",topic="t"}}', "values": text}
+                   for name, text in series.items()]
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m", "input_series": inputs,
+        "promql_expr_test": [{
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+            "exp_samples": [{"labels": '{alertname="RukunDeadLetters"}', "value": 1}] * fires}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
 @pytest.mark.parametrize("values, count", [("1x7", 1), ("1 1 1 0 1 1 1 1", 0)])
 def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{

@@ -110,6 +110,17 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
                              field(&figures->topic_totals, all_rows[i].offset));
 }
 
+static void print_dead_topics(struct rk_buf *out, const struct rk_figures *figures)
+{
+    static const char name[] = "rukun_topic_is_dead_topic";
+    rk_metrics_head(out, name);
+    for (uint32_t i = 0; i < figures->topic_count; i++) {
+        if (!figures->roles[i].is_dead_topic) continue;
+        named(out, name, "{topic=\"", figures->roles[i].name);
+        rk_buf_append_string(out, "1\n");
+    }
+}
+
 /* --- the backlog in memory and on disk. The Redis engine has no samples of these. */
 
 #define USAGE(member) offsetof(struct rk_topic_usage, member)
@@ -231,6 +242,7 @@ void rk_metrics_print_state(struct rk_buf *out, const struct rk_figures *figures
 {
     if (figures->has_locks) print_locks(out, figures);
     print_topics(out, figures);
+    print_dead_topics(out, figures);
     print_backlog(out, figures);
     print_caches(out, figures);
 }
