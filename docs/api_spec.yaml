@@ -14877,7 +14877,7 @@ components:
           description: "Clock offset from the responding node, in milliseconds."
         health:
           type: "string"
-          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`, `disk_slow`, `throttled`, `behind` or `partitioned`."
+          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`, `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`."
         impaired:
           type: "boolean"
           description: "True while the node is set aside and not ready. `health` has the reason."

@@ -25,6 +25,10 @@ static bool check_replication(struct rk_diagnosis *diagnosis, const json_t *node
          "Every node must reach every other node's peer port. Check the network between "
          "them, and their certificates.",
          RK_FINDING_WRONG},
+        {"link_slow",
+         "A round trip takes longer than the election timeout, so these nodes cannot elect "
+         "a leader. Check the network, or raise --election-timeout-ms.",
+         RK_FINDING_WRONG},
         {"disk_hung", "Check the disk of its data directory, and the kernel log.",
          RK_FINDING_WRONG},
         {"paused", "Free disk space on it, raise its --memory-bytes, or delete data.",

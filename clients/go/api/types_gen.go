@@ -683,7 +683,7 @@ type ClusterNode struct {
 	// Clock offset from the responding node, in milliseconds.
 	ClockMs int64 `msgpack:"clock_ms"`
 	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
-	// `disk_slow`, `throttled`, `behind` or `partitioned`.
+	// `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
 	Health string `msgpack:"health,omitempty"`
 	// True while the node is set aside and not ready. `health` has the reason.
 	Impaired bool `msgpack:"impaired,omitempty"`

@@ -460,6 +460,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_buf_varint(out, node->self->stalled_groups);
     rk_health_encode(node, out);
     rk_usage_encode(out, rk_node_usage(node), true);
+    rk_latency_encode(node, to, out);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -492,6 +493,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     from->stalled_groups = rk_reader_left(&in) > 0 ? rk_read_varint(&in) : 0;
     rk_health_receive(node, from, &in);
     rk_usage_decode(&from->condition.usage, &in, true);
+    rk_latency_receive(node, from, &in);
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

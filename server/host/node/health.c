@@ -33,6 +33,8 @@ static const struct {
                           false},
     [RK_HEALTH_PARTITIONED] = {"partitioned", "cannot exchange messages with node ",
                                "check the network between them", false},
+    [RK_HEALTH_LINK_SLOW] = {"link_slow", "has a slow link to node ",
+                             "check the network between them", false},
 };
 
 bool rk_numbers_have(const struct rk_numbers *set, uint64_t number)
@@ -42,7 +44,7 @@ bool rk_numbers_have(const struct rk_numbers *set, uint64_t number)
     return false;
 }
 
-static void numbers_add(struct rk_numbers *set, uint64_t number)
+void rk_numbers_add(struct rk_numbers *set, uint64_t number)
 {
     if (set->count < RK_HOST_PEERS_MAX) set->numbers[set->count++] = number;
 }
@@ -100,6 +102,12 @@ bool rk_health_are_linked(const struct rk_node *node, const struct rk_member *on
     return one == other || (reaches(node, one, other) && reaches(node, other, one));
 }
 
+bool rk_health_can_elect(const struct rk_node *node, const struct rk_member *one,
+                         const struct rk_member *other)
+{
+    return rk_health_are_linked(node, one, other) && !rk_latency_is_slow(node, one, other);
+}
+
 void rk_health_check(struct rk_node *node)
 {
     struct rk_member_health *own = &node->self->health;
@@ -107,7 +115,7 @@ void rk_health_check(struct rk_node *node)
     if (node->is_removed) return;
     for (uint32_t i = 0; i < node->member_count; i++)
         if (node->members[i] != node->self && is_reached(node, node->members[i]))
-            numbers_add(&reached, node->members[i]->number);
+            rk_numbers_add(&reached, node->members[i]->number);
     if (!numbers_update(&own->reached, &reached) && own->is_stopping == node->is_stopping)
         return;
     own->is_stopping = node->is_stopping;
@@ -127,7 +135,7 @@ struct rk_numbers rk_health_holders(const struct rk_node_group *group, uint64_t 
             rk_node_member_by_number(group->node, progress->id);
         if (member != NULL && rk_member_is_up(group->node, member) &&
             progress->state == RK_RAFT_REPLICATE && progress->match >= index)
-            numbers_add(&holders, member->number);
+            rk_numbers_add(&holders, member->number);
     }
     return holders;
 }
@@ -204,18 +212,18 @@ void rk_health_beat(struct rk_node *node)
 
 /* --- reports ------------------------------------------------------------------------- */
 
-static void numbers_encode(struct rk_buf *out, const struct rk_numbers *set)
+void rk_numbers_encode(struct rk_buf *out, const struct rk_numbers *set)
 {
     rk_buf_varint(out, set->count);
     for (uint32_t i = 0; i < set->count; i++)
         rk_buf_varint(out, set->numbers[i]);
 }
 
-static struct rk_numbers numbers_decode(struct rk_reader *in)
+struct rk_numbers rk_numbers_decode(struct rk_reader *in)
 {
     struct rk_numbers set = {0};
     for (uint64_t left = rk_read_varint(in); left > 0 && !in->is_failed; left--)
-        numbers_add(&set, rk_read_varint(in));
+        rk_numbers_add(&set, rk_read_varint(in));
     return set;
 }
 
@@ -229,7 +237,7 @@ void rk_health_encode(const struct rk_node *node, struct rk_buf *out)
 {
     uint32_t count = 0;
     rk_buf_varint(out, node->self->health.is_stopping ? FLAG_STOPPING : 0);
-    numbers_encode(out, &node->self->health.reached);
+    rk_numbers_encode(out, &node->self->health.reached);
     for (uint32_t id = 0; id <= node->loop->group_count; id++)
         count += is_reported(&node->groups[id]);
     rk_buf_varint(out, count);
@@ -237,7 +245,7 @@ void rk_health_encode(const struct rk_node *node, struct rk_buf *out)
         if (!is_reported(&node->groups[id])) continue;
         rk_buf_varint(out, id);
         rk_buf_varint(out, node->groups[id].health.term);
-        numbers_encode(out, &node->groups[id].health.acking);
+        rk_numbers_encode(out, &node->groups[id].health.acking);
     }
 }
 
@@ -247,11 +255,11 @@ void rk_health_receive(struct rk_node *node, struct rk_member *from, struct rk_r
     from->health.is_stopping = false;
     if (!from->health.has_report) return;
     from->health.is_stopping = (rk_read_varint(in) & FLAG_STOPPING) != 0;
-    from->health.reached = numbers_decode(in);
+    from->health.reached = rk_numbers_decode(in);
     for (uint64_t left = rk_read_varint(in); left > 0; left--) {
         uint64_t id = rk_read_varint(in);
         uint64_t term = rk_read_varint(in);
-        const struct rk_numbers acking = numbers_decode(in);
+        const struct rk_numbers acking = rk_numbers_decode(in);
         if (in->is_failed || id > node->loop->group_count) return;
         /* A deposed leader may not know it yet. */
         if (term < rk_raft_term(rk_group_raft(node->groups[id].of))) continue;
@@ -269,6 +277,20 @@ static const struct rk_member *unlinked_from(const struct rk_node *node,
         const struct rk_member *other = node->members[i];
         if (rk_health_are_linked(node, node->self, other) &&
             !rk_health_are_linked(node, member, other))
+            return other;
+    }
+    return NULL;
+}
+
+/* This node, or a member near it, to which `member` has a slow link. NULL: there is none.
+ */
+static const struct rk_member *distant_from(const struct rk_node *node,
+                                            const struct rk_member *member)
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *other = node->members[i];
+        if (rk_health_can_elect(node, node->self, other) &&
+            rk_latency_is_slow(node, member, other))
             return other;
     }
     return NULL;
@@ -299,7 +321,8 @@ enum rk_health rk_health_of(const struct rk_node *node, const struct rk_member *
     if (member->condition.is_catching_up ||
         (behind_ms != 0 && rk_loop_now(loop) - behind_ms >= loop->election_timeout_ms))
         return RK_HEALTH_BEHIND;
-    return unlinked_from(node, member) != NULL ? RK_HEALTH_PARTITIONED : RK_HEALTH_OK;
+    if (unlinked_from(node, member) != NULL) return RK_HEALTH_PARTITIONED;
+    return distant_from(node, member) != NULL ? RK_HEALTH_LINK_SLOW : RK_HEALTH_OK;
 }
 
 const char *rk_health_name(enum rk_health health)
@@ -312,7 +335,9 @@ void rk_health_print(char out[RK_HOST_WHY_SIZE], const struct rk_node *node,
 {
     RK_ASSERT(health != RK_HEALTH_OK);
     const struct rk_member *other =
-        health == RK_HEALTH_PARTITIONED ? unlinked_from(node, member) : NULL;
+        health == RK_HEALTH_PARTITIONED ? unlinked_from(node, member)
+        : health == RK_HEALTH_LINK_SLOW ? distant_from(node, member)
+                                        : NULL;
     bool has_command = has_remedy && conditions[health].is_replaced;
     (void)snprintf(out, RK_HOST_WHY_SIZE, "node %s %s%s%s%s%s%s", member->name,
                    conditions[health].text, other != NULL ? other->name : "",

@@ -26,6 +26,7 @@ enum rk_health {
     RK_HEALTH_THROTTLED,
     RK_HEALTH_BEHIND,
     RK_HEALTH_PARTITIONED, /* from a third member, while this node reaches both */
+    RK_HEALTH_LINK_SLOW,
 };
 
 /* A set of members, by number. */
@@ -51,6 +52,9 @@ struct rk_group_health {
 };
 
 bool rk_numbers_have(const struct rk_numbers *set, uint64_t number);
+void rk_numbers_add(struct rk_numbers *set, uint64_t number);
+void rk_numbers_encode(struct rk_buf *out, const struct rk_numbers *set);
+struct rk_numbers rk_numbers_decode(struct rk_reader *in);
 
 /* Updates this node's report, and sends it if it has changed. Call the first in every
  * iteration, and the second at every heartbeat. */
@@ -66,6 +70,9 @@ bool rk_health_hears(const struct rk_node *node, const struct rk_member *member)
 /* Whether messages pass in both directions between two members, as far as is known here. */
 bool rk_health_are_linked(const struct rk_node *node, const struct rk_member *one,
                           const struct rk_member *other);
+/* Whether they also pass quickly enough for one to win the vote of the other. */
+bool rk_health_can_elect(const struct rk_node *node, const struct rk_member *one,
+                         const struct rk_member *other);
 /* Whether the member completes round trips with this node and stores the group's entries.
  * False for all members while the group has no leader. */
 bool rk_health_is_acking(const struct rk_node_group *group, const struct rk_member *member);

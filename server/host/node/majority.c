@@ -37,7 +37,7 @@ static uint32_t linked_count(const struct rk_node *node,
     uint32_t links[RK_HOST_PEERS_MAX] = {0}, largest = 0;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t k = 0; k < count; k++)
-            if (rk_health_are_linked(node, members[i], members[k])) links[i] |= 1u << k;
+            if (rk_health_can_elect(node, members[i], members[k])) links[i] |= 1u << k;
     for (uint32_t set = (1u << count) - 1; set != 0 && largest < count; set--) {
         uint32_t common = set, size = (uint32_t)__builtin_popcount(set);
         for (uint32_t i = 0; i < count; i++)
@@ -60,7 +60,8 @@ static bool explain_health(char *out, const struct rk_majority *check,
         const struct rk_member *member = rk_node_member_by_number(node, voters->ids[i]);
         if (member == NULL || member == check->absent) continue;
         enum rk_health health = rk_health_of(node, member);
-        if (health != RK_HEALTH_PARTITIONED && rk_majority_counts(check, member->number))
+        if (health != RK_HEALTH_PARTITIONED && health != RK_HEALTH_LINK_SLOW &&
+            rk_majority_counts(check, member->number))
             continue;
         if (health == RK_HEALTH_OK && rk_group_has_leader(check->group->of) &&
             !rk_majority_counts(check, member->number))

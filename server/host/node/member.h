@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "host/loop/loop.h"
 #include "host/node/health.h"
+#include "host/node/latency.h"
 #include "host/node/placement.h"
 #include "policy/verdict.h"
 
@@ -97,6 +98,7 @@ struct rk_member {
     struct rk_condition condition;
     struct rk_placement_report placement;
     struct rk_member_health health;
+    struct rk_member_latency latency;
     uint64_t
         stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */

@@ -344,12 +344,56 @@ static void test_a_joining_node_allows_no_unsafe_stop(void **state)
     load_close(&load);
 }
 
+static uint64_t delays_to_n3_ms[3]; /* by sender */
+
+static void delay_n3(struct cluster *cluster, struct packet *packet)
+{
+    if (packet->to == 2) packet->due_ms = cluster->now_ms + delays_to_n3_ms[packet->from];
+}
+
+static void idle(struct load *load, uint64_t span_ms)
+{
+    for (uint64_t end = load->cluster->now_ms + span_ms; load->cluster->now_ms < end;)
+        cluster_step(load->cluster);
+}
+
+/* In an idle cluster, n3 has every entry however slow its links are. */
+static void test_a_link_that_is_too_slow_for_an_election_does_not_count(void **state)
+{
+    static const struct {
+        uint64_t from_n1_ms, from_n2_ms;
+        const char *n2, *n3, *stops;
+    } cases[] = {
+        {1200, 1200, "ok", "link_slow", "nny"},
+        {0, 1200, "link_slow", "link_slow", "nyy"},
+        {800, 800, "ok", "ok", "yyy"},
+    };
+    struct load load;
+    (void)state;
+    begin(&load, 3);
+    load.cluster->spoil = delay_n3;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        delays_to_n3_ms[0] = cases[i].from_n1_ms;
+        delays_to_n3_ms[1] = cases[i].from_n2_ms;
+        idle(&load, 3 * NOTICE_MS);
+        expect_health(&load, 0, "n2", cases[i].n2, true);
+        expect_health(&load, 0, "n3", cases[i].n3, true);
+        for (uint32_t asked = 0; asked < 3; asked++)
+            expect_stops(&load, asked, cases[i].stops);
+        if (cases[i].stops[0] == 'n')
+            expect(&load, RK_OP_CLUSTER_REMOVE, "n1", "has a slow link to node");
+    }
+    load.cluster->spoil = NULL;
+    load_close(&load);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_wrong_name_is_rejected_and_the_right_one_accepted),
         cmocka_unit_test(test_a_healthy_cluster_always_looks_healthy),
         cmocka_unit_test(test_the_leader_is_needed_between_two_followers),
+        cmocka_unit_test(test_a_link_that_is_too_slow_for_an_election_does_not_count),
         cmocka_unit_test(test_each_number_of_voters),
         cmocka_unit_test(test_concurrent_commands_see_each_other),
         cmocka_unit_test(test_a_replaced_leader_approves_nothing),

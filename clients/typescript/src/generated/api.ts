@@ -710,7 +710,7 @@ export interface ClusterNode {
   clock_ms: number;
   /**
    * `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
-   * `disk_slow`, `throttled`, `behind` or `partitioned`.
+   * `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
    */
   health?: string;
   /** True while the node is set aside and not ready. `health` has the reason. */
