@@ -66,14 +66,30 @@ static bool lacks_only_tolerance(const struct rk_diagnosis *report)
     return !rk_diagnosis_is_ok(report);
 }
 
-/* Just after a leadership transfer, a healthy cluster cannot tell whether a node may stop.
- * That error therefore counts only if it is still there a second later. */
-static bool check_nodes(struct diagnosis *out, const struct cli *cli, rukun_error *err)
+static bool was_interrupted(const struct rk_diagnosis *report)
+{
+    for (size_t i = 0; i < json_array_size(report->unchecked); i++) {
+        const json_t *entry = json_array_get(report->unchecked, i);
+        if (document_is(entry, "reason", "unavailable") &&
+            !document_is(entry, "check", "node"))
+            return rk_diagnosis_is_ok(report);
+    }
+    return false;
+}
+
+/* Nodes need a moment to confirm a new leader, and to notice why requests time out. An
+ * inconclusive diagnosis is therefore repeated once. */
+static bool diagnose(struct diagnosis *out, struct cli *cli, rukun_error *err)
 {
     for (bool is_last = false;; is_last = true) {
         if (!diagnosis_init(out, cli, err)) return false;
         diagnosis_ask_nodes(out);
-        if (is_last || !lacks_only_tolerance(&out->report)) return true;
+        if (is_last || !lacks_only_tolerance(&out->report)) {
+            if (out->survey->cluster != NULL) diagnosis_ask_data(out, cli);
+            if (is_last || !was_interrupted(&out->report)) return true;
+        }
+        rukun_client_close(cli->client);
+        cli->client = NULL;
         diagnosis_fini(out);
         (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
     }
@@ -84,8 +100,7 @@ int cli_doctor(struct cli *cli)
     struct diagnosis diagnosis;
     rukun_error err;
     progress_begin("checking the nodes");
-    bool is_done = check_nodes(&diagnosis, cli, &err);
-    if (is_done && diagnosis.survey->cluster != NULL) diagnosis_ask_data(&diagnosis, cli);
+    bool is_done = diagnose(&diagnosis, cli, &err);
     json_t *usage = is_done ? usage_collect(diagnosis.survey, cli) : NULL;
     progress_end();
     if (!is_done) return cli_fail(&err);

@@ -134,6 +134,16 @@ def test_redis_is_full(fresh):
             assert node.is_ready()
 
 
+@pytest.mark.full
+def test_redis_rejects_writes(fresh):
+    with Redis() as server:
+        url = f"redis://127.0.0.1:{server.port}"
+        node = fresh(flags=["--engine", "redis", "--redis-url", url]).wait_ready()["n1"]
+        for replicas, code, text in (("1", 1, "NOREPLICAS"), ("0", 0, "no errors found")):
+            server("CONFIG", "SET", "min-replicas-to-write", replicas)
+            doctor(node.rpc, code, text, absent=["would not survive"])
+
+
 @pytest.mark.slow
 def test_the_first_diagnosis_names_a_hung_redis(fresh):
     with Redis() as server:
@@ -144,6 +154,19 @@ def test_the_first_diagnosis_names_a_hung_redis(fresh):
         server.resume()
         assert report["unchecked"]
         assert any(one["level"] == "wrong" and "Redis" in one["what"] for one in report["findings"])
+
+
+@pytest.mark.slow
+def test_doctor_fails_right_after_redis_hangs(fresh):
+    with Redis() as server:
+        url = f"redis://127.0.0.1:{server.port}"
+        node = fresh(flags=["--engine", "redis", "--redis-url", url]).wait_ready()["n1"]
+        doctor(node.rpc, 0)
+        server.pause()
+        done = subprocess.run([TOOL, "--endpoints", node.rpc, "doctor"], capture_output=True,
+                              text=True, timeout=90 * SLOW)
+        server.resume()
+        assert done.returncode == 1 and "Redis" in done.stdout, done.stdout
 
 
 @pytest.mark.slow

@@ -315,6 +315,15 @@ static void print_missing_shard(void *context, const struct rk_missing_shard *sh
     rk_buf_append_string(out, "}");
 }
 
+/* Why this node cannot store locks in Redis, which may be connected yet reject writes. */
+static const char *lock_store_problem(const struct rk_host *host)
+{
+    struct rk_host_store_status store;
+    return rk_host_store_status(host, &store) && rk_host_leads(host, 0) && !store.is_up
+               ? store.reason
+               : "";
+}
+
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
                         const struct rk_who *viewer)
 {
@@ -361,7 +370,8 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
     for (uint32_t i = 0; i < status.node_count; i++)
         if (status.nodes[i].is_impaired && status.nodes[i].number == status.number)
             rk_host_node_problem(problem, services->host, i);
-    if (reason[0] == '\0' && status.has_quorum) reason = problem;
+    if (reason[0] == '\0')
+        reason = status.has_quorum ? problem : lock_store_problem(services->host);
     if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
         reason = "the node is catching up with the cluster";
     if (reason[0] != '\0') text_field(out, "reason", reason);
