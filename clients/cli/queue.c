@@ -410,6 +410,7 @@ static int queue_redrive(struct cli *cli)
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
+    if (done == 0 && !cli->is_quiet) cli_tell_dead_topic(cli);
     cli_print_count(cli, "queue.redrive", done);
     return EXIT_DONE;
 }

@@ -215,21 +215,38 @@ static void look_up(struct rk_scan *scan, enum scan_check check,
     name_set(&items[at].topic, topic->name);
 }
 
+/* A topic's row includes the letters in TOPIC/dead, which is listed later. That row counts
+ * only if the topic does not exist or the token may not list it. */
+static uint64_t own_dead_letters(struct rk_scan *scan, const struct rk_topic_line *topic)
+{
+    const struct rk_topic_stats *stats = &topic->stats;
+    struct rk_slice base = rk_topic_base(topic->name);
+    const char *key = (const char *)base.data;
+    if (base.size < topic->name.size)
+        return json_object_deln(scan->counted, key, base.size) == 0
+                   ? 0
+                   : stats->ready + stats->delayed;
+    if (stats->dead > 0)
+        scan->diagnosis->is_failed |=
+            json_object_setn_new_nocheck(scan->counted, key, base.size, json_true()) != 0;
+    return stats->dead;
+}
+
 static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
 {
     static const char advice[] = "Find the cause with rukun queue failures. Then redrive "
                                  "or delete the messages.";
     static const char holder_advice[] =
-        "This topic collects dead letters as its own messages. Find the cause with rukun "
-        "queue failures. Then redrive or delete them.";
+        "This is a dead_topic, so all its waiting messages count. If it needs a consumer, "
+        "start one. Otherwise, find the cause with rukun queue failures, and redrive them.";
     const struct rk_topic_stats *stats = &topic->stats;
     const struct rk_scan_options *options = &scan->options;
     struct rk_slice base = rk_topic_base(topic->name);
     if (rk_topic_is_bookkeeping(base)) return;
     bool is_dead_queue = base.size < topic->name.size;
-    bool holds_dead = options->holds_dead_letters != NULL &&
-                      options->holds_dead_letters(options->context, topic->name);
-    uint64_t dead = is_dead_queue ? 0 : stats->dead;
+    bool holds_dead = !is_dead_queue && options->is_dead_topic != NULL &&
+                      options->is_dead_topic(options->context, topic->name);
+    uint64_t dead = own_dead_letters(scan, topic);
     if (holds_dead) dead += stats->ready + stats->delayed;
     scan->dead_count += dead;
     if (dead > 0)

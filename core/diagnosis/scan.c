@@ -97,6 +97,8 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
     scan->diagnosis = diagnosis;
     scan->options = *options;
     scan->options.cluster = NULL;
+    scan->counted = json_object();
+    diagnosis->is_failed |= scan->counted == NULL;
     rk_buf_init(&scan->after);
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_init(&scan->rankings[i].kept);
@@ -105,7 +107,7 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
         skip_lists(scan, "unavailable", "the cluster is unavailable");
     else if (has_node_below(options->cluster, JOBS_VERSION))
         skip_lists(scan, "unsupported", "a node runs a release before 0.2.0");
-    else if (options->holds_dead_letters == NULL)
+    else if (options->is_dead_topic == NULL)
         rk_data_skip(scan, SCAN_DEAD_LETTERS, "unsupported",
                      "counting those in a dead_topic needs the HTTP port of a node with "
                      "release 0.4.0 or later");
@@ -122,6 +124,7 @@ void rk_scan_free(struct rk_scan *scan)
     if (scan == NULL) return;
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_fini(&scan->rankings[i].kept);
+    json_decref(scan->counted);
     rk_buf_fini(&scan->after);
     rk_free(scan);
 }

@@ -22,9 +22,9 @@ struct rk_scan_options {
     bool has_quorum;
     bool is_full; /* reads lists to their end, and may take RK_SCAN_FULL_MS */
     uint64_t now_ms;
-    /* Whether a topic's messages are dead letters that no listed topic counts as its own.
+    /* Whether a topic is the dead_topic of another.
      * NULL: that is unknown. */
-    bool (*holds_dead_letters)(void *context, struct rk_slice topic);
+    bool (*is_dead_topic)(void *context, struct rk_slice topic);
     void *context;
 };
 

@@ -67,6 +67,7 @@ struct rk_scan {
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;
     uint64_t dead_count;
+    json_t *counted; /* as keys: topics with dead letters whose TOPIC/dead is yet to come */
 };
 
 static inline struct rk_slice scan_name_slice(const struct scan_name *name)

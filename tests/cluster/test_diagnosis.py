@@ -140,10 +140,23 @@ def test_the_metrics_mark_a_dead_topic(fresh: Fresh) -> None:
     for count, (topic, to) in enumerate({"b": "a", "c": "z", "d": "z"}.items(), 1):
         ok(node, "queue.configure", topic=topic, dead_topic=to)
         fail_jobs(node, topic, count)
-    wait_until(lambda: marked() == ["a", "z"])
+    wait_until(lambda: sorted(marked()) == ["a", "z"])
     for topic in "bc":
         ok(node, "queue.configure", topic=topic, dead_topic="")
     wait_until(lambda: marked() == ["z"])
+    ok(node, "queue.configure", topic="d", dead_topic="a")
+    wait_until(lambda: marked() == ["a"])
+
+
+def test_a_dead_letter_queue_counts_once_with_or_without_its_topic(fresh: Fresh) -> None:
+    node = fresh(size=1).wait_ready()["n1"]
+    ok(node, "queue.configure", topic="a", dead_topic="b/dead")
+    fail_jobs(node, "a", 7)
+    wait_until(lambda: texts(diagnose(node), "dead_letters") == ["topic b/dead has 7 dead letters"])
+    expect(["queue", "redrive", "a"], node.rpc, 0, 'go to topic "b/dead"')
+    fail_jobs(node, "b", 1)
+    wait_until(lambda: texts(diagnose(node), "dead_letters") == ["topic b has 8 dead letters"])
+    assert diagnose(node)["dead_letters"] == 8
 
 
 @pytest.mark.full

@@ -43,6 +43,11 @@ bool rk_machine_routes_next(const struct rk_machine *machine, struct rk_slice af
     return view(out, next_source(machine, after));
 }
 
+bool rk_machine_is_dead_topic(const struct rk_machine *machine, struct rk_slice topic)
+{
+    return rk_names_find(&machine->route_table->dead_topics, topic) != NULL;
+}
+
 uint32_t rk_machine_subscription_count(const struct rk_machine *machine,
                                        struct rk_slice topic)
 {

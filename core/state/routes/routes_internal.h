@@ -8,6 +8,7 @@
 /* Zeroed: empty. */
 struct rk_route_table {
     struct rk_names sources;
+    struct rk_names dead_topics; /* one source for each name */
     uint32_t edge_count;
     uint64_t search; /* the number of the last cycle search; not replicated */
     struct rk_backup_hold *holds;
@@ -20,7 +21,9 @@ struct rk_route_source {
     struct rk_name_node order;
     uint64_t version;
     struct rk_buf dead_topic;
-    struct rk_names subscriptions; /* by destination */
+    struct rk_name_node by_dead_topic;
+    struct rk_list same_dead_topic; /* a ring without a head */
+    struct rk_names subscriptions;  /* by destination */
     uint32_t subscription_count;
     /* Scratch space of the cycle search. */
     uint64_t seen_in;

@@ -3,6 +3,7 @@
 
 #include "api/encoding/filter.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 
 enum { SOURCE_BYTES = 256, SUBSCRIPTION_BYTES = 192 }; /* logical sizes without names */
 
@@ -44,18 +45,46 @@ static void source_free(struct rk_object *object)
 
 void rk_route_source_remove(struct rk_machine *machine, struct rk_route_source *source)
 {
+    RK_ASSERT(rk_route_source_is_empty(source));
     rk_names_remove(&machine->route_table->sources, &source->order);
     rk_object_leave(machine, &source->object);
     source_free(&source->object);
+}
+
+static void index_dead_topic(struct rk_names *index, struct rk_route_source *source)
+{
+    source->by_dead_topic.name = rk_buf_slice(&source->dead_topic);
+    struct rk_name_node *found = rk_names_find(index, source->by_dead_topic.name);
+    rk_list_init(&source->same_dead_topic);
+    if (found == NULL) {
+        rk_names_insert(index, &source->by_dead_topic);
+        return;
+    }
+    struct rk_route_source *first =
+        RK_CONTAINER(found, struct rk_route_source, by_dead_topic);
+    rk_list_push_back(&first->same_dead_topic, &source->same_dead_topic);
+}
+
+static void unindex_dead_topic(struct rk_names *index, struct rk_route_source *source)
+{
+    struct rk_route_source *next =
+        RK_CONTAINER(source->same_dead_topic.next, struct rk_route_source, same_dead_topic);
+    rk_list_remove(&source->same_dead_topic);
+    if (rk_names_find(index, source->by_dead_topic.name) != &source->by_dead_topic) return;
+    rk_names_remove(index, &source->by_dead_topic);
+    if (next != source) rk_names_insert(index, &next->by_dead_topic);
 }
 
 enum rk_status rk_route_source_set_dead(struct rk_machine *machine,
                                         struct rk_route_source *source,
                                         struct rk_slice dead_topic)
 {
+    struct rk_names *index = &machine->route_table->dead_topics;
+    if (source->dead_topic.size != 0) unindex_dead_topic(index, source);
     machine->route_table->edge_count -= source->dead_topic.size != 0;
     rk_buf_reset(&source->dead_topic);
     if (dead_topic.size != 0) rk_buf_append_slice(&source->dead_topic, dead_topic);
+    if (source->dead_topic.size != 0) index_dead_topic(index, source);
     machine->route_table->edge_count += source->dead_topic.size != 0;
     rk_object_count(machine, &source->object,
                     (uint32_t)(SOURCE_BYTES + source->order.name.size + dead_topic.size));

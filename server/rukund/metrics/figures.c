@@ -1,9 +1,6 @@
 #include "rukund/metrics/figures.h"
 
 #include "host/host.h"
-#include "state/routes.h"
-
-#include <stdlib.h>
 
 /* Room is for two groups: the best so far, and those of the next one. */
 static void topics_take(struct rk_figures *out, uint32_t max, struct rk_machine *machine,
@@ -73,11 +70,11 @@ enum rk_status rk_figures_begin(struct rk_figures *out, struct rk_host *host, ui
     out->caches = rk_arena_calloc(arena, 2 * (size_t)max + 1, sizeof(*out->caches));
     out->locks = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->locks));
     out->usages = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->usages));
-    out->roles = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->roles));
     if (out->topics == NULL || out->caches == NULL || out->locks == NULL ||
-        out->usages == NULL || out->roles == NULL)
+        out->usages == NULL)
         return RK_ENOMEM;
     struct rk_machine *machine = rk_host_figures(host, 0, &now);
+    out->routes = rk_host_machine(host, 0);
     out->has_locks = machine != NULL && rk_host_leads(host, 0);
     if (out->has_locks) {
         out->lock_count = rk_machine_waited_locks(machine, max, out->locks);
@@ -100,26 +97,4 @@ void rk_figures_add_data(struct rk_figures *out, struct rk_host *host, uint32_t 
     for (uint32_t i = 0; i < out->topic_count; i++)
         rk_topic_usage(&out->usages[i], host, out->topics[i].name);
     caches_take(out, max, host, status.group_count);
-}
-
-static int by_name(const void *a, const void *b)
-{
-    const struct rk_topic_role *left = a, *right = b;
-    return rk_slice_compare(left->name, right->name);
-}
-
-void rk_figures_add_roles(struct rk_figures *out, struct rk_host *host)
-{
-    const struct rk_machine *machine = rk_host_machine(host, 0);
-    struct rk_routes_view source = {.topic = RK_SLICE_EMPTY};
-    if (machine == NULL || out->topic_count == 0) return;
-    for (uint32_t i = 0; i < out->topic_count; i++)
-        out->roles[i].name = out->topics[i].name;
-    qsort(out->roles, out->topic_count, sizeof(*out->roles), by_name);
-    while (rk_machine_routes_next(machine, source.topic, &source)) {
-        const struct rk_topic_role key = {.name = source.dead_topic};
-        struct rk_topic_role *role =
-            bsearch(&key, out->roles, out->topic_count, sizeof(key), by_name);
-        if (role != NULL) role->is_dead_topic = true;
-    }
 }

@@ -8,18 +8,12 @@
 
 struct rk_host;
 
-struct rk_topic_role {
-    struct rk_slice name;
-    bool is_dead_topic;
-};
-
 struct rk_figures {
     struct rk_topic_line *topics; /* the largest first */
     uint32_t topic_count;
     struct rk_topic_stats topic_totals; /* of all, those that are gone included */
     uint64_t topics_all;
     struct rk_topic_usage *usages; /* of `topics`, if has_backlog */
-    struct rk_topic_role *roles;   /* of `topics`, but ordered by name */
     struct rk_node_backlog backlog;
     bool has_backlog; /* the messages are stored on this node */
     struct rk_cache_line *caches;
@@ -28,7 +22,8 @@ struct rk_figures {
     struct rk_listed *locks; /* those with most waiters */
     uint32_t lock_count;
     struct rk_lock_totals lock_totals;
-    bool has_locks; /* group 0 is among the groups */
+    bool has_locks;                  /* group 0 is among the groups */
+    const struct rk_machine *routes; /* of group 0, or NULL */
 };
 
 /* Allocates the arrays in the arena for at most max of each kind, and collects the locks.
@@ -38,7 +33,5 @@ RK_MUST_CHECK enum rk_status rk_figures_begin(struct rk_figures *out, struct rk_
                                               uint32_t max, struct rk_arena *arena);
 /* Adds the host's topics and caches. Hits and misses count all reads at this node. */
 void rk_figures_add_data(struct rk_figures *out, struct rk_host *host, uint32_t max);
-/* Call it after the topics were added, with either engine. */
-void rk_figures_add_roles(struct rk_figures *out, struct rk_host *host);
 void rk_metrics_print_state(struct rk_buf *out, const struct rk_figures *figures);
 #endif

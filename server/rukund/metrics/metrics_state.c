@@ -2,6 +2,7 @@
 #include "diagnosis/bookkeeping.h"
 #include "rukund/metrics/figures.h"
 #include "rukund/metrics/metrics.h"
+#include "state/routes.h"
 
 typedef unsigned long long number;
 
@@ -114,9 +115,9 @@ static void print_dead_topics(struct rk_buf *out, const struct rk_figures *figur
 {
     static const char name[] = "rukun_topic_is_dead_topic";
     rk_metrics_head(out, name);
-    for (uint32_t i = 0; i < figures->topic_count; i++) {
-        if (!figures->roles[i].is_dead_topic) continue;
-        named(out, name, "{topic=\"", figures->roles[i].name);
+    for (uint32_t i = 0; figures->routes != NULL && i < figures->topic_count; i++) {
+        if (!rk_machine_is_dead_topic(figures->routes, figures->topics[i].name)) continue;
+        named(out, name, "{topic=\"", figures->topics[i].name);
         rk_buf_append_string(out, "1\n");
     }
 }

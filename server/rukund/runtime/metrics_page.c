@@ -67,7 +67,6 @@ static void print_state(struct rk_buf *out, const struct rk_services *services)
         return;
     }
     services->engine->ops->figures(services->engine, &figures, max);
-    rk_figures_add_roles(&figures, services->host);
     rk_metrics_print_state(out, &figures);
     rk_consumers_print_metrics(out, &services->calls->consumers, max);
 }

@@ -22,7 +22,6 @@ struct rk_shared_scan {
     struct rk_diagnosis result;
     struct rk_scan *scan;
 
-    json_t *dead_topics; /* as keys: the token's topics that are some topic's dead_topic */
     struct rk_buf route; /* the last topic whose dead_topic was read */
     bool has_routes;     /* all were read */
 };
@@ -36,7 +35,6 @@ static void shared_free(struct rk_shared_scan *shared)
     if (shared->timer != NULL) event_free(shared->timer);
     rk_scan_free(shared->scan);
     rk_diagnosis_fini(&shared->result);
-    json_decref(shared->dead_topics);
     rk_buf_fini(&shared->route);
     rk_free(shared);
 }
@@ -54,13 +52,11 @@ static bool may_list(const struct rk_shared_scan *shared, struct rk_slice topic)
            rk_rights_cover_topic(rights, RK_OP_QUEUE_TABLE, topic);
 }
 
-static bool holds_dead_letters(void *context, struct rk_slice topic)
+static bool is_dead_topic(void *context, struct rk_slice topic)
 {
     const struct rk_shared_scan *shared = context;
-    struct rk_slice base = rk_topic_base(topic);
-    if (base.size < topic.size) return !may_list(shared, base);
-    return json_object_getn(shared->dead_topics, (const char *)topic.data, topic.size) !=
-           NULL;
+    const struct rk_machine *machine = rk_host_machine(shared->services->host, 0);
+    return machine != NULL && rk_machine_is_dead_topic(machine, topic);
 }
 
 /* No operation lists these settings, but group 0 has them with both engines. */
@@ -72,16 +68,9 @@ static void read_routes(struct rk_shared_scan *shared)
         shared->has_routes =
             machine == NULL || !rk_machine_routes_next(machine, view.topic, &view);
         if (shared->has_routes) return;
-        if (view.dead_topic.size == 0) continue;
-        if (!may_list(shared, view.dead_topic)) {
-            if (may_list(shared, view.topic))
-                rk_scan_hide_dead_topic(shared->scan, view.topic);
-            continue;
-        }
-        shared->result.is_failed |=
-            json_object_setn_new_nocheck(shared->dead_topics,
-                                         (const char *)view.dead_topic.data,
-                                         view.dead_topic.size, json_true()) != 0;
+        if (view.dead_topic.size != 0 && !may_list(shared, view.dead_topic) &&
+            may_list(shared, view.topic))
+            rk_scan_hide_dead_topic(shared->scan, view.topic);
     }
     rk_buf_reset(&shared->route);
     rk_buf_append_slice(&shared->route, view.topic);
@@ -173,12 +162,11 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
                                                 document_is_true(order->cluster, "quorum"),
                                             .is_full = order->is_full,
                                             .now_ms = rk_clock_us() / 1000,
-                                            .holds_dead_letters = holds_dead_letters,
+                                            .is_dead_topic = is_dead_topic,
                                             .context = shared};
     shared->scan = rk_scan_new(&shared->result, &options);
-    shared->dead_topics = json_object();
     shared->timer = evtimer_new(order->services->reactor->base, on_timer, shared);
-    if (shared->scan == NULL || shared->dead_topics == NULL || shared->timer == NULL) {
+    if (shared->scan == NULL || shared->timer == NULL) {
         shared_free(shared);
         return NULL;
     }
