@@ -117,8 +117,8 @@ async function allMessages(topic, isDead, info) {
   const { state } = viewed;
   const { messages, after } = await unless("not_found", peekPage(topic, isDead),
     () => ({ messages: [] }));
-  if (messages.some(sourceOf)) viewed.deadTopic = topic;
-  const none = isDead ? "No dead letters." : state ? "No messages in this state." : "No messages.";
+  const noDeadLetters = info.isDeadTopic ? "No dead letters of its own." : "No dead letters.";
+  const none = isDead ? noDeadLetters : state ? "No messages in this state." : "No messages.";
   const empty = after ? "No matches yet. Select Next to continue the search." : none;
   const exportButton = button("Export CSV", () => exportMessages(topic, isDead, state),
     { title: "Download up to 100,000 messages" });

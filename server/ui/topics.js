@@ -122,8 +122,7 @@ const exportTopics = () => act("export the topics", async () => {
 
 /* --- one topic */
 
-/* `deadTopic` is the last topic in which the dead letters of another topic were listed. */
-const viewed = { topic: null, deadTopic: null, isDead: false, state: "", stack: [""], selected: new Set() };
+const viewed = { topic: null, isDead: false, state: "", stack: [""], selected: new Set() };
 
 async function publish(topic) {
   await ask({ title: "Publish a message", verb: "Publish", success: "Message published.",
@@ -191,17 +190,23 @@ const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)],
   usage.disk_messages > 0 && ["Only on disk", [bytes(usage.disk_bytes),
     el("small", null, counted(usage.disk_messages, "message"))]]];
 
+/* Whether the first message is the dead letter of another topic. */
+async function startsWithDeadLetter(topic) {
+  const found = await jobCall("/queue/peek", { topic, limit: 1 });
+  return Boolean(found?.messages.some(sourceOf));
+}
+
 /* A count of 0 would mislead if the dead letters are ordinary messages of this or another topic. */
-const showsDeadCount = (topic, info) => info.dead > 0 || (!info.dead_topic && viewed.deadTopic !== topic);
+const showsDeadCount = info => info.dead > 0 || (!info.dead_topic && !info.isDeadTopic);
 
 function topicFacts(topic, info, stats, { consumers, oldestMs }) {
   const limits = deliveryLimits.filter(([key]) => info[key]);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)],
-    !isDeadName(topic) && showsDeadCount(topic, info) && ["Dead letters", worry(info.dead)],
+    !isDeadName(topic) && showsDeadCount(info) && ["Dead letters", worry(info.dead)],
     oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", count(consumers.length)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)]]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
-    viewed.deadTopic === topic && "Dead letters from other topics are listed under Messages. ",
+    info.isDeadTopic && "Dead letters from other topics are listed under Messages. ",
     info.subscriptions > 0 && `New messages go to ${counted(info.subscriptions, "subscriber")}. `,
     limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
 }
@@ -213,7 +218,7 @@ function topicActivity(topic, info, stats, { series, usage }) {
       ["Size", bytes(info.bytes)], ...usage ? usageFacts(usage) : []]),
     usage && stats?.durability
       && el("p", { class: "muted" }, `Messages in memory are stored on disk too (${stats.durability}).`),
-    el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))));
+    el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic) && showsDeadCount(info))));
 }
 
 const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") => el("div", { class: "bar" }, button("Publish …", () => publish(topic)),
@@ -229,7 +234,7 @@ function topicTabs(topic, info, current) {
   };
   return el("nav", { class: "tabs", "aria-label": "Messages" },
     tab(`Messages (${count(backlogOf(info))})`),
-    tab(showsDeadCount(topic, info) ? `Dead letters (${count(info.dead)})` : "Dead letters", "dead"),
+    tab(showsDeadCount(info) ? `Dead letters (${count(info.dead)})` : "Dead letters", "dead"),
     (info.keep_ms > 0 || current === "finished") && tab("Finished", "finished"),
     button("Consumers and charts ↓", () => document.querySelector(".panels").scrollIntoView(), { class: "plain wide" }));
 }
@@ -245,6 +250,7 @@ async function topicView({ parts: [topic, tab], query }) {
   await hasJobSystem();
   if (!isLate()) selectMessages(topic, tab, query);
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
+  if (info.ready > 0 && !isDeadName(topic)) info.isDeadTopic = await startsWithDeadLetter(topic);
   const [series, found, tenants, oldestMs, usage, routes, jobs] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
     info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
     jobsPart(topic, tab, info)]);

@@ -104,6 +104,9 @@ def test_groups_and_matches_are_redriven_or_deleted(rpc, visit, topic, holder):
     wait_until(lambda: rpc.call("queue.stats", topic=holder)["dead" if is_own else "ready"] == 1103)
     page = visit(f"topics/{topic}/dead")
     if not is_own:
+        page.run(f"location.hash = '#/topics/{holder}/dead'")
+        shows(page, "main", "No dead letters of its own.")
+        page.run("history.back()")
         page.click(f"Look for them in {holder}")
         shows(page, "main", "Dead letters from other topics are listed under Messages.")
         assert "Dead letters (0)" not in page.run("document.querySelector('main').innerText")
