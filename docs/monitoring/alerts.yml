@@ -11,8 +11,8 @@ groups:
         annotations:
           summary: "Rukun cluster has no quorum"
           description: >-
-            No node reports a quorum, so some or all requests fail. Start the nodes that are down,
-            or recover the cluster if their data is lost.
+            No node reports a quorum, so some or all requests fail. Run "rukun doctor". Start the
+            nodes or the Redis that are down, or recover the cluster if the nodes' data is lost.
       - alert: RukunRedisShardDown
         expr: rukun_redis_up == 0 and rukun_quorum == 1
         for: 1m
@@ -136,11 +136,13 @@ groups:
             Schedule rukun snapshot save, or remove this rule if the data needs no backup.
       # The backlog alerts skip the topics in which the Celery transport keeps its records.
       # Only those have rukun_topic_paused but no rukun_topic_oldest_ready_seconds.
+      # They also skip a dead_topic that has never been consumed.
       - alert: RukunBacklogOld
         expr: >-
           max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
           unless on (job, namespace, service, topic) rukun_topic_paused == 1
-          unless on (job, namespace, service, topic) rukun_topic_is_dead_topic
+          unless on (job, namespace, service, topic)
+          (rukun_topic_is_dead_topic unless rukun_topic_delivered_total > 0)
         for: 1m
         labels: {severity: page}
         annotations:
@@ -153,7 +155,8 @@ groups:
           and sum by (job, namespace, service, topic) (deriv(rukun_topic_ready_messages[5m])) > 0
           unless on (job, namespace, service, topic)
           (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
-          unless on (job, namespace, service, topic) rukun_topic_is_dead_topic
+          unless on (job, namespace, service, topic)
+          (rukun_topic_is_dead_topic unless rukun_topic_delivered_total > 0)
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -161,19 +164,21 @@ groups:
           description: >-
             Messages are published faster than they are consumed. Add consumers, and check whether
             the topic is paused.
-      # The ready messages of a dead_topic are dead letters. The second half is for a topic whose
-      # first sample already has letters, where delta() sees no change.
+      # The terms: a dead-letter queue grew, a dead_topic grew, a new series has letters, or the
+      # topics without a series have more. A topic's series moves to the leader of its group, so
+      # they compare across nodes.
       - alert: RukunDeadLetters
         expr: >-
-          sum by (job, namespace, service, topic) (
-            delta(rukun_topic_dead_messages[5m]) > 0
-            or (delta(rukun_topic_ready_messages[5m]) > 0 and rukun_topic_is_dead_topic)
-            or (
-              rukun_topic_dead_messages > 0
-              or (rukun_topic_ready_messages > 0 and rukun_topic_is_dead_topic)
-            ) unless on (job, namespace, service, topic)
-            last_over_time(rukun_topic_dead_messages[1h] offset 5m)
-          )
+          max by (job, namespace, service, topic) (rukun_topic_dead_messages{rest=""})
+          > min by (job, namespace, service, topic) (min_over_time(rukun_topic_dead_messages[5m]))
+          or max by (job, namespace, service, topic)
+          (rukun_topic_ready_messages and rukun_topic_is_dead_topic)
+          > min by (job, namespace, service, topic) (min_over_time(rukun_topic_ready_messages[5m]))
+          or (max by (job, namespace, service, topic) (rukun_topic_dead_messages > 0
+          or (rukun_topic_ready_messages > 0 and rukun_topic_is_dead_topic))
+          unless on (job, namespace, service, topic)
+          last_over_time(rukun_topic_dead_messages[1h] offset 5m))
+          or sum by (job, namespace, service) (delta(rukun_topic_dead_messages{rest="true"}[5m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Rukun topic {{ $labels.topic }} has new dead letters"

@@ -65,7 +65,11 @@ def test_growing_bookkeeping_is_no_alert(tmp_path: pathlib.Path, has_age: bool) 
     ({"n1": "1x20"}, False),
     ({"n1": "_x18 0x2"}, False),
     ({"n1": "1x17 stale", "n2": "_x18 1x2"}, False),
-], ids=["growing", "first", "old", "none", "new leader"])
+    ({"n1": "1x17 stale", "n2": "_x18 2x2"}, True),
+    ({"n1": "1x16 2x1 stale", "n2": "_x19 2x1"}, True),
+    ({"n1": "3x16 0x1 3x1"}, True),
+], ids=["growing", "first", "old", "none", "transfer", "during a transfer", "before a transfer",
+        "failed redrive"])
 def test_new_dead_letters_raise_one_alert(tmp_path, is_dead_topic, letters, fires):
     inputs = []
     for node, values in letters.items():
@@ -81,6 +85,18 @@ def test_new_dead_letters_raise_one_alert(tmp_path, is_dead_topic, letters, fire
         "promql_expr_test": [{
             "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
             "exp_samples": [{"labels": '{alertname="RukunDeadLetters"}', "value": 1}] * fires}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
+@pytest.mark.parametrize("delivered", [0, 1])
+def test_a_consumed_dead_topic_keeps_its_backlog_alert(tmp_path, delivered):
+    series = {"oldest_ready_seconds": 400, "is_dead_topic": 1, "delivered_total": delivered}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": f'rukun_topic_{name}{{topic="t"}}', "values": f"{value}x5"}
+                         for name, value in series.items()],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
+                              "eval_time": "4m", "exp_samples": [{"value": delivered}]}]}]}))
     promtool("test", "rules", tmp_path / "test.yml")
 
 
