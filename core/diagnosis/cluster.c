@@ -26,8 +26,8 @@ static bool check_replication(struct rk_diagnosis *diagnosis, const json_t *node
          "them, and their certificates.",
          RK_FINDING_WRONG},
         {"link_slow",
-         "A round trip takes longer than the election timeout, so these nodes cannot elect "
-         "a leader. Check the network, or raise --election-timeout-ms.",
+         "With round trips of two thirds of the election timeout or more, these nodes "
+         "cannot elect a leader. Check the network, or raise --election-timeout-ms.",
          RK_FINDING_WRONG},
         {"disk_hung", "Check the disk of its data directory, and the kernel log.",
          RK_FINDING_WRONG},

@@ -96,4 +96,12 @@ rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *for
 /* The node can not go on. Only the first reason is said. */
 __attribute__((format(printf, 3, 4))) void
 rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *format, ...);
+
+/* A leader steps down unless a majority responds within two thirds of the election timeout.
+ */
+static inline uint32_t rk_loop_quorum_ticks(const struct rk_loop *loop)
+{
+    uint32_t timeout = (loop->election_timeout_ms + loop->tick_ms - 1) / loop->tick_ms;
+    return (2 * timeout + 2) / 3;
+}
 #endif

@@ -20,10 +20,11 @@ void rk_latency_receive(const struct rk_node *node, struct rk_member *from,
                         struct rk_reader *in)
 {
     uint64_t now = rk_loop_now(node->loop);
+    uint64_t limit_ms = (uint64_t)rk_loop_quorum_ticks(node->loop) * node->loop->tick_ms;
     struct rk_member_latency next = {.stamp_ms = rk_read_varint(in), .received_ms = now};
     uint64_t echo_ms = rk_read_varint(in);
     next.slow = rk_numbers_decode(in);
-    if (echo_ms != 0 && echo_ms < now && now - echo_ms >= node->loop->election_timeout_ms) {
+    if (echo_ms != 0 && echo_ms < now && now - echo_ms >= limit_ms) {
         next.late_ms = from->latency.late_ms != 0 ? from->latency.late_ms : now;
         next.is_slow = now - next.late_ms > rk_health_window_ms(node);
     }

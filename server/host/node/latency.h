@@ -21,7 +21,7 @@ void rk_latency_encode(const struct rk_node *node, const struct rk_member *to,
 void rk_latency_receive(const struct rk_node *node, struct rk_member *from,
                         struct rk_reader *in);
 
-/* Whether round trips between two members keep taking an election timeout or more. */
+/* Whether round trips between two members keep taking rk_loop_quorum_ticks or more. */
 bool rk_latency_is_slow(const struct rk_node *node, const struct rk_member *one,
                         const struct rk_member *other);
 #endif

@@ -126,7 +126,7 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     options->heartbeat_tick = loop->heartbeat_ms / loop->tick_ms;
     /* The setting bounds the silence, jitter included: a new leader stands within it. */
     uint32_t timeout = (loop->election_timeout_ms + loop->tick_ms - 1) / loop->tick_ms;
-    options->election_tick = (2 * timeout + 2) / 3;
+    options->election_tick = rk_loop_quorum_ticks(loop);
     options->election_jitter =
         timeout > options->election_tick ? timeout - options->election_tick : 1;
     options->prevote_retry = options->election_tick / 2;

@@ -366,7 +366,8 @@ static void test_a_link_that_is_too_slow_for_an_election_does_not_count(void **s
     } cases[] = {
         {1200, 1200, "ok", "link_slow", "nny"},
         {0, 1200, "link_slow", "link_slow", "nyy"},
-        {800, 800, "ok", "ok", "yyy"},
+        {700, 700, "ok", "link_slow", "nny"},
+        {600, 600, "ok", "ok", "yyy"},
     };
     struct load load;
     (void)state;
@@ -383,7 +384,13 @@ static void test_a_link_that_is_too_slow_for_an_election_does_not_count(void **s
         if (cases[i].stops[0] == 'n')
             expect(&load, RK_OP_CLUSTER_REMOVE, "n1", "has a slow link to node");
     }
+    cluster_kill(load.cluster, 0, RK_MEMFS_CRASH_KEEP_ALL);
+    load_forget(&load);
+    idle(&load, 10 * NOTICE_MS);
+    assert_true(cluster_status(load.cluster, 1).has_quorum);
     load.cluster->spoil = NULL;
+    cluster_start(load.cluster, 0);
+    idle(&load, NOTICE_MS);
     load_close(&load);
 }
 
