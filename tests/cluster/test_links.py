@@ -153,7 +153,7 @@ def test_a_flapping_link(net, how):
                 cluster.flush()
                 watch([third], pause / 2, before, [third])
     cluster.wait_ready()
-    assert [view(node) for node in cluster] == [before] * 3
+    assert [view(node) for node in cluster] == [before] * 3, cluster.logs()
 
 
 @pytest.mark.parametrize("ways", some(1, ((1, 2.5), (3, 0.5)), ((2, 1.6),)))
