@@ -32,9 +32,11 @@ class Operator:
         self.machines = machines
 
     def run(self, name, script):
+        """Replaces the variables atomically, because a background client may be reading them."""
         self.machines[name].write("/root/step", script)
         return self.machines[name].run("""cd /root; touch exported
-            HOME=/root timeout 180 bash -ec '. ./exported; . ./step; export -p >exported' </dev/null
+            HOME=/root timeout 180 bash -ec '. ./exported; . ./step; export -p >next' </dev/null
+            mv next exported
             """)
 
     def follow(self, page, heading):
