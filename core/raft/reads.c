@@ -49,9 +49,13 @@ static void answer_all(struct rk_raft *raft)
     drop_first(&raft->reads, raft->reads.count);
 }
 
+/* A single voter gets no acknowledgements, so its reads stay due after a round has begun.
+ */
 bool rk_raft_reads_are_due(const struct rk_raft *raft)
 {
-    return raft->role == RK_RAFT_LEADER && raft->reads.begun < raft->reads.count &&
+    if (raft->role != RK_RAFT_LEADER || raft->reads.count == 0) return false;
+    return (raft->reads.begun < raft->reads.count ||
+            rk_raft_tracker_is_singleton(&raft->tracker, raft->id)) &&
            (rk_raft_has_committed_in_term(raft) || RK_MUTANT(read_before_noop));
 }
 

@@ -143,6 +143,39 @@ static void test_lost_round_is_repeated(void **state)
     cluster_close(&cluster);
 }
 
+static void test_a_single_voter_confirms_a_read_across_a_heartbeat(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 1, 1, NULL);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    assert_int_equal(rk_raft_read_index(leader->raft, 1), RK_OK);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(rk_raft_tick(leader->raft), RK_OK);
+    cluster_settle(&cluster);
+    assert_int_equal(leader->read_count, 1);
+    cluster_close(&cluster);
+}
+
+static void test_a_read_is_confirmed_when_the_other_voter_is_removed(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 2, 2, NULL);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    leader->is_disk_slow = true;
+    assert_int_equal(cluster_change(leader, RK_RAFT_REMOVE, 2), RK_OK);
+    cluster_settle(&cluster);
+    cluster_isolate(&cluster, 2, true);
+    assert_int_equal(rk_raft_read_index(leader->raft, 1), RK_OK);
+    cluster_settle(&cluster);
+    assert_int_equal(leader->read_count, 0);
+    leader->is_disk_slow = false;
+    cluster_settle(&cluster);
+    assert_int_equal(leader->read_count, 1);
+    cluster_close(&cluster);
+}
+
 static void test_forget_leader(void **state)
 {
     (void)state;
@@ -181,6 +214,8 @@ int main(void)
         cmocka_unit_test(test_reads_die_with_the_leadership),
         cmocka_unit_test(test_older_rounds_do_not_confirm),
         cmocka_unit_test(test_lost_round_is_repeated),
+        cmocka_unit_test(test_a_single_voter_confirms_a_read_across_a_heartbeat),
+        cmocka_unit_test(test_a_read_is_confirmed_when_the_other_voter_is_removed),
         cmocka_unit_test(test_forget_leader),
         cmocka_unit_test(test_pending_reads_are_bounded),
     };
