@@ -8,7 +8,7 @@ rk_library(rk_host
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
         shard/apply.c shard/lookahead.c shard/compaction.c shard/consumers.c shard/spill.c
         shard/account.c shard/admission.c shard/rejections.c
-        shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
+        shard/proposals.c shard/read_index.c shard/reads.c shard/shard.c shard/undo.c
         shard/limiters.c shard/lock_load.c shard/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c
         node/forward.c node/frames.c node/identity.c node/lag.c

@@ -22,9 +22,7 @@ bool rk_files_backup_has_snapshots(const struct rk_files *files)
 void rk_files_confirmed(struct rk_files *files, const struct rk_raft_read_state *read)
 {
     struct rk_backup_capture *capture = &files->backup.capture;
-    if (capture->request == 0 || capture->request != read->request) return;
-    capture->request = 0;
-    if (read->is_lost) return;
+    if (!rk_read_index_complete(&capture->request, read) || read->is_lost) return;
     capture->is_confirmed = true;
     capture->moved_ms = rk_loop_now(files->loop);
     capture->index = read->index;
@@ -80,21 +78,6 @@ bool rk_files_backup_opened(struct rk_files *files, const struct rk_host_work *w
     return true;
 }
 
-/* Asks for the group's commit index, and repeats a request that got no response. */
-static void ask(struct rk_backup_capture *capture, struct rk_files_group *group)
-{
-    struct rk_loop *loop = group->loop;
-    uint64_t now = rk_loop_now(loop);
-    /* A restored group has no history until it has applied its first entry. */
-    if (rk_machine_history(rk_group_machine(group->of)) == 0) return;
-    if (capture->request != 0 && now - capture->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
-        return;
-    uint64_t request = ++loop->read_request;
-    if (rk_raft_read_index(rk_group_mutable_raft(group->of), request) != RK_OK) return;
-    capture->request = request;
-    capture->asked_ms = now;
-}
-
 static void capture_next(struct rk_files *files)
 {
     struct rk_backup_capture *capture = &files->backup.capture;
@@ -104,7 +87,9 @@ static void capture_next(struct rk_files *files)
     if (rk_files_backup_awaits_repairs(files)) {
         capture->moved_ms = now;
     } else if (!capture->is_confirmed) {
-        ask(capture, group);
+        /* A restored group has no history until it has applied its first entry. */
+        if (rk_machine_history(rk_group_machine(group->of)) != 0)
+            (void)rk_read_index_send(&capture->request, group->of);
     } else if (id->index == 0 && !is_outdated(group)) {
         *id = (struct rk_snapshot_id){group->id, group->mark_index, group->mark_term};
         rk_files_backup_pin(files, group->id, group->mark_index);

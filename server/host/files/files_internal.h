@@ -139,10 +139,10 @@ struct rk_backup_snapshot {
 
 /* The progress of taking and opening a backup's snapshots. */
 struct rk_backup_capture {
-    uint32_t group;   /* the first one whose snapshot is not open yet */
-    uint64_t request; /* the ReadIndex round in progress, or 0 */
-    uint64_t index;   /* that the snapshot must contain */
-    uint64_t asked_ms, moved_ms, measured_ms;
+    uint32_t group; /* the first one whose snapshot is not open yet */
+    struct rk_read_index request;
+    uint64_t index; /* that the snapshot must contain */
+    uint64_t moved_ms, measured_ms;
     bool is_started;
     bool is_confirmed;
     bool has_retried; /* the group's snapshot was corrupt, and was rewritten */

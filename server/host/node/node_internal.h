@@ -26,8 +26,7 @@ enum {
 
 /* That this node's copy of a group's membership is no older than the member table. */
 struct rk_conf_proof {
-    uint64_t request; /* read round under way; 0: none */
-    uint64_t asked_ms;
+    struct rk_read_index request;
     uint64_t asked_version; /* of the table when it was asked for */
     uint64_t index;         /* that is to be applied here; 0: not known yet */
     uint64_t version;       /* proven for this table */

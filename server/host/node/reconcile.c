@@ -170,35 +170,24 @@ static bool wish_learn(const struct rk_node_group *group,
 static bool is_proven(struct rk_node_group *group)
 {
     struct rk_node *node = group->node;
-    struct rk_loop *loop = group->loop;
     struct rk_conf_proof *proof = &group->proof;
-    uint64_t now = rk_loop_now(loop);
     if (proof->version == node->table_version) return true;
-    bool is_asked = proof->asked_version == node->table_version;
-    if (is_asked && proof->index != 0) {
-        if (rk_machine_index(rk_group_machine(group->of)) < proof->index) return false;
-        proof->version = proof->asked_version;
-        return true;
-    }
-    if (is_asked && proof->request != 0 &&
-        now - proof->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
-        return false;
-    uint64_t request = ++loop->read_request;
-    if (rk_raft_read_index(rk_group_mutable_raft(group->of), request) == RK_OK)
-        *proof = (struct rk_conf_proof){.request = request,
-                                        .asked_ms = now,
-                                        .asked_version = node->table_version,
+    if (proof->asked_version != node->table_version)
+        *proof = (struct rk_conf_proof){.asked_version = node->table_version,
                                         .version = proof->version};
-    return false;
+    if (proof->index == 0)
+        (void)rk_read_index_send(&proof->request, group->of);
+    else if (rk_machine_index(rk_group_machine(group->of)) >= proof->index)
+        proof->version = proof->asked_version;
+    return proof->version == node->table_version;
 }
 
 void rk_node_confirmed(struct rk_node *node, struct rk_group *group,
                        const struct rk_raft_read_state *read)
 {
     struct rk_conf_proof *proof = &rk_node_group(node, group)->proof;
-    if (proof->request == 0 || proof->request != read->request) return;
-    proof->request = 0;
-    if (!read->is_lost) proof->index = read->index;
+    if (rk_read_index_complete(&proof->request, read) && !read->is_lost)
+        proof->index = read->index;
 }
 
 /* Another group than 0 counts on it, or may. */

@@ -5,19 +5,14 @@
 
 #include "base/mutant.h"
 
-static void begin(struct rk_group *group)
+static void ask_leader(struct rk_group *group)
 {
-    struct rk_loop *loop = group->loop;
     struct rk_fresh *fresh = &group->fresh;
-    uint64_t request = ++loop->read_request;
-    fresh->request = 0;
+    bool is_retry = fresh->request.id != 0;
     /* A history that began from a backup counts from its first entry on. */
-    if (rk_machine_history(group->machine) == 0 ||
-        rk_raft_read_index(rk_group_mutable_raft(group), request) != RK_OK)
-        return;
-    fresh->request = request;
-    fresh->running = fresh->asked;
-    fresh->asked_ms = rk_loop_now(loop);
+    if (fresh->index != 0 || rk_machine_history(group->machine) == 0) return;
+    if (rk_read_index_send(&fresh->request, group) && !is_retry)
+        fresh->running = fresh->asked;
 }
 
 uint64_t rk_shard_fresh_ask(struct rk_shard *shard, uint32_t number)
@@ -28,16 +23,15 @@ uint64_t rk_shard_fresh_ask(struct rk_shard *shard, uint32_t number)
     struct rk_fresh *fresh = &group->fresh;
     bool is_news = fresh->asked == 0 || !RK_MUTANT(complete_of_before);
     if (fresh->asked == fresh->running && is_news) fresh->asked++;
-    if (fresh->request == 0 && fresh->index == 0) begin(group);
+    ask_leader(group);
     return fresh->asked;
 }
 
 void rk_group_fresh_confirmed(struct rk_group *group, const struct rk_raft_read_state *read)
 {
     struct rk_fresh *fresh = &group->fresh;
-    if (fresh->request == 0 || fresh->request != read->request) return;
-    fresh->request = 0;
-    if (!read->is_lost) fresh->index = read->index;
+    if (rk_read_index_complete(&fresh->request, read) && !read->is_lost)
+        fresh->index = read->index;
 }
 
 uint64_t rk_shard_fresh_seen(struct rk_shard *shard, uint32_t number)
@@ -51,9 +45,6 @@ uint64_t rk_shard_fresh_seen(struct rk_shard *shard, uint32_t number)
         fresh->seen = fresh->running;
         fresh->index = 0;
     }
-    bool is_late = fresh->request != 0 &&
-                   rk_loop_now(loop) - fresh->asked_ms >= 3 * (uint64_t)loop->heartbeat_ms;
-    bool is_idle = fresh->request == 0 && fresh->index == 0;
-    if (fresh->seen < fresh->asked && (is_idle || is_late)) begin(group);
+    if (fresh->seen < fresh->asked) ask_leader(group);
     return fresh->seen;
 }

@@ -36,11 +36,12 @@ bool rk_shard_lock_rounds_run(struct rk_shard *shard)
     struct rk_lock_rounds *rounds = &shard->lock_rounds;
     if (rounds->seen >= rounds->asked) return false;
     uint64_t seen = rk_shard_fresh_seen(shard, 0);
-    uint64_t request = shard->groups[0]->fresh.request;
+    struct rk_read_index request = shard->groups[0]->fresh.request;
     bool has_ended = seen != rounds->seen;
-    bool has_started = request != 0 && request != rounds->request;
+    bool has_sent = request.id != 0 && (request.id != rounds->request.id ||
+                                        request.sent_ms != rounds->request.sent_ms);
     rounds->seen = seen;
     rounds->request = request;
     if (has_ended) rk_shard_wake(shard);
-    return has_ended || has_started;
+    return has_ended || has_sent;
 }

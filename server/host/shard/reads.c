@@ -133,11 +133,8 @@ void rk_group_reads_start(struct rk_group *group)
     if (rk_list_is_empty(&group->reads_new)) return;
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++) {
         struct rk_read_round *round = &group->rounds[i];
-        if (round->request != 0) continue;
-        uint64_t request = ++loop->read_request;
-        if (rk_raft_read_index(group->raft, request) != RK_OK) return; /* next tick */
-        round->request = request;
-        round->asked_ms = rk_loop_now(loop);
+        if (round->request.id != 0) continue;
+        if (!rk_read_index_send(&round->request, group)) return; /* next tick */
         rk_list_splice_back(&round->calls, &group->reads_new);
         loop->metrics.read_rounds++;
         return;
@@ -264,8 +261,7 @@ void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_s
         rk_group_fresh_confirmed(group, &reads[i]);
         for (int k = 0; k < RK_HOST_READ_ROUNDS; k++) {
             struct rk_read_round *round = &group->rounds[k];
-            if (round->request == 0 || round->request != reads[i].request) continue;
-            round->request = 0;
+            if (!rk_read_index_complete(&round->request, &reads[i])) continue;
             if (reads[i].is_lost)
                 rk_list_splice_back(&group->reads_new, &round->calls);
             else
@@ -314,13 +310,11 @@ void rk_group_reads_applied(struct rk_group *group)
 /* A round passed on to the leader may be lost on the way: ask again. */
 void rk_group_reads_tick(struct rk_group *group)
 {
-    struct rk_loop *loop = group->loop;
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++) {
         struct rk_read_round *round = &group->rounds[i];
-        if (round->request == 0 ||
-            rk_loop_now(loop) - round->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
-            continue;
-        round->request = 0;
-        rk_list_splice_back(&group->reads_new, &round->calls);
+        if (rk_list_is_empty(&round->calls))
+            round->request.id = 0;
+        else if (!rk_read_index_send(&round->request, group))
+            rk_list_splice_back(&group->reads_new, &round->calls);
     }
 }

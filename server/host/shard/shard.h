@@ -202,6 +202,20 @@ uint64_t rk_group_salvage(struct rk_group *group, const struct rk_salvage_plan *
 const uint64_t *rk_shard_visits(const struct rk_shard *shard);
 bool rk_shard_has_overlooked_work(const struct rk_shard *shard);
 
+/* A ReadIndex request. Retries keep its ID, so a response counts however long it takes. It
+ * is only guaranteed to cover what was committed before the first attempt. */
+struct rk_read_index {
+    uint64_t id; /* 0: none is in flight */
+    uint64_t sent_ms;
+};
+
+/* Starts a request, or retries the one in flight if it is overdue. If it cannot be sent,
+ * for example without a leader, the request ends and the result is false. */
+bool rk_read_index_send(struct rk_read_index *request, struct rk_group *group);
+/* Ends the request and returns true if `read` is its response. */
+bool rk_read_index_complete(struct rk_read_index *request,
+                            const struct rk_raft_read_state *read);
+
 uint32_t rk_group_id(const struct rk_group *group);
 const struct rk_raft *rk_group_raft(const struct rk_group *group);
 /* Also makes the next pass visit the group. */

@@ -61,8 +61,7 @@ struct rk_topic {
 };
 
 struct rk_read_round {
-    uint64_t request; /* 0: free */
-    uint64_t asked_ms;
+    struct rk_read_index request;
     struct rk_list calls;
 };
 
@@ -70,15 +69,14 @@ struct rk_read_round {
  * numbered; one round answers all that came before it began. */
 struct rk_fresh {
     uint64_t asked, running, seen; /* the last question; those of the round; answered */
-    uint64_t request;              /* read round under way; 0: none */
-    uint64_t asked_ms;
+    struct rk_read_index request;
     uint64_t index; /* what it found, to be applied here; 0: none */
 };
 
 /* The questions to group 0 (struct rk_fresh) that fenced writes wait for. */
 struct rk_lock_rounds {
     uint64_t asked, seen;
-    uint64_t request; /* the read round that was in flight at the last check */
+    struct rk_read_index request; /* in flight at the last check */
 };
 
 /* The group's next entry waits for the backlog store; see apply.c. */

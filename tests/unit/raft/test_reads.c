@@ -127,6 +127,30 @@ static void test_older_rounds_do_not_confirm(void **state)
     cluster_close(&cluster);
 }
 
+/* Rule 13: acknowledgements name the leader's round, not the request ID that a retry
+ * reuses. */
+static void test_a_retry_does_not_revive_old_acknowledgements(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, NULL);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    assert_int_equal(rk_raft_read_index(leader->raft, 1), RK_OK);
+    cluster_settle(&cluster);
+    cluster_isolate(&cluster, 1, true);
+    assert_int_equal(rk_raft_read_index(leader->raft, 2), RK_OK);
+    assert_int_equal(rk_raft_read_index(leader->raft, 1), RK_OK);
+    cluster_settle(&cluster);
+    struct rk_raft_message old = {.type = RK_RAFT_MSG_HEARTBEAT_RESP,
+                                  .from = 2,
+                                  .term = rk_raft_term(leader->raft),
+                                  .context = 1};
+    assert_int_equal(cluster_step(leader, old), RK_OK);
+    cluster_settle(&cluster);
+    assert_int_equal(leader->read_count, 1);
+    cluster_close(&cluster);
+}
+
 /* A round that got lost is asked for again with the next heartbeat. */
 static void test_lost_round_is_repeated(void **state)
 {
@@ -213,6 +237,7 @@ int main(void)
         cmocka_unit_test(test_no_read_before_the_noop),
         cmocka_unit_test(test_reads_die_with_the_leadership),
         cmocka_unit_test(test_older_rounds_do_not_confirm),
+        cmocka_unit_test(test_a_retry_does_not_revive_old_acknowledgements),
         cmocka_unit_test(test_lost_round_is_repeated),
         cmocka_unit_test(test_a_single_voter_confirms_a_read_across_a_heartbeat),
         cmocka_unit_test(test_a_read_is_confirmed_when_the_other_voter_is_removed),
