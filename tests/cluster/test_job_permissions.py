@@ -164,7 +164,9 @@ def test_a_consumer_may_watch_only_its_own_jobs(cluster):
     assert worker("queue.watch", id=own, wait_ms=10).data == {"gone": False}
     assert lacks(worker("queue.watch", id=foreign, wait_ms=60_000), "queue.watch")
     admin(cluster, "queue.delete", id=own)
-    assert worker("queue.watch", id=own).data == {"gone": True}
+    # The state is known if the event of the deletion arrives during the request.
+    assert worker("queue.watch", id=own).data in ({"gone": True},
+                                                  {"gone": True, "state": "removed"})
 
 
 def test_an_ack_that_waits_for_a_quota_keeps_its_permissions(cluster):
