@@ -183,6 +183,11 @@ static bool choose(struct rk_stream *stream)
     const struct rk_stream_door *door = stream->door;
     enum rk_tls_first first = rk_tls_peek(stream->fd);
     if (first == RK_TLS_FIRST_NONE) return false;
+    if (first == RK_TLS_FIRST_END) {
+        /* Unread bytes may remain, and no handshake has vouched for them. */
+        stream->handler->gone(stream, ECONNRESET);
+        return false;
+    }
     stream->door = NULL;
     int error_number = 0;
     if (first == RK_TLS_FIRST_TLS &&

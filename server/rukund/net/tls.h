@@ -70,7 +70,7 @@ enum rk_tls_first {
     RK_TLS_FIRST_NONE, /* not known yet */
     RK_TLS_FIRST_TLS,
     RK_TLS_FIRST_PLAIN,
-    RK_TLS_FIRST_END, /* the next read tells of it */
+    RK_TLS_FIRST_END, /* closed before a handshake could complete: read nothing */
 };
 enum rk_tls_first rk_tls_peek(int fd);
 /* Whether the first bytes of a connection, at least one, look like a ClientHello. */
