@@ -3276,7 +3276,7 @@ paths:
                 map_version: 1
                 engine: "embedded"
                 durability: "fsync on a majority"
-                version: "0.4.0"
+                version: "0.5.0"
                 members_version: 1
                 reconciled: true
                 placement: "together"
