@@ -41,7 +41,7 @@ static void open_tls(void)
     RK_ASSERT(rk_tls_new(&worker.listeners->secure.tls, &files, error) == RK_OK);
     (void)unlink(path);
     worker.listeners->secure.clients =
-        (struct rk_stream_door){worker.listeners->secure.tls, RK_TLS_TAKES_CLIENT, true};
+        (struct rk_gate){worker.listeners->secure.tls, RK_TLS_TAKES_CLIENT, true, NULL};
 }
 
 static struct rk_host *open_host(void)

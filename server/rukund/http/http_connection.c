@@ -231,7 +231,7 @@ static void on_accepted(struct rk_connection *base)
     rk_http_parser_init(&connection->parser,
                         base->listener->services->config->max_header_bytes);
     start_request(connection);
-    connection->is_new = base->stream.door != NULL;
+    connection->is_new = base->stream.gate.tls != NULL;
     rk_connection_set_timeout(base, connection->is_new ? FIRST_BYTE_MS : IDLE_MS);
 }
 
@@ -239,7 +239,7 @@ static void on_accepted(struct rk_connection *base)
 static bool on_timed_out(struct rk_connection *base)
 {
     struct http_connection *connection = connection_of(base);
-    if (!connection->is_new || base->stream.door != NULL) return false;
+    if (!connection->is_new || base->stream.tls == NULL) return false;
     connection->is_new = false;
     rk_connection_set_timeout(base, IDLE_MS - FIRST_BYTE_MS);
     return true;

@@ -257,8 +257,8 @@ void rk_http_trust_early(struct http_request *in)
     if (!rk_list_is_linked(&base->silent)) return;
     struct rk_slice token = token_of(in);
     enum rk_status status =
-        token.size == 0 && base->stream.tls != NULL
-            ? rk_access_login_tls(access, &login, base->stream.tls, true)
+        token.size == 0 && base->identity.certificate != NULL
+            ? rk_access_login_tls(access, &login, base->identity.certificate, true)
             : rk_access_login(access, &login, token, true);
     if (status == RK_OK && login.who->is_known) rk_connection_trust(base);
 }

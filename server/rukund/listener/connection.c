@@ -26,25 +26,26 @@ static void send_rejection(struct rk_connection *connection, const struct rk_rep
 }
 
 /* A TLS client gets an alert, which costs no handshake. */
-static size_t read_rejected(struct rk_connection *connection, struct rk_slice in)
+static void reject_over_limit(struct rk_connection *connection, bool is_tls)
 {
     static const uint8_t user_canceled[] = {21, 3, 1, 0, 2, 2, 90};
     struct rk_reply problem;
-    if (connection->listener->listeners->secure.tls != NULL && rk_tls_is_hello(in)) {
+    if (connection->listener->listeners->secure.tls != NULL && is_tls) {
         rk_buf_append(&connection->stream.out, user_canceled, sizeof(user_canceled));
         rk_connection_finish(connection, RK_LINGER_MS);
-        return in.size;
+        return;
     }
     rk_reply_problem(&problem, RK_OP_NONE, RK_EBUSY, NULL,
                      "too many unauthenticated connections from this address; authenticate "
                      "or close some, then retry");
     problem.retry_after_ms = RETRY_AFTER_MS;
     send_rejection(connection, &problem);
-    return in.size;
 }
 
-/* Serves a client that is over the limit for its address, in place of the real protocol. */
-static const struct rk_protocol rejected = {.name = "rejected", .read = read_rejected};
+/* Replaces the real protocol for a client that is over the limit for its address. It has no
+ * hooks, and its gate admits nobody. */
+static const struct rk_protocol rejected = {.name = "rejected"};
+static const struct rk_gate closed_gate;
 
 static struct rk_connection *connection_of(struct rk_stream *stream)
 {
@@ -146,7 +147,7 @@ enum rk_status rk_connection_login(struct rk_connection *connection, struct rk_l
                                    struct rk_slice token, struct rk_reply *problem)
 {
     struct rk_access *access = connection->listener->services->access;
-    const struct rk_tls_link *tls = connection->stream.tls;
+    const struct rk_tls_link *tls = connection->identity.certificate;
     bool is_final = connection->is_login_final;
     enum rk_status status = token.size == 0 && tls != NULL
                                 ? rk_access_login_tls(access, out, tls, is_final)
@@ -192,14 +193,19 @@ bool rk_connection_note_request(struct rk_connection *connection, size_t size)
     return connection->has_bulk_requests;
 }
 
+static void note_input(struct rk_connection *connection)
+{
+    connection->listener->listeners->unread_count -= !connection->has_input;
+    connection->has_input = true;
+}
+
 static size_t on_data(struct rk_stream *stream, struct rk_slice in)
 {
     struct rk_connection *connection = connection_of(stream);
     const struct rk_listener *listener = connection->listener;
     struct rk_reactor *reactor = listener->services->reactor;
     size_t at = 0;
-    listener->listeners->unread_count -= !connection->has_input;
-    connection->has_input = true;
+    note_input(connection);
     /* If the bottleneck is behind this node, a bulk client sends few requests at a time. */
     if (reactor->is_bulk_limited && !stream->is_deferred &&
         connection->busy_count >= REQUESTS_PER_ITERATION) {
@@ -231,19 +237,38 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
     return connection->is_closing ? in.size : at;
 }
 
+static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
+{
+    connection_of(stream)->identity = identity;
+    return on_data;
+}
+
+/* The response is fixed. Nothing that the client has sent is parsed. */
+static void on_rejected(struct rk_stream *stream, enum rk_gate_verdict verdict)
+{
+    struct rk_connection *connection = connection_of(stream);
+    const struct rk_protocol *protocol = connection->protocol;
+    struct rk_reply problem;
+    note_input(connection);
+    if (protocol == &rejected) {
+        reject_over_limit(connection, verdict == RK_GATE_NO_TLS);
+        return;
+    }
+    rk_secure_refused(connection->listener->listeners, protocol->name, stream,
+                      EPROTONOSUPPORT);
+    rk_reply_problem(&problem, RK_OP_NONE, protocol->plaintext_status, NULL,
+                     "this port accepts TLS only: use %s://", protocol->tls_scheme);
+    send_rejection(connection, &problem);
+}
+
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     struct rk_connection *connection = connection_of(stream);
     const struct rk_protocol *protocol = connection->protocol;
     struct rk_listeners *listeners = connection->listener->listeners;
     rk_secure_refused(listeners, protocol->name, stream, error_number);
-    if (error_number == EPROTONOSUPPORT) {
-        struct rk_reply problem;
-        rk_reply_problem(&problem, RK_OP_NONE, protocol->plaintext_status, NULL,
-                         "this port accepts TLS only: use %s://", protocol->tls_scheme);
-        send_rejection(connection, &problem);
-    } else if (error_number == 0 && protocol->input_ended != NULL &&
-               protocol->input_ended(connection)) {
+    if (error_number == 0 && protocol->input_ended != NULL &&
+        protocol->input_ended(connection)) {
         connection->is_input_ended = true;
         /* A close_notify without a FIN would not make the socket readable again. */
         (void)shutdown(stream->fd, SHUT_RD);
@@ -288,7 +313,8 @@ static bool has_capacity(const struct rk_listener *listener, int fd)
 
 void rk_connection_accept(struct rk_listener *listener, int fd)
 {
-    static const struct rk_stream_handler handler = {on_data, on_gone, on_drained};
+    static const struct rk_stream_handler handler = {on_admitted, on_rejected, on_gone,
+                                                     on_drained};
     const struct rk_protocol *protocol = listener->protocol;
     const struct rk_services *services = listener->services;
     struct rk_connection *connection =
@@ -300,9 +326,12 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
     }
     connection->listener = listener;
     bool is_admitted = rk_unauthenticated_admit(connection, fd);
+    const struct rk_gate *gate =
+        is_admitted ? &listener->listeners->secure.clients : &closed_gate;
     rk_socket_tune(fd, protocol->user_timeout_ms);
     if ((!is_admitted && listener->listeners->rejected_count == REJECTED_MAX) ||
-        rk_stream_open(&connection->stream, services->streams, fd, &handler) != RK_OK) {
+        rk_stream_open(&connection->stream, services->streams, fd, gate, &handler) !=
+            RK_OK) {
         rk_connection_trust(connection);
         (void)close(fd);
         rk_free(connection);
@@ -321,7 +350,6 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
         rk_connection_set_timeout(connection, RK_LINGER_MS);
         return;
     }
-    rk_stream_expect(&connection->stream, &listener->listeners->secure.clients);
     listener->metrics.connections++;
     listener->metrics.accepted++;
     if (protocol->accepted != NULL) protocol->accepted(connection);

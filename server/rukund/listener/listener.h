@@ -93,8 +93,8 @@ struct rk_listener_options {
 
 /* The node's TLS configuration. Its files are reloaded when they change. */
 struct rk_secure {
-    struct rk_tls *tls; /* NULL: plaintext only */
-    struct rk_stream_door clients, peers;
+    struct rk_tls *tls;            /* NULL: plaintext only */
+    struct rk_gate clients, peers; /* they admit nobody before rk_secure_open */
     struct event *timer;
     bool is_reviewing; /* open connections are being checked against reloaded files */
     int64_t warn_at;   /* Unix time of the next expiry warning */
@@ -139,11 +139,12 @@ struct rk_connection {
     struct rk_stream stream;
     const struct rk_protocol *protocol;
     struct rk_listener *listener;
-    struct rk_list link;      /* in listener->connections */
-    struct rk_list behind;    /* for rk_call.behind; released when the output drains */
-    struct rk_list silent;    /* in listener->silent, until rk_connection_heard */
-    uint64_t deadline_us;     /* for the first request */
-    uint64_t bulk_until_us;   /* until then, its requests do not count as light */
+    struct rk_identity identity; /* from the gate */
+    struct rk_list link;         /* in listener->connections */
+    struct rk_list behind;       /* for rk_call.behind; released when the output drains */
+    struct rk_list silent;       /* in listener->silent, until rk_connection_heard */
+    uint64_t deadline_us;        /* for the first request */
+    uint64_t bulk_until_us;      /* until then, its requests do not count as light */
     uint32_t busy_count;      /* requests in flight that do not wait; set by the protocol */
     bool has_bulk_requests;   /* some of those may be bulk requests */
     struct rk_source *source; /* the address it counts against while unauthenticated */
@@ -170,7 +171,8 @@ bool rk_listeners_bind(struct rk_listeners *listeners,
 /* NULL if the protocol is disabled. */
 struct rk_listener *rk_listeners_find(struct rk_listeners *listeners,
                                       const struct rk_protocol *protocol);
-/* Loads the TLS files, if any. Returns false after logging the reason. */
+/* Sets up the gates, and loads the TLS files if there are any. Returns false after logging
+ * the reason. */
 bool rk_secure_open(struct rk_listeners *listeners);
 /* Opens the protocols and starts accepting. The host and access control must be open. */
 RK_MUST_CHECK enum rk_status rk_listeners_open(struct rk_listeners *listeners);

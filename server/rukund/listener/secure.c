@@ -70,7 +70,10 @@ bool rk_secure_open(struct rk_listeners *listeners)
     struct rk_secure *secure = &listeners->secure;
     enum rk_config_tls mode = rk_config_tls(config);
     char error[RK_TLS_ERROR_MAX];
-    if (mode == RK_CONFIG_TLS_OFF) return true;
+    if (mode == RK_CONFIG_TLS_OFF) {
+        secure->clients = secure->peers = (struct rk_gate){.allows_plaintext = true};
+        return true;
+    }
     const struct rk_tls_files files = {
         .paths = {[RK_TLS_CERT] = config->tls_cert,
                   [RK_TLS_KEY] = config->tls_key,
@@ -89,10 +92,11 @@ bool rk_secure_open(struct rk_listeners *listeners)
             RK_LOG_TEXT("reason", secure->timer != NULL ? error : "out of memory"));
         return false;
     }
-    bool takes_plain = mode == RK_CONFIG_TLS_PREFER;
+    bool allows_plaintext = mode == RK_CONFIG_TLS_PREFER;
     secure->clients =
-        (struct rk_stream_door){secure->tls, RK_TLS_TAKES_CLIENT, takes_plain};
-    secure->peers = (struct rk_stream_door){secure->tls, RK_TLS_TAKES_PEER, takes_plain};
+        (struct rk_gate){secure->tls, RK_TLS_TAKES_CLIENT, allows_plaintext, NULL};
+    secure->peers =
+        (struct rk_gate){secure->tls, RK_TLS_TAKES_PEER, allows_plaintext, NULL};
     listeners->services->streams->shaken = rk_listeners_charge;
     listeners->services->streams->context = listeners;
     record_expiry(listeners);

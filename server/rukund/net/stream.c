@@ -60,7 +60,7 @@ static void show_input(struct rk_stream *stream)
     stream->in_wanted = 0;
     size_t size = stream->in.size - stream->in_at;
     size_t used =
-        stream->handler->data(stream, rk_slice_of(stream->in.data + stream->in_at, size));
+        stream->reader(stream, rk_slice_of(stream->in.data + stream->in_at, size));
     if (!rk_stream_is_open(stream) || used == 0) return;
     RK_ASSERT(used <= size);
     stream->in_at = used < size ? stream->in_at + used : 0;
@@ -74,19 +74,16 @@ static bool has_more(const struct rk_stream *stream)
     return stream->tls != NULL && !stream->is_paused && rk_tls_has_more(stream->tls);
 }
 
-/* What shakes hands costs as much as many calls. */
-static void note_work(const struct rk_stream *stream, bool was_ready)
+/* A step of a handshake costs as much as many requests. */
+static void charge_handshake(const struct rk_streams *streams)
 {
-    const struct rk_streams *streams = stream->streams;
-    if (!was_ready && streams->shaken != NULL) streams->shaken(streams->context);
+    if (streams->shaken != NULL) streams->shaken(streams->context);
 }
 
 static ssize_t read_secure(struct rk_stream *stream, void *to, size_t size)
 {
-    bool was_ready = rk_tls_is_ready(stream->tls);
     ssize_t result = rk_tls_read(stream->tls, to, size);
     int error_number = errno;
-    note_work(stream, was_ready);
     /* A write may have waited for what has just come. */
     if (rk_stream_pending(stream) > 0 && !stream->is_write_armed) rk_stream_touch(stream);
     errno = error_number;
@@ -98,21 +95,42 @@ static ssize_t write_secure(struct rk_stream *stream, const void *from, size_t s
     bool was_ready = rk_tls_is_ready(stream->tls);
     ssize_t result = rk_tls_write(stream->tls, from, size);
     int error_number = errno;
-    note_work(stream, was_ready);
+    if (!was_ready) charge_handshake(stream->streams);
     errno = error_number;
     return result;
 }
 
-/* False: there is nothing to read yet, or no connection any more. */
-static bool shake(struct rk_stream *stream)
+static size_t discard(struct rk_stream *stream, struct rk_slice in)
 {
-    if (stream->tls == NULL || rk_tls_is_ready(stream->tls)) return true;
-    bool is_ready = rk_tls_shake(stream->tls);
+    (void)stream;
+    return in.size;
+}
+
+/* Gives the stream its reader, once. Only an admitted connection gets the protocol's.
+ * Returns whether there is something to read now. */
+static bool pass_gate(struct rk_stream *stream)
+{
+    struct rk_identity identity = {RK_IDENTITY_NONE, NULL};
+    enum rk_gate_verdict verdict =
+        rk_gate_check(&identity, &stream->tls, &stream->gate, stream->fd);
     int error_number = errno;
-    note_work(stream, false);
-    if (!is_ready && error_number != EAGAIN) stream->handler->gone(stream, error_number);
-    if (is_ready && rk_stream_pending(stream) > 0) rk_stream_touch(stream);
-    return is_ready;
+    if (stream->tls != NULL) charge_handshake(stream->streams);
+    if (verdict == RK_GATE_WAIT) return false;
+    if (stream->gate.tls != NULL &&
+        (verdict == RK_GATE_NO_PLAINTEXT || identity.kind == RK_IDENTITY_PLAINTEXT))
+        stream->streams->plain_count++;
+    if (verdict == RK_GATE_ADMIT) {
+        stream->reader = stream->handler->admitted(stream, identity);
+        if (rk_stream_pending(stream) > 0) rk_stream_touch(stream);
+        return true;
+    }
+    stream->reader = discard;
+    if (verdict == RK_GATE_CLOSE || stream->handler->rejected == NULL)
+        stream->handler->gone(stream,
+                              verdict == RK_GATE_CLOSE ? error_number : EPROTONOSUPPORT);
+    else
+        stream->handler->rejected(stream, verdict);
+    return false;
 }
 
 /* Most of what comes is small, and many who come say little or nothing. */
@@ -144,7 +162,7 @@ static enum rk_status reserve_input(struct rk_stream *stream, size_t chunk)
 
 static void receive(struct rk_stream *stream)
 {
-    if (!shake(stream)) return;
+    if (stream->reader == NULL && !pass_gate(stream)) return;
     if (stream->in_at > 0) {
         stream->in.size -= stream->in_at;
         memmove(stream->in.data, stream->in.data + stream->in_at, stream->in.size);
@@ -177,28 +195,6 @@ static void receive(struct rk_stream *stream)
     if (rk_stream_is_open(stream) && has_more(stream)) rk_stream_again(stream);
 }
 
-/* The first bytes say what is spoken. False: nothing is to be read now. */
-static bool choose(struct rk_stream *stream)
-{
-    const struct rk_stream_door *door = stream->door;
-    enum rk_tls_first first = rk_tls_peek(stream->fd);
-    if (first == RK_TLS_FIRST_NONE) return false;
-    if (first == RK_TLS_FIRST_END) {
-        /* Unread bytes may remain, and no handshake has vouched for them. */
-        stream->handler->gone(stream, ECONNRESET);
-        return false;
-    }
-    stream->door = NULL;
-    int error_number = 0;
-    if (first == RK_TLS_FIRST_TLS &&
-        rk_stream_secure(stream, door->tls, door->role, NULL) != RK_OK)
-        error_number = ENOMEM;
-    if (first == RK_TLS_FIRST_PLAIN && !door->takes_plain) error_number = EPROTONOSUPPORT;
-    if (first == RK_TLS_FIRST_PLAIN) stream->streams->plain_count++;
-    if (error_number != 0) stream->handler->gone(stream, error_number);
-    return error_number == 0;
-}
-
 /* The stream is deferred, and was not served in the last iteration. */
 static bool awaits_turn(const struct rk_stream *stream)
 {
@@ -213,13 +209,12 @@ static void on_read(evutil_socket_t fd, short what, void *context)
     /* Otherwise every poll would report the socket again. */
     if (awaits_turn(stream)) (void)event_del(stream->read_event);
     if (rk_list_is_linked(&stream->left)) return;
-    if (stream->door == NULL || choose(stream)) receive(stream);
+    receive(stream);
 }
 
 void rk_stream_shake_now(struct rk_stream *stream)
 {
-    if (stream->door != NULL && rk_tls_peek(stream->fd) == RK_TLS_FIRST_TLS &&
-        choose(stream))
+    if (stream->gate.tls != NULL && rk_tls_peek(stream->fd) == RK_TLS_FIRST_TLS)
         receive(stream);
 }
 
@@ -484,11 +479,13 @@ void rk_streams_flush(struct rk_streams *streams)
 }
 
 enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *streams, int fd,
+                              const struct rk_gate *gate,
                               const struct rk_stream_handler *handler)
 {
     memset(stream, 0, sizeof(*stream));
     stream->streams = streams;
     stream->handler = handler;
+    stream->gate = *gate;
     stream->fd = -1;
     rk_list_init(&stream->dirty);
     rk_list_init(&stream->left);
@@ -502,7 +499,8 @@ enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *strea
     stream->closed_event =
         event_new(streams->base, fd, EV_CLOSED | EV_PERSIST, on_closed, stream);
     if (stream->read_event == NULL || stream->write_event == NULL ||
-        stream->closed_event == NULL || event_add(stream->read_event, NULL) != 0) {
+        stream->closed_event == NULL || event_add(stream->read_event, NULL) != 0 ||
+        rk_gate_begin(&stream->tls, gate, fd) != RK_OK) {
         rk_stream_close(stream);
         return RK_ENOMEM;
     }
@@ -514,17 +512,6 @@ void rk_stream_count(struct rk_stream *stream, struct rk_buffers *buffers)
 {
     rk_account_init(&stream->account, buffers, stream->fd);
     stream->is_counted = true;
-}
-
-void rk_stream_expect(struct rk_stream *stream, const struct rk_stream_door *door)
-{
-    stream->door = door->tls != NULL ? door : NULL;
-}
-
-enum rk_status rk_stream_secure(struct rk_stream *stream, struct rk_tls *tls,
-                                enum rk_tls_role role, const char *node)
-{
-    return rk_tls_begin(&stream->tls, tls, role, stream->fd, node);
 }
 
 void rk_stream_finish(struct rk_stream *stream)

@@ -9,30 +9,29 @@
 #include "base/list.h"
 #include "base/prefault.h"
 #include "rukund/net/buffers.h"
-#include "rukund/net/tls.h"
+#include "rukund/net/gate.h"
 
 struct event;
 struct event_base;
 struct rk_stream;
 
+/* Bytes are there. Returns how many were used up; the rest is shown again with more behind
+ * it, or after rk_stream_again. May close the stream (the return value is then ignored). */
+typedef size_t rk_stream_reader(struct rk_stream *stream, struct rk_slice in);
+
 struct rk_stream_handler {
-    /* Bytes are there. Returns how many were used up; the rest is shown again with more
-     * behind it, or after rk_stream_again. May close the stream (the return value is then
-     * ignored). */
-    size_t (*data)(struct rk_stream *stream, struct rk_slice in);
+    /* The connection has passed its gate. Returns the function that gets its input, which
+     * has no other way to a protocol. Must not close the stream. */
+    rk_stream_reader *(*admitted)(struct rk_stream *stream, struct rk_identity identity);
+    /* Optional. The verdict is RK_GATE_NO_PLAINTEXT or RK_GATE_NO_TLS. The stream discards
+     * all input, and sends its output unencrypted. Without this callback, `gone` is called
+     * with EPROTONOSUPPORT. */
+    void (*rejected)(struct rk_stream *stream, enum rk_gate_verdict verdict);
     /* The connection ended by itself: end of file or error_number. The handler closes.
-     * EPROTO: TLS failed. EPROTONOSUPPORT: plain text came to a door that takes TLS only;
-     * what the handler has to say leaves as plain text, too. */
+     * EPROTO: TLS failed. */
     void (*gone)(struct rk_stream *stream, int error_number);
     /* All of `out` has left and the stream was told to close then, or NULL. */
     void (*drained)(struct rk_stream *stream);
-};
-
-/* What may come in at a door: the first bytes tell. */
-struct rk_stream_door {
-    struct rk_tls *tls; /* NULL: plain text only, and nobody looks */
-    enum rk_tls_role role;
-    bool takes_plain;
 };
 
 struct rk_streams { /* of one loop */
@@ -62,11 +61,12 @@ struct rk_stream {
     bool is_paused;
     bool is_deferred; /* in streams->bulk, or served from it */
     bool is_write_armed;
-    bool is_filled;                    /* the last read took all the room there was */
-    bool is_busy;                      /* more follows at once: out keeps its memory */
-    bool expects_output;               /* more responses are due: no early flush */
-    struct rk_tls_link *tls;           /* NULL: plain text */
-    const struct rk_stream_door *door; /* until the first bytes came, or NULL */
+    bool is_filled;          /* the last read took all the room there was */
+    bool is_busy;            /* more follows at once: out keeps its memory */
+    bool expects_output;     /* more responses are due: no early flush */
+    struct rk_tls_link *tls; /* NULL: plain text */
+    struct rk_gate gate;
+    rk_stream_reader *reader; /* NULL until the gate has decided */
     struct rk_buf in;
     size_t in_at;     /* bytes of `in` that are consumed; the next read drops them */
     size_t in_wanted; /* the handler may say how large the buffer has to become */
@@ -103,15 +103,11 @@ bool rk_streams_have_bulk(const struct rk_streams *streams);
  * caller's still. */
 RK_MUST_CHECK enum rk_status rk_stream_open(struct rk_stream *stream,
                                             struct rk_streams *streams, int fd,
+                                            const struct rk_gate *gate,
                                             const struct rk_stream_handler *handler);
 /* Of a client's: its buffers count among these, and are given back when they are empty.
  * With an account.resume it pauses where a large request has to wait. */
 void rk_stream_count(struct rk_stream *stream, struct rk_buffers *buffers);
-/* Of one that was just accepted: looks at what comes first. */
-void rk_stream_expect(struct rk_stream *stream, const struct rk_stream_door *door);
-/* Speaks TLS from now on; node as in rk_tls_begin. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_stream_secure(struct rk_stream *stream, struct rk_tls *tls,
-                                              enum rk_tls_role role, const char *node);
 /* Tells the other end that nothing follows. */
 void rk_stream_finish(struct rk_stream *stream);
 /* Closes the socket and frees buffers; no handler is called. Closing twice is fine, also

@@ -312,6 +312,11 @@ void rk_tls_free(struct rk_tls *tls)
     rk_free(tls);
 }
 
+bool rk_tls_requires_certificate(const struct rk_tls *tls, enum rk_tls_role role)
+{
+    return role != RK_TLS_TAKES_CLIENT || tls->files.is_client_named;
+}
+
 struct rk_tls_life rk_tls_life(const struct rk_tls *tls)
 {
     return tls->life;

@@ -62,6 +62,9 @@ struct rk_tls_life rk_tls_life(const struct rk_tls *tls);
  * have been looked at. */
 bool rk_tls_review(struct rk_tls *tls);
 
+/* Whether the other end of a connection in this role must have a certificate. */
+bool rk_tls_requires_certificate(const struct rk_tls *tls, enum rk_tls_role role);
+
 /* Once a second: those that were silent since give memory back. */
 void rk_tls_rest(struct rk_tls *tls);
 
@@ -99,6 +102,8 @@ bool rk_tls_has_more(const struct rk_tls_link *link);
 /* A write goes on when something was read, not when the socket takes more. */
 bool rk_tls_awaits_read(const struct rk_tls_link *link);
 bool rk_tls_is_ready(const struct rk_tls_link *link);
+/* Whether the handshake is complete, and the other end's certificate was verified. */
+bool rk_tls_is_verified(const struct rk_tls_link *link);
 /* Whether the other end's certificate is one of that node. */
 bool rk_tls_names(const struct rk_tls_link *link, const char *node);
 /* The common name of the other end's certificate; "": it showed none. */

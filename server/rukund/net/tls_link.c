@@ -275,6 +275,13 @@ bool rk_tls_is_ready(const struct rk_tls_link *link)
     return link->is_ready;
 }
 
+bool rk_tls_is_verified(const struct rk_tls_link *link)
+{
+    /* The result is also X509_V_OK if there is no certificate. */
+    return link->is_ready && SSL_get0_peer_certificate(link->ssl) != NULL &&
+           SSL_get_verify_result(link->ssl) == X509_V_OK;
+}
+
 bool rk_tls_names(const struct rk_tls_link *link, const char *node)
 {
     X509 *cert = SSL_get0_peer_certificate(link->ssl);

@@ -229,7 +229,8 @@ static void start(struct peer_out *out);
 static bool try_plain(struct peer_out *out, const char *reason)
 {
     const struct rk_secure *secure = &out->peers->listeners->secure;
-    if (out->state != OUT_GREETING || out->stream.tls == NULL || !secure->peers.takes_plain)
+    if (out->state != OUT_GREETING || out->stream.tls == NULL ||
+        !secure->peers.allows_plaintext)
         return false;
     (void)snprintf(out->tls_reason, sizeof(out->tls_reason), "%s", reason);
     let_go(out);
@@ -256,7 +257,15 @@ static void on_gone(struct rk_stream *stream, int error_number)
         fail(out, "%s", reason);
 }
 
-static const struct rk_stream_handler out_handler = {on_answer, on_gone, NULL};
+/* The gate has already compared the identity with the peer's name. */
+static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
+{
+    (void)stream;
+    (void)identity;
+    return on_answer;
+}
+
+static const struct rk_stream_handler out_handler = {on_admitted, NULL, on_gone, NULL};
 
 static void on_connected(evutil_socket_t fd, short what, void *context)
 {
@@ -271,17 +280,15 @@ static void on_connected(evutil_socket_t fd, short what, void *context)
         return;
     }
     rk_socket_tune(fd, (unsigned)services->config->election_timeout_ms * 3);
-    if (rk_stream_open(&out->stream, services->streams, fd, &out_handler) != RK_OK) {
+    struct rk_gate gate = out->peers->listeners->secure.peers;
+    gate.role = RK_TLS_CALLS_PEER;
+    gate.node = out->node.name;
+    if (out->is_plain && gate.allows_plaintext) gate.tls = NULL;
+    if (rk_stream_open(&out->stream, services->streams, fd, &gate, &out_handler) != RK_OK) {
         fail_here(out, "out of memory");
         return;
     }
     out->fd = -1; /* the stream's now */
-    struct rk_tls *tls = out->is_plain ? NULL : out->peers->listeners->secure.tls;
-    if (tls != NULL &&
-        rk_stream_secure(&out->stream, tls, RK_TLS_CALLS_PEER, out->node.name) != RK_OK) {
-        fail_here(out, "out of memory");
-        return;
-    }
     event_free(out->connect);
     out->connect = NULL;
     out->state = OUT_GREETING;

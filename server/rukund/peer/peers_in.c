@@ -80,7 +80,7 @@ static void greet(struct peer_in *in, struct rk_slice payload)
         (void)snprintf(text, sizeof(text),
                        "cluster name mismatch: the receiving node has --cluster %.64s",
                        config->cluster);
-    else if (in->stream.tls != NULL && !rk_tls_names(in->stream.tls, in->name))
+    else if (!rk_identity_may_be_node(in->identity, in->name))
         (void)snprintf(text, sizeof(text),
                        "the certificate does not contain the node name %s as a DNS name",
                        in->name);
@@ -157,6 +157,12 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
     return in->is_refused ? input.size : at;
 }
 
+static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
+{
+    RK_CONTAINER(stream, struct peer_in, stream)->identity = identity;
+    return on_frames;
+}
+
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     const struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
@@ -171,7 +177,7 @@ static void on_drained(struct rk_stream *stream)
     if (in->is_refused) rk_peer_in_close(in);
 }
 
-static const struct rk_stream_handler in_handler = {on_frames, on_gone, on_drained};
+static const struct rk_stream_handler in_handler = {on_admitted, NULL, on_gone, on_drained};
 
 /* Strangers that never say hello must not keep peers out: the oldest of them goes. */
 static void make_room(struct rk_peers *peers)
@@ -197,12 +203,12 @@ void rk_peer_accept(struct rk_listener *listener, int fd)
     }
     in->peers = peers;
     rk_socket_tune(fd, (unsigned)peers->services->config->election_timeout_ms * 3);
-    if (rk_stream_open(&in->stream, peers->services->streams, fd, &in_handler) != RK_OK) {
+    if (rk_stream_open(&in->stream, peers->services->streams, fd,
+                       &peers->listeners->secure.peers, &in_handler) != RK_OK) {
         (void)close(fd);
         rk_free(in);
         return;
     }
-    rk_stream_expect(&in->stream, &peers->listeners->secure.peers);
     rk_list_push_back(&peers->incoming, &in->link_in);
     peers->incoming_count++;
 }

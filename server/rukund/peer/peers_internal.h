@@ -43,7 +43,8 @@ struct peer_out {
 struct peer_in {
     struct rk_stream stream;
     struct rk_peers *peers;
-    struct rk_list link_in; /* in peers->incoming */
+    struct rk_list link_in;      /* in peers->incoming */
+    struct rk_identity identity; /* from the gate */
     bool is_greeted;
     bool is_refused; /* closes once the refusal has left */
     enum rk_host_link link;

@@ -3,19 +3,11 @@
 #include "rukund/listener/listener.h"
 
 #include "certificate.h"
-#include "rukund/auth/access_internal.h"
+#include "listener_node.h"
 
 #include <errno.h>
-#include <event2/event.h>
-#include <fcntl.h>
-#include <netinet/in.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <unistd.h>
 
-#include <cmocka.h>
 #include <openssl/ssl.h>
 
 enum { CONNECTIONS_MAX = 3, FIRST_REQUEST_MS = 60000, LARGE = 3 * RK_OUTPUT_PAUSE };
@@ -88,111 +80,14 @@ static const struct rk_protocol echo_protocol = {
 static const struct rk_listener_options row = {&echo_protocol, "127.0.0.1:0", "",
                                                "advertise-echo", CONNECTIONS_MAX};
 
-/* The parts of a node that listeners use. */
-static struct node {
-    struct rk_config config;
-    struct rk_log log;
-    struct rk_metrics metrics;
-    struct rk_reactor reactor;
-    struct rk_streams streams;
-    struct rk_buffers buffers;
-    struct rk_calls calls;
-    struct rk_access access;
-    struct rk_buf text;
-    struct rk_memory memory;
-    struct rk_pressure pressure;
-    struct rk_services services;
-    struct rk_listeners *listeners;
-    struct rk_listener *echo;
-    uint64_t skew_us;  /* added to the time of each iteration */
-    uint32_t bulk_max; /* for rk_streams_look */
-} node;
-
-static void begin(void *context)
-{
-    (void)context;
-}
-
 static void open_node(bool has_tls)
 {
-    char program[] = "rukund", flag[] = "--tls-cert", path[] = "/tmp/test_listener-XXXXXX";
-    char *const arguments[] = {program, flag, path, NULL}, *const environment[] = {NULL};
-    char error[RK_CONFIG_ERROR_MAX];
-    memset(&node, 0, sizeof(node));
+    char path[] = "/tmp/test_listener-XXXXXX";
+    const char *const flags[] = {"--tls-cert", path, NULL};
     lost_count = closed_count = 0;
-    node.bulk_max = UINT32_MAX;
     write_certificate(path);
-    assert_int_equal(
-        rk_config_load(&node.config, has_tls ? 3 : 1, arguments, environment, error),
-        RK_OK);
-    node.pressure.memory = &node.memory;
-    node.services = (struct rk_services){.config = &node.config,
-                                         .pressure = &node.pressure,
-                                         .log = &node.log,
-                                         .metrics = &node.metrics,
-                                         .reactor = &node.reactor,
-                                         .streams = &node.streams,
-                                         .buffers = &node.buffers,
-                                         .calls = &node.calls,
-                                         .access = &node.access,
-                                         .reply_buf = &node.text};
-    node.reactor = (struct rk_reactor){.base = event_base_new(), .begin = begin};
-    rk_log_init(&node.log, "error", false, "test");
-    rk_list_init(&node.metrics.protocols);
-    rk_callers_init(&node.metrics.clients);
-    rk_callers_init(&node.metrics.tokens);
-    rk_streams_init(&node.streams, node.reactor.base);
-    rk_buffers_init(&node.buffers);
-    rk_calls_init(&node.calls, &node.services);
-    node.listeners = rk_listeners_new(&node.services);
-    assert_true(rk_listeners_bind(node.listeners, &row));
-    assert_true(rk_secure_open(node.listeners));
+    open_listener(&row, has_tls ? flags : flags + 2);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(rk_listeners_open(node.listeners), RK_OK);
-    node.echo = rk_listeners_find(node.listeners, &echo_protocol);
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    rk_listeners_free(node.listeners);
-    event_base_free(node.reactor.base);
-    rk_calls_fini(&node.calls);
-    rk_callers_fini(&node.metrics.clients);
-    rk_callers_fini(&node.metrics.tokens);
-    rk_buf_fini(&node.text);
-    rk_log_fini(&node.log);
-    rk_config_fini(&node.config);
-    return 0;
-}
-
-static void iterate(void)
-{
-    (void)event_base_loop(node.reactor.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    node.reactor.start_us = rk_clock_us() + node.skew_us;
-    rk_streams_look(&node.streams, &node.reactor.is_late, node.bulk_max);
-    rk_listeners_run(node.listeners);
-    node.reactor.is_open = node.reactor.is_late = false;
-    rk_streams_flush(&node.streams);
-    rk_listeners_resume(node.listeners);
-}
-
-#define ITERATE_UNTIL(condition)                                                           \
-    for (uint64_t end_us = rk_clock_us() + 10000000; !(condition); iterate())              \
-    assert_true(rk_clock_us() < end_us)
-
-/* -1 if the connection is refused. */
-static int connect_client(void)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET,
-                             .sin_port = htons(node.echo->bound.port),
-                             .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0 &&
-        fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
-        return fd;
-    (void)close(fd);
-    return -1;
 }
 
 static void send_text(int fd, const char *text)
@@ -223,7 +118,7 @@ static void test_connection_limit(void **state)
         expect_echo(fds[i] = connect_client(), "hello\n");
     int extra = connect_client();
     expect_text(extra, "");
-    assert_int_equal(node.echo->metrics.refused, 1);
+    assert_int_equal(node.listener->metrics.refused, 1);
     (void)close(extra);
     (void)close(fds[0]);
     ITERATE_UNTIL(lost_count == 1);
@@ -239,7 +134,7 @@ static void test_descriptor_limit(void **state)
     int fd = connect_client();
     node.listeners->descriptor_max = 0;
     expect_text(fd, "");
-    assert_int_equal(node.echo->metrics.refused, 1);
+    assert_int_equal(node.listener->metrics.refused, 1);
     (void)close(fd);
 }
 
@@ -275,7 +170,7 @@ static void test_tls(void **state)
     expect_text(plain, "ERR this port accepts TLS only: use echos://\n");
     expect_text(plain, "");
     assert_int_equal(node.metrics.tls_refused, 1);
-    assert_int_equal(((struct echo *)node.echo->state)->lines, 1);
+    assert_int_equal(((struct echo *)node.listener->state)->lines, 1);
     SSL_free(ssl);
     SSL_CTX_free(context);
     (void)close(fd);
@@ -287,7 +182,7 @@ static void test_a_slow_reader_is_not_read(void **state)
     static char bytes[1 << 20];
     (void)state;
     open_node(false);
-    const struct echo *echo = node.echo->state;
+    const struct echo *echo = node.listener->state;
     int fd = connect_client();
     send_text(fd, "large\nnext\n");
     ITERATE_UNTIL(echo->runs > 100 && echo->lines > 0);
@@ -308,14 +203,14 @@ static void send_lines(int fd, size_t count, size_t size)
 
 static struct rk_connection *first_connection(void)
 {
-    return RK_CONTAINER(node.echo->connections.next, struct rk_connection, link);
+    return RK_CONTAINER(node.listener->connections.next, struct rk_connection, link);
 }
 
 static void test_a_light_client_passes_a_bulk_client(void **state)
 {
     (void)state;
     open_node(false);
-    const struct echo *echo = node.echo->state;
+    const struct echo *echo = node.listener->state;
     int bulk = connect_client(), light = connect_client();
     expect_echo(light, "alone\n");
     assert_false(node.reactor.has_light_input);
@@ -343,7 +238,7 @@ static void test_few_large_requests_are_bulk(void **state)
     int fd = connect_client();
     send_lines(fd, 3, 20000);
     ITERATE_UNTIL(rk_streams_have_bulk(&node.streams));
-    assert_int_equal(((struct echo *)node.echo->state)->lines, 2);
+    assert_int_equal(((struct echo *)node.listener->state)->lines, 2);
     (void)close(fd);
 }
 
@@ -351,7 +246,7 @@ static void test_many_requests_in_flight_are_bulk(void **state)
 {
     (void)state;
     open_node(false);
-    const struct echo *echo = node.echo->state;
+    const struct echo *echo = node.listener->state;
     int fd = connect_client();
     expect_echo(fd, "hello\n");
     node.bulk_max = 0;
@@ -405,7 +300,7 @@ static void test_metrics_are_labelled_by_the_row(void **state)
 {
     (void)state;
     open_node(false);
-    rk_metrics_call(&node.metrics, &node.echo->metrics, RK_OP_CACHE_GET, RK_OK, 1);
+    rk_metrics_call(&node.metrics, &node.listener->metrics, RK_OP_CACHE_GET, RK_OK, 1);
     rk_metrics_print_requests(&node.text, &node.metrics, 0);
     rk_buf_u8(&node.text, 0);
     assert_non_null(strstr((const char *)node.text.data,

@@ -53,7 +53,14 @@ static void on_gone(struct rk_stream *stream, int error_number)
     rk_stream_close(stream);
 }
 
-static const struct rk_stream_handler handler = {on_data, on_gone, NULL};
+static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
+{
+    (void)stream;
+    (void)identity;
+    return on_data;
+}
+
+static const struct rk_stream_handler handler = {on_admitted, NULL, on_gone, NULL};
 
 static int set_up(void **state)
 {
@@ -67,9 +74,10 @@ static int set_up(void **state)
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
         assert_int_equal(evutil_make_socket_nonblocking(pair[0]), 0);
         bench.clients[i].fd = pair[1];
-        assert_int_equal(
-            rk_stream_open(&bench.clients[i].stream, &bench.streams, pair[0], &handler),
-            RK_OK);
+        assert_int_equal(rk_stream_open(&bench.clients[i].stream, &bench.streams, pair[0],
+                                        &(struct rk_gate){.allows_plaintext = true},
+                                        &handler),
+                         RK_OK);
     }
     return 0;
 }

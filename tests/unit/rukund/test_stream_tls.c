@@ -47,7 +47,14 @@ static void on_gone(struct rk_stream *stream, int error_number)
     rk_stream_close(stream);
 }
 
-static const struct rk_stream_handler handler = {on_data, on_gone, NULL};
+static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
+{
+    (void)stream;
+    (void)identity;
+    return on_data;
+}
+
+static const struct rk_stream_handler handler = {on_admitted, NULL, on_gone, NULL};
 
 static void turn(void)
 {
@@ -73,10 +80,9 @@ static void connect_client(struct client *client, int number)
     assert_int_equal(setsockopt(pair[0], SOL_SOCKET, SO_SNDBUF, &size, sizeof(size)), 0);
     *client =
         (struct client){.ssl = SSL_new(bench.context), .fd = pair[1], .gone_with = -1};
-    assert_int_equal(rk_stream_open(&client->stream, &bench.streams, pair[0], &handler),
+    assert_int_equal(rk_stream_open(&client->stream, &bench.streams, pair[0],
+                                    &(struct rk_gate){.tls = bench.tls}, &handler),
                      RK_OK);
-    assert_int_equal(
-        rk_stream_secure(&client->stream, bench.tls, RK_TLS_TAKES_CLIENT, NULL), RK_OK);
     assert_int_equal(SSL_set_fd(client->ssl, client->fd), 1);
     if (number % 3 == 0) (void)SSL_set_max_proto_version(client->ssl, TLS1_2_VERSION);
     for (int i = 0; SSL_connect(client->ssl) != 1; i++) {

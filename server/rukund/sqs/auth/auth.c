@@ -155,7 +155,7 @@ static enum rk_status log_in_without_key(struct rk_login *out,
                                          const struct attempt *attempt, bool is_final)
 {
     struct rk_access *access = attempt->auth->services->access;
-    const struct rk_tls_link *tls = attempt->connection->stream.tls;
+    const struct rk_tls_link *tls = attempt->connection->identity.certificate;
     return tls != NULL && !attempt->has_key
                ? rk_access_login_tls(access, out, tls, is_final)
                : rk_access_login(access, out, RK_SLICE_EMPTY, is_final);
