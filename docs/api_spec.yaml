@@ -14887,9 +14887,12 @@ components:
         problem:
           type: "string"
           description: "Its health as text for people. Absent if that is `ok`."
+        tls_unusable:
+          type: "boolean"
+          description: "Present if its TLS files are unusable."
         can_stop:
           type: "boolean"
-          description: "Whether every group keeps a majority if it stops now."
+          description: "Whether every group keeps a majority if it stops now, and its TLS files let it rejoin."
         stop_risk:
           type: "string"
           description: "Why it cannot be stopped safely, and the remedy."
@@ -15289,6 +15292,12 @@ components:
         tls_expiry:
           "$ref": "#/components/schemas/TlsExpiry"
           description: "With TLS: the file that expires first."
+        tls_problem:
+          type: "string"
+          description: "With TLS: why the files on disk are unusable."
+        public_metrics:
+          type: "boolean"
+          description: "Present if the cluster has tokens, but /metrics needs none."
         clock_at:
           type: "integer"
           format: "int64"

@@ -305,7 +305,12 @@ static void check_tolerance(struct rk_diagnosis *diagnosis, const json_t *cluste
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!json_is_false(json_object_get(node, "can_stop"))) continue;
-        if (is_settled(cluster) && count_members(cluster).voters >= 3)
+        if (document_is_true(node, "tls_unusable"))
+            rk_diagnosis_add(diagnosis, "tolerance", RK_FINDING_WRONG,
+                             document_text(node, "name"),
+                             "Do not restart it until rukun cluster can-stop allows it.",
+                             "%s", document_text(node, "stop_risk"));
+        else if (is_settled(cluster) && count_members(cluster).voters >= 3)
             rk_diagnosis_skip(diagnosis, "tolerance", "unavailable",
                               "whether a node may stop: a leader has not yet confirmed "
                               "that its followers are up to date");

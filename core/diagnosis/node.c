@@ -252,16 +252,36 @@ static void check_certificates(struct rk_diagnosis *diagnosis, const json_t *hea
                                int64_t now_s)
 {
     const json_t *expiry = json_object_get(health, "tls_expiry");
+    const char *name = document_text(health, "node");
+    const char *problem = document_text(health, "tls_problem");
     char subject[400];
+    if (problem[0] != '\0')
+        rk_diagnosis_add(
+            diagnosis, "tls", RK_FINDING_WRONG, name,
+            "Replace the file; no restart is needed. See docs/operations/tls.md.",
+            "node %s cannot use %s", name, problem);
     if (expiry == NULL) return;
     (void)snprintf(subject, sizeof(subject), "a certificate or CRL in %.250s on node %.64s",
-                   document_text(expiry, "file"), document_text(health, "node"));
+                   document_text(expiry, "file"), name);
     const struct rk_lifetime cert = {
         .subject = subject,
-        .node = document_text(health, "node"),
+        .node = name,
         .begin_s = (int64_t)document_number(expiry, "not_before"),
         .end_s = (int64_t)document_number(expiry, "not_after")};
     rk_diagnose_lifetime(diagnosis, cert, now_s);
+}
+
+static void check_exposure(struct rk_diagnosis *diagnosis, const json_t *health)
+{
+    const char *name = document_text(health, "node");
+    if (document_is_true(health, "public_metrics"))
+        rk_diagnosis_add(
+            diagnosis, "exposure", RK_FINDING_NOTE, name,
+            "Give Prometheus a token with the role metrics, and remove --public-metrics. "
+            "With the Helm chart, set serviceMonitor.tokenSecret.",
+            "node %s serves /metrics without a token, which makes the names of topics, "
+            "caches and tokens public",
+            name);
 }
 
 void rk_diagnose_node(struct rk_diagnosis *diagnosis, const json_t *cluster,
@@ -274,4 +294,5 @@ void rk_diagnose_node(struct rk_diagnosis *diagnosis, const json_t *cluster,
     check_backlog(diagnosis, find_member(cluster, document_text(health, "node")), health);
     check_calendar(diagnosis, health);
     check_certificates(diagnosis, health, now_s);
+    check_exposure(diagnosis, health);
 }

@@ -63,6 +63,15 @@ groups:
           description: >-
             The node's data failed a checksum, so it no longer votes or leads. Replace it with the
             command shown at /raft/state.
+      - alert: RukunTlsFilesUnusable
+        expr: rukun_tls_files_unusable == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun node {{ $labels.instance }} has unusable TLS files"
+          description: >-
+            A renewal or revocation has not taken effect, and the node would not work after a
+            restart. Run "rukun doctor" for the cause, and replace the file.
       - alert: RukunDiskNearlyFull
         expr: rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
         for: 1m

@@ -261,6 +261,9 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
 /* A node's measurements, which admission acts on. The node sends them to the other members
  * each second, and at once when they matter. 0: unknown. */
 void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_COUNT]);
+/* Whether this node would start again with unusable TLS files. rk_host_can_stop then fails
+ * for it on every member. */
+void rk_host_set_tls_unusable(struct rk_host *host, bool is_unusable);
 /* The input of automatic leader placement. Call it about once per second. */
 void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu);
 
@@ -304,10 +307,11 @@ struct rk_host_node_status {
     const char *name;
     uint64_t number;
     const char *http, *rpc, *peer;
-    const char *health; /* "ok", or the name of its problem; see node/health.h */
-    bool is_up;         /* messages pass in both directions between it and this node */
-    bool is_damaged;    /* its data failed a checksum: it neither votes nor leads */
-    bool is_impaired;   /* and set aside; `health` has the reason */
+    const char *health;   /* "ok", or the name of its problem; see node/health.h */
+    bool is_up;           /* messages pass in both directions between it and this node */
+    bool is_damaged;      /* its data failed a checksum: it neither votes nor leads */
+    bool is_impaired;     /* and set aside; `health` has the reason */
+    bool is_tls_unusable; /* see rk_host_set_tls_unusable */
     enum rk_host_level levels[RK_ROOM_COUNT]; /* as it last said */
     uint64_t figures[RK_FIGURE_COUNT];        /* likewise */
     /* Likewise: growth is refused with less free disk, and near so much memory; 0: not

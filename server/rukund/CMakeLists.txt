@@ -56,7 +56,7 @@ rukund_library(rk_rukund_config
     DEPENDS rk_rukund_sys rk_redis)
 rukund_library(rk_rukund_net
     SOURCES net/answers.c net/buffers.c net/gate.c net/reactor.c net/stream.c net/tls.c
-        net/tls_link.c net/wire.c
+        net/tls_check.c net/tls_link.c net/wire.c
     DEPENDS rk_rukund_sys rk_pem PkgConfig::OPENSSL)
 rukund_library(rk_rukund_metrics
     SOURCES metrics/backlog_usage.c metrics/callers.c metrics/figures.c metrics/metrics.c

@@ -214,3 +214,13 @@ def test_the_dashboard_asks_for_what_there_is(cluster, tmp_path):
     known.add("rukun_redis_up")  # tests/redis/test_missing_shard.py reads it
     for name in re.findall(r"rukun_[a-z_]+", " ".join(queries) + RULES.read_text()):
         assert name in known or name.removesuffix("_bucket") in known, name
+
+
+@pytest.mark.parametrize("values, count", [("1x7", 1), ("0 1 1 1 0 0 0 0", 0)])
+def test_tls_files_that_stay_unusable_are_an_alert(tmp_path, values, count):
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": "rukun_tls_files_unusable", "values": values}],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
+                              "eval_time": "7m", "exp_samples": [{"value": count}]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")

@@ -691,7 +691,9 @@ type ClusterNode struct {
 	InodesLow bool `msgpack:"inodes_low,omitempty"`
 	// Its health as text for people. Absent if that is `ok`.
 	Problem string `msgpack:"problem,omitempty"`
-	// Whether every group keeps a majority if it stops now.
+	// Present if its TLS files are unusable.
+	TlsUnusable bool `msgpack:"tls_unusable,omitempty"`
+	// Whether every group keeps a majority if it stops now, and its TLS files let it rejoin.
 	CanStop bool `msgpack:"can_stop,omitempty"`
 	// Why it cannot be stopped safely, and the remedy.
 	StopRisk string `msgpack:"stop_risk,omitempty"`

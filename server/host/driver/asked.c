@@ -105,6 +105,11 @@ void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_
     rk_node_set_usage(host->node, &usage);
 }
 
+void rk_host_set_tls_unusable(struct rk_host *host, bool is_unusable)
+{
+    rk_node_set_tls_unusable(host->node, is_unusable);
+}
+
 void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu)
 {
     rk_node_set_cpu(host->node, cpu);

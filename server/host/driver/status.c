@@ -73,6 +73,8 @@ static void nodes_fill(struct rk_host *host, struct rk_host_status *out)
             .is_up = rk_health_are_linked(host->node, rk_node_self(host->node), member),
             .health = rk_health_name(rk_health_of(host->node, member)),
             .is_damaged = member->is_damaged,
+            .is_tls_unusable =
+                member->is_tls_unusable && rk_health_hears(host->node, member),
             .is_impaired =
                 rk_member_is_impaired(member) && rk_health_hears(host->node, member),
             .levels = {member->condition.usage.levels[RK_ROOM_DISK],

@@ -196,6 +196,14 @@ bool rk_node_can_stop(const struct rk_node *node, const struct rk_member *member
                        node->loop->name);
         return false;
     }
+    if (member->is_tls_unusable && rk_health_hears(node, member)) {
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "node %s has unusable TLS files, and would not work after a restart; "
+            "its log has the cause",
+            member->name);
+        return false;
+    }
     for (uint32_t id = 0; id <= node->loop->group_count; id++) {
         /* A new node has no configuration, or an old one, until it finds itself in it. */
         const struct rk_raft_conf_state *conf = rk_group_conf(node->groups[id].of);

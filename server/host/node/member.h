@@ -93,6 +93,7 @@ struct rk_member {
     uint8_t wish;           /* enum rk_member_wish */
     bool is_told;           /* it told its addresses itself */
     bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
+    bool is_tls_unusable;   /* see rk_host_set_tls_unusable */
     bool supports_pause;
     bool is_aside; /* see containment.c */
     struct rk_condition condition;

@@ -11,6 +11,7 @@ enum {
     FLAG_SLOW = 64,
     IMPAIRMENT_SHIFT = 7,
     IMPAIRMENT_MASK = 15,
+    FLAG_TLS_UNUSABLE = 2048,
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -22,6 +23,7 @@ uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
            (own->is_catching_up || !node->loop->is_running ? FLAG_CATCHING_UP : 0) |
            (own->is_paused ? FLAG_PAUSED : 0) | (own->is_disk_hung ? FLAG_DISK_HUNG : 0) |
            (rk_member_is_up(node, to) ? 0 : FLAG_UNHEARD) | (own->is_slow ? FLAG_SLOW : 0) |
+           (node->self->is_tls_unusable ? FLAG_TLS_UNUSABLE : 0) |
            (uint64_t)own->impairment << IMPAIRMENT_SHIFT;
 }
 
@@ -30,6 +32,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     struct rk_condition *condition = &from->condition;
     uint64_t symptom = flags >> IMPAIRMENT_SHIFT & IMPAIRMENT_MASK;
     from->is_damaged = (flags & FLAG_DAMAGED) != 0;
+    from->is_tls_unusable = (flags & FLAG_TLS_UNUSABLE) != 0;
     from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
     condition->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
     condition->is_paused = (flags & FLAG_PAUSED) != 0;
@@ -79,6 +82,19 @@ static uint64_t percent_of(const struct rk_usage *usage, enum rk_host_figure fig
     return hundredth != 0 && is_busy ? usage->figures[figure] / hundredth : 0;
 }
 
+static void send_report(struct rk_node *node)
+{
+    if (node->loop->is_running && !node->loop->is_dead && !node->is_removed)
+        rk_node_tell(node);
+}
+
+void rk_node_set_tls_unusable(struct rk_node *node, bool is_unusable)
+{
+    if (node->self->is_tls_unusable == is_unusable) return;
+    node->self->is_tls_unusable = is_unusable;
+    send_report(node);
+}
+
 /* Leaders must know at once, because what they admit until then has to fit too. */
 void rk_node_set_usage(struct rk_node *node, const struct rk_usage *next)
 {
@@ -90,6 +106,5 @@ void rk_node_set_usage(struct rk_node *node, const struct rk_usage *next)
         percent_of(own, RK_FIGURE_MEMORY_USED) != percent_of(next, RK_FIGURE_MEMORY_USED) ||
         percent_of(own, RK_FIGURE_STATE_BYTES) != percent_of(next, RK_FIGURE_STATE_BYTES);
     *own = *next;
-    if (is_news && node->loop->is_running && !node->loop->is_dead && !node->is_removed)
-        rk_node_tell(node);
+    if (is_news) send_report(node);
 }

@@ -96,6 +96,8 @@ struct rk_secure {
     struct rk_tls *tls;            /* NULL: plaintext only */
     struct rk_gate clients, peers; /* they admit nobody before rk_secure_open */
     struct event *timer;
+    bool has_peers;                /* the certificate must then be valid for a node */
+    char logged[RK_TLS_ERROR_MAX]; /* the last problem with the files */
     bool is_reviewing; /* open connections are being checked against reloaded files */
     int64_t warn_at;   /* Unix time of the next expiry warning */
     uint64_t quiet_until_us[2]; /* log rate limits: failed handshakes, plaintext clients */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <event2/event.h>
+#include <stdio.h>
 #include <time.h>
 
 enum {
@@ -41,19 +42,42 @@ static void warn_of_expiry(struct rk_listeners *listeners)
                  RK_LOG_NUMBER("hours", end > now ? (uint64_t)(end - now) / 3600 : 0));
 }
 
+/* Each new problem is logged once. */
+static void report_problem(struct rk_listeners *listeners)
+{
+    const struct rk_services *services = listeners->services;
+    struct rk_secure *secure = &listeners->secure;
+    struct rk_tls_problem problem = rk_tls_problem(secure->tls);
+    bool is_unusable = problem.text[0] != '\0';
+    services->metrics->tls_files_unusable = is_unusable;
+    if (services->host != NULL) rk_host_set_tls_unusable(services->host, is_unusable);
+    if (strcmp(problem.text, secure->logged) == 0) return;
+    (void)snprintf(secure->logged, sizeof(secure->logged), "%s", problem.text);
+    if (is_unusable)
+        rk_log_event(
+            services->log, RK_LOG_ERROR,
+            problem.is_in_use
+                ? "the TLS files in use fail verification; replace them"
+                : "cannot load the new TLS files; keeping the previous certificates",
+            RK_LOG_TEXT("reason", problem.text));
+}
+
+static bool refresh(struct rk_listeners *listeners)
+{
+    struct rk_secure *secure = &listeners->secure;
+    const char *node = secure->has_peers ? listeners->services->config->name : NULL;
+    bool is_new = rk_tls_refresh(secure->tls, node);
+    report_problem(listeners);
+    return is_new;
+}
+
 static void on_timer(evutil_socket_t fd, short what, void *context)
 {
     struct rk_listeners *listeners = context;
     struct rk_secure *secure = &listeners->secure;
-    char error[RK_TLS_ERROR_MAX];
-    bool is_new = false;
     (void)fd;
     (void)what;
-    if (rk_tls_refresh(secure->tls, &is_new, error) != RK_OK)
-        rk_log_event(listeners->services->log, RK_LOG_ERROR,
-                     "cannot load the new TLS files; keeping the previous certificates",
-                     RK_LOG_TEXT("reason", error));
-    if (is_new) {
+    if (refresh(listeners)) {
         rk_log_event(listeners->services->log, RK_LOG_INFO, "TLS certificates reloaded",
                      RK_LOG_TEXT("certificate", listeners->services->config->tls_cert));
         record_expiry(listeners);
@@ -99,6 +123,8 @@ bool rk_secure_open(struct rk_listeners *listeners)
         (struct rk_gate){secure->tls, RK_TLS_TAKES_PEER, allows_plaintext, NULL};
     listeners->services->streams->shaken = rk_listeners_charge;
     listeners->services->streams->context = listeners;
+    secure->has_peers = config->node_count > 1;
+    (void)refresh(listeners);
     record_expiry(listeners);
     warn_of_expiry(listeners);
     set_timer(secure);

@@ -13,12 +13,9 @@
 
 enum { REVIEW_COUNT = 32 }; /* certificates looked at together: some milliseconds */
 
-/* --- files ---------------------------------------------------------------------------- */
+enum { RETRY_SECONDS = 60 }; /* for files that were rejected, as for lack of memory */
 
-/* As the settings call them. */
-static const char *const setting_names[RK_TLS_FILES] = {
-    "tls-cert",      "tls-key",      "tls-ca",     "tls-crl",
-    "tls-peer-cert", "tls-peer-key", "tls-peer-ca"};
+/* --- files ---------------------------------------------------------------------------- */
 
 static void look(struct rk_pem_seen out[RK_TLS_FILES], const struct rk_tls_files *files)
 {
@@ -26,32 +23,17 @@ static void look(struct rk_pem_seen out[RK_TLS_FILES], const struct rk_tls_files
         rk_pem_look(&out[i], files->paths[i]);
 }
 
-static enum rk_status refuse(char error[RK_TLS_ERROR_MAX], const struct rk_tls_files *files,
-                             enum rk_tls_file which, const char *why)
-{
-    (void)snprintf(error, RK_TLS_ERROR_MAX, "%s: %.80s: %.150s", setting_names[which],
-                   files->paths[which], why);
-    return RK_EINVAL;
-}
-
-/* The file for links between nodes, where there is one of their own. */
-static enum rk_tls_file file_for(const struct rk_tls_files *files, bool is_peer,
-                                 enum rk_tls_file peers, enum rk_tls_file all)
-{
-    return is_peer && files->paths[peers][0] != '\0' ? peers : all;
-}
-
 static enum rk_status load_trust(SSL_CTX *to, const struct rk_tls_files *files,
                                  bool is_peer, char error[RK_TLS_ERROR_MAX])
 {
     char why[RK_PEM_WHY_MAX];
-    enum rk_tls_file ca = file_for(files, is_peer, RK_TLS_PEER_CA, RK_TLS_CA);
+    enum rk_tls_file ca = rk_tls_file_for(files, is_peer, RK_TLS_PEER_CA, RK_TLS_CA);
     if (files->paths[ca][0] == '\0') return RK_OK;
     enum rk_status status = rk_pem_use_ca(to, files->paths[ca], why);
-    if (status == RK_EINVAL) return refuse(error, files, ca, why);
+    if (status == RK_EINVAL) return rk_tls_blame(error, files, ca, why);
     if (status != RK_OK || files->paths[RK_TLS_CRL][0] == '\0') return status;
     status = rk_pem_use_lists(to, files->paths[RK_TLS_CRL], why);
-    return status == RK_EINVAL ? refuse(error, files, RK_TLS_CRL, why) : status;
+    return status == RK_EINVAL ? rk_tls_blame(error, files, RK_TLS_CRL, why) : status;
 }
 
 static enum rk_status load_own(SSL_CTX *to, const struct rk_tls_files *files, bool is_peer,
@@ -59,32 +41,25 @@ static enum rk_status load_own(SSL_CTX *to, const struct rk_tls_files *files, bo
 {
     char why[RK_PEM_WHY_MAX];
     const char *wrong;
-    enum rk_tls_file cert = file_for(files, is_peer, RK_TLS_PEER_CERT, RK_TLS_CERT);
+    enum rk_tls_file cert = rk_tls_file_for(files, is_peer, RK_TLS_PEER_CERT, RK_TLS_CERT);
     enum rk_tls_file key = cert == RK_TLS_PEER_CERT ? RK_TLS_PEER_KEY : RK_TLS_KEY;
     enum rk_status status =
         rk_pem_use_pair(to, files->paths[cert], files->paths[key], &wrong, why);
     if (status != RK_EINVAL) return status;
-    return refuse(error, files, wrong == files->paths[cert] ? cert : key, why);
+    return rk_tls_blame(error, files, wrong == files->paths[cert] ? cert : key, why);
+}
+
+static enum rk_status copy_own(SSL_CTX *to, SSL_CTX *from)
+{
+    STACK_OF(X509) *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(from, &chain);
+    return SSL_CTX_use_cert_and_key(to, SSL_CTX_get0_certificate(from),
+                                    SSL_CTX_get0_privatekey(from), chain, 1) == 1
+               ? RK_OK
+               : RK_ENOMEM;
 }
 
 /* --- whom to trust -------------------------------------------------------------------- */
-
-/* Names of nodes are told apart by every byte, which those of hosts are not. */
-bool rk_tls_has_name(X509 *cert, const char *node)
-{
-    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
-    size_t size = strlen(node);
-    bool is_found = false;
-    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !is_found; i++) {
-        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-        if (name->type != GEN_DNS) continue;
-        const ASN1_IA5STRING *text = name->d.dNSName;
-        is_found = (size_t)ASN1_STRING_length(text) == size &&
-                   memcmp(ASN1_STRING_get0_data(text), node, size) == 0;
-    }
-    GENERAL_NAMES_free(names);
-    return is_found;
-}
 
 /* Between nodes more is asked than that an authority has signed: a client's certificate
  * makes no node, and one of another node not this one. */
@@ -143,8 +118,9 @@ static SSL_TICKET_RETURN on_ticket_offered(SSL *ssl, SSL_SESSION *session,
                                         : SSL_TICKET_RETURN_USE_RENEW;
 }
 
+/* If `own` is not NULL, the certificate and key come from it instead of the files. */
 static enum rk_status role_new(SSL_CTX **out, enum rk_tls_role role,
-                               const struct rk_tls_files *files,
+                               const struct rk_tls_files *files, SSL_CTX *own,
                                char error[RK_TLS_ERROR_MAX])
 {
     static const unsigned char context[] = "rukun";
@@ -173,7 +149,8 @@ static enum rk_status role_new(SSL_CTX **out, enum rk_tls_role role,
     if (is_peer || files->is_client_named) asked |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_CTX_set_verify(to, asked, NULL);
     if (is_peer) SSL_CTX_set_cert_verify_callback(to, verify, NULL);
-    enum rk_status status = load_own(to, files, is_peer, error);
+    enum rk_status status =
+        own != NULL ? copy_own(to, own) : load_own(to, files, is_peer, error);
     return status == RK_OK ? load_trust(to, files, is_peer, error) : status;
 }
 
@@ -212,10 +189,11 @@ static void note_chain(struct rk_tls_life *life, SSL_CTX *of, const char *cert_f
 static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *files,
                        SSL_CTX *of, bool is_peer)
 {
-    const char *ca_file = files->paths[file_for(files, is_peer, RK_TLS_PEER_CA, RK_TLS_CA)];
+    const char *ca_file =
+        files->paths[rk_tls_file_for(files, is_peer, RK_TLS_PEER_CA, RK_TLS_CA)];
     const X509 *last = NULL;
     note_chain(life, of,
-               files->paths[file_for(files, is_peer, RK_TLS_PEER_CERT, RK_TLS_CERT)],
+               files->paths[rk_tls_file_for(files, is_peer, RK_TLS_PEER_CERT, RK_TLS_CERT)],
                ca_file);
     const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(of));
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
@@ -233,22 +211,51 @@ static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *file
         note_life(life, ca_file, X509_get0_notBefore(last), X509_get0_notAfter(last));
 }
 
-/* All of the new ones, or none. */
-static enum rk_status load(struct rk_tls *tls, char error[RK_TLS_ERROR_MAX])
+static bool is_trust_file(int file)
+{
+    return file == RK_TLS_CA || file == RK_TLS_PEER_CA || file == RK_TLS_CRL;
+}
+
+/* Whether one of the files that were last seen is not in use. */
+static bool has_new_files(const struct rk_tls *tls, bool is_trust_only)
+{
+    for (int i = 0; i < RK_TLS_FILES; i++)
+        if ((!is_trust_only || is_trust_file(i)) &&
+            memcmp(&tls->seen[i], &tls->loaded[i], sizeof(tls->seen[i])) != 0)
+            return true;
+    return false;
+}
+
+static void retry_by(struct rk_tls *tls, int64_t time_s)
+{
+    if (time_s < tls->retry_s) tls->retry_s = time_s;
+}
+
+/* Loads all files, or only the CAs and lists. Files that fail the check are loaded only if
+ * there is nothing better to keep, so error can be set with RK_OK too. */
+static enum rk_status load(struct rk_tls *tls, bool is_trust_only,
+                           char error[RK_TLS_ERROR_MAX])
 {
     SSL_CTX *roles[RK_TLS_ROLES] = {NULL};
+    char ignored[RK_TLS_ERROR_MAX];
     enum rk_status status = RK_OK;
-    look(tls->seen, &tls->files); /* before: what changes meanwhile is read once more */
     (void)snprintf(error, RK_TLS_ERROR_MAX, "out of memory");
     ERR_clear_error();
     for (int i = 0; i < RK_TLS_ROLES && status == RK_OK; i++)
-        status = role_new(&roles[i], (enum rk_tls_role)i, &tls->files, error);
+        status = role_new(&roles[i], (enum rk_tls_role)i, &tls->files,
+                          is_trust_only ? tls->roles[i] : NULL, error);
+    if (status == RK_OK) retry_by(tls, rk_tls_next_begin(roles));
+    if (status == RK_OK && tls->roles[0] != NULL && !rk_tls_check(roles, tls, error) &&
+        rk_tls_check(tls->roles, tls, ignored))
+        status = RK_EINVAL;
     for (int i = 0; i < RK_TLS_ROLES; i++) {
         SSL_CTX *old = status == RK_OK ? tls->roles[i] : roles[i];
         if (status == RK_OK) tls->roles[i] = roles[i];
         SSL_CTX_free(old);
     }
     if (status != RK_OK) return status;
+    for (int i = 0; i < RK_TLS_FILES; i++)
+        if (!is_trust_only || is_trust_file(i)) tls->loaded[i] = tls->seen[i];
     tls->life = (struct rk_tls_life){0, INT64_MAX, ""};
     for (int i = 0; i < RK_TLS_ROLES; i++)
         note_lives(&tls->life, &tls->files, tls->roles[i], i != RK_TLS_TAKES_CLIENT);
@@ -279,7 +286,8 @@ enum rk_status rk_tls_new(struct rk_tls **out, const struct rk_tls_files *files,
         if (tls->own[i] == NULL) status = RK_ENOMEM;
     }
     tls->files.is_client_named = files->is_client_named;
-    if (status == RK_OK) status = load(tls, error);
+    if (status == RK_OK) look(tls->seen, &tls->files);
+    if (status == RK_OK) status = load(tls, false, error);
     if (status == RK_OK)
         *out = tls;
     else
@@ -287,16 +295,39 @@ enum rk_status rk_tls_new(struct rk_tls **out, const struct rk_tls_files *files,
     return status;
 }
 
-enum rk_status rk_tls_refresh(struct rk_tls *tls, bool *is_new,
-                              char error[RK_TLS_ERROR_MAX])
+/* Returns whether new files are in use. */
+static bool try_files(struct rk_tls *tls)
 {
-    struct rk_pem_seen now[RK_TLS_FILES];
-    *is_new = false;
-    look(now, &tls->files);
-    if (memcmp(now, tls->seen, sizeof(now)) == 0) return RK_OK;
-    enum rk_status status = load(tls, error);
-    *is_new = status == RK_OK;
-    return status;
+    char ignored[RK_TLS_ERROR_MAX];
+    if (!has_new_files(tls, false)) {
+        (void)rk_tls_check(tls->roles, tls, tls->problem);
+        return false;
+    }
+    /* A revocation must not wait for a broken certificate to be fixed. */
+    return load(tls, false, tls->problem) == RK_OK ||
+           (has_new_files(tls, true) && load(tls, true, ignored) == RK_OK);
+}
+
+bool rk_tls_refresh(struct rk_tls *tls, const char *node)
+{
+    struct rk_pem_seen seen[RK_TLS_FILES];
+    int64_t now_s = (int64_t)time(NULL);
+    look(seen, &tls->files); /* first, so that a change during the load is seen later */
+    if (memcmp(seen, tls->seen, sizeof(seen)) == 0 && node == tls->node &&
+        now_s < tls->retry_s)
+        return false;
+    memcpy(tls->seen, seen, sizeof(seen));
+    tls->node = node;
+    tls->retry_s = rk_tls_next_begin(tls->roles);
+    bool is_new = try_files(tls);
+    if (tls->life.end >= now_s) retry_by(tls, tls->life.end + 1);
+    if (tls->problem[0] != '\0') retry_by(tls, now_s + RETRY_SECONDS);
+    return is_new;
+}
+
+struct rk_tls_problem rk_tls_problem(const struct rk_tls *tls)
+{
+    return (struct rk_tls_problem){tls->problem, !has_new_files(tls, false)};
 }
 
 void rk_tls_free(struct rk_tls *tls)
@@ -322,17 +353,18 @@ struct rk_tls_life rk_tls_life(const struct rk_tls *tls)
     return tls->life;
 }
 
+/* An open connection outlasts the dates of its certificate, but not its trust. */
 static bool is_still_good(const struct rk_tls_link *link)
 {
     X509 *cert = SSL_get0_peer_certificate(link->ssl);
-    X509_STORE_CTX *store = cert != NULL ? X509_STORE_CTX_new() : NULL;
-    if (store == NULL) return true;
+    if (cert == NULL) return true;
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
     X509_STORE *trusted = SSL_CTX_get_cert_store(link->tls->roles[link->role]);
-    bool is_good = X509_STORE_CTX_init(store, trusted, cert,
-                                       SSL_get_peer_cert_chain(link->ssl)) == 1 &&
-                   X509_verify_cert(store) == 1;
-    /* One that has only grown old meanwhile was good when it came. */
-    is_good |= X509_STORE_CTX_get_error(store) == X509_V_ERR_CERT_HAS_EXPIRED;
+    bool is_good =
+        store != NULL &&
+        X509_STORE_CTX_init(store, trusted, cert, SSL_get_peer_cert_chain(link->ssl)) == 1;
+    if (is_good) X509_STORE_CTX_set_flags(store, X509_V_FLAG_NO_CHECK_TIME);
+    is_good = is_good && X509_verify_cert(store) == 1;
     X509_STORE_CTX_free(store);
     return is_good;
 }

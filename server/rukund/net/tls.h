@@ -13,7 +13,7 @@
 struct rk_tls;      /* what a node shows and whom it trusts */
 struct rk_tls_link; /* one connection */
 
-enum { RK_TLS_ERROR_MAX = 256, RK_TLS_SUBJECT_MAX = 65 };
+enum { RK_TLS_ERROR_MAX = 288, RK_TLS_SUBJECT_MAX = 65 };
 enum { RK_TLS_AHEAD_COUNT_MAX = 32, RK_TLS_AHEAD_SIZE_MAX = 2048 };
 
 enum rk_tls_role {
@@ -41,14 +41,21 @@ struct rk_tls_files {
     bool is_client_named; /* clients, too, must show a certificate */
 };
 
-/* RK_EINVAL: error says which file is not as it should be. RK_ENOMEM. */
+/* RK_EINVAL: error names a file that cannot be read or parsed. RK_ENOMEM. Files that fail
+ * only the check are used, since there are no others, and rk_tls_refresh finds the problem.
+ */
 RK_MUST_CHECK enum rk_status rk_tls_new(struct rk_tls **out,
                                         const struct rk_tls_files *files,
                                         char error[RK_TLS_ERROR_MAX]);
-/* Reads the files again if one has changed since the last try. RK_OK and *is_new: what
- * begins from now on has the new ones. After an error the former ones stay in use. */
-RK_MUST_CHECK enum rk_status rk_tls_refresh(struct rk_tls *tls, bool *is_new,
-                                            char error[RK_TLS_ERROR_MAX]);
+/* Loads the files if they have changed and peers and clients would accept them. Returns
+ * whether it did. node is the name to prove to peers, or NULL while there are none. It must
+ * outlive tls. Call this about once per second. */
+bool rk_tls_refresh(struct rk_tls *tls, const char *node);
+struct rk_tls_problem {
+    const char *text; /* why the files on disk are unusable, or "" */
+    bool is_in_use;   /* there were no better ones to keep */
+};
+struct rk_tls_problem rk_tls_problem(const struct rk_tls *tls);
 void rk_tls_free(struct rk_tls *tls);
 /* Of what ends first, and TLS with it: the node's certificate or a CA in its chain, a
  * CRL, or the last trusted CA. In seconds since 1970. */
@@ -76,8 +83,6 @@ enum rk_tls_first {
     RK_TLS_FIRST_END, /* closed before a handshake could complete: read nothing */
 };
 enum rk_tls_first rk_tls_peek(int fd);
-/* Whether the first bytes of a connection, at least one, look like a ClientHello. */
-bool rk_tls_is_hello(struct rk_slice first);
 
 /* Begins on a connected socket, which stays the caller's. node: who is called. */
 RK_MUST_CHECK enum rk_status rk_tls_begin(struct rk_tls_link **out, struct rk_tls *tls,

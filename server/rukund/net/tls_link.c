@@ -80,7 +80,7 @@ static bool is_at_end(int fd)
 }
 
 /* A hello is a record of type 22 and version 3. A peer frame can also start with 22. */
-bool rk_tls_is_hello(struct rk_slice first)
+static bool is_hello(struct rk_slice first)
 {
     return first.data[0] == 22 && (first.size == 1 || first.data[1] == 3);
 }
@@ -91,7 +91,7 @@ enum rk_tls_first rk_tls_peek(int fd)
     ssize_t size = recv(fd, head, sizeof(head), MSG_PEEK);
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) return RK_TLS_FIRST_NONE;
     if (size <= 0) return RK_TLS_FIRST_END;
-    bool is_tls = rk_tls_is_hello(rk_slice_of(head, (size_t)size));
+    bool is_tls = is_hello(rk_slice_of(head, (size_t)size));
     /* After a burst of connections, many clients have given up before their turn. */
     if (is_tls && is_at_end(fd)) return RK_TLS_FIRST_END;
     if (is_tls && !is_whole(fd, head, size)) return RK_TLS_FIRST_NONE;

@@ -487,6 +487,7 @@ static enum rk_status sync_members(struct rk_peers *peers)
             out_follow(out, node->peer);
         }
     }
+    peers->listeners->secure.has_peers = !rk_list_is_empty(&peers->outs);
     peers->members_seen = version;
     return RK_OK;
 }

@@ -99,6 +99,7 @@ static void print_nodes(struct rk_buf *out, const struct rk_host *host,
         text_field(out, "role", node->role);
         bool_field(out, "up", node->is_up);
         bool_field(out, "damaged", node->is_damaged);
+        if (node->is_tls_unusable) bool_field(out, "tls_unusable", true);
         text_field(out, "memory", level_names[node->levels[RK_ROOM_MEMORY]]);
         text_field(out, "disk", level_names[node->levels[RK_ROOM_DISK]]);
         print_figures(out, node);
@@ -227,7 +228,7 @@ void rk_document_raft(struct rk_buf *out, const struct rk_services *services)
     rk_buf_append_string(out, "]}");
 }
 
-/* The peers that this node cannot connect to, and when its TLS expires. */
+/* The peers that this node cannot connect to, and the state of its TLS files. */
 static void print_connectivity(struct rk_buf *out, const struct rk_documents *documents,
                                const struct rk_host_status *status)
 {
@@ -243,6 +244,8 @@ static void print_connectivity(struct rk_buf *out, const struct rk_documents *do
     }
     rk_buf_append_string(out, "]");
     if (documents->tls == NULL) return;
+    const char *problem = rk_tls_problem(documents->tls).text;
+    if (problem[0] != '\0') text_field(out, "tls_problem", problem);
     const struct rk_tls_life life = rk_tls_life(documents->tls);
     rk_buf_append_string(out, ",\"tls_expiry\":{");
     text_field(out, "file", life.file);
@@ -357,6 +360,8 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
     if (engine->ops->has_host_data) print_backlog(out, services->host, &status, viewer);
     print_connectivity(out, services->documents, &status);
+    if (services->config->open_metrics && !rk_access_is_open(services->access))
+        bool_field(out, "public_metrics", true);
     print_times(out, services);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");

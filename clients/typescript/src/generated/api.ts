@@ -719,7 +719,9 @@ export interface ClusterNode {
   inodes_low?: boolean;
   /** Its health as text for people. Absent if that is `ok`. */
   problem?: string;
-  /** Whether every group keeps a majority if it stops now. */
+  /** Present if its TLS files are unusable. */
+  tls_unusable?: boolean;
+  /** Whether every group keeps a majority if it stops now, and its TLS files let it rejoin. */
   can_stop?: boolean;
   /** Why it cannot be stopped safely, and the remedy. */
   stop_risk?: string;
