@@ -80,6 +80,13 @@ httpRoute:
   hostnames: []
   rules: []
 
+# A NetworkPolicy that lets only the nodes connect to the peer port.
+networkPolicy:
+  enabled: false
+  # Allow every source on the client ports. Policies add up, so turn this off if your own decide
+  # who may connect. They must then allow the backup job and Prometheus too.
+  allowClients: true
+
 # The DNS domain of the Kubernetes cluster, for the names in the certificate of tls.issuer.
 clusterDomain: cluster.local
 
@@ -123,5 +130,8 @@ restore:
 # A ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
+  # A secret with a token of the role `metrics` under the key `token`. Empty: the nodes serve
+  # /metrics to anyone, with the names of all topics, caches and tokens.
+  tokenSecret: ""
   interval: 15s
   labels: {}

@@ -132,7 +132,8 @@ also reaches the pods that have no certificate yet. */}}
   {{- with .Values.sqs.url }}{{ $_ := set $all "advertise-sqs" . }}{{ end }}
 {{- end }}
 {{- if include "rukun.sqsKey" . }}{{ $_ := set $all "sqs-key-file" "/etc/rukun/sqs/key" }}{{ end }}
-{{- if .Values.serviceMonitor.enabled }}{{ $_ := set $all "open-metrics" "on" }}{{ end }}
+{{- /* Released values have no token for the scrapes. NOTES.txt and rukun doctor warn of this. */}}
+{{- if and .Values.serviceMonitor.enabled (not .Values.serviceMonitor.tokenSecret) }}{{ $_ := set $all "open-metrics" "on" }}{{ end }}
 {{- range $name, $text := include "rukun.givenSettings" . | fromYaml }}{{ $_ := set $all $name $text }}{{ end }}
 {{- toYaml $all }}
 {{- end }}

@@ -46,8 +46,11 @@
 {{- if and (get $settings "tls-peer-key") (not (get $settings "tls-peer-cert")) }}
   {{- fail "settings.tls-peer-key: needs settings.tls-peer-cert" }}
 {{- end }}
-{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (eq (get $settings "open-metrics") "off") }}
-  {{- fail "settings.public-metrics (or open-metrics): off would reject the scrapes of serviceMonitor, which sends no token" }}
+{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (not .Values.serviceMonitor.tokenSecret) (eq (get $settings "open-metrics") "off") }}
+  {{- fail "settings.public-metrics (or open-metrics): off would reject the scrapes of serviceMonitor; set serviceMonitor.tokenSecret" }}
+{{- end }}
+{{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.tokenSecret (not .Values.adminTokenSecret) }}
+  {{- fail "serviceMonitor.tokenSecret: using tokens needs adminTokenSecret" }}
 {{- end }}
 
 {{- if and .Values.redisUrlSecret (hasKey $settings "redis-url") }}

@@ -15,6 +15,10 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
+      {{- with .Values.serviceMonitor.tokenSecret }}
+      authorization:
+        credentials: {name: {{ . | quote }}, key: token}
+      {{- end }}
       {{- if include "rukun.requiresTls" . }}
       scheme: https
       tlsConfig:
