@@ -54,9 +54,31 @@ static void reject(struct rk_raft *raft, const struct rk_raft_message *message)
                                                 .log_term = term});
 }
 
+static bool contradicts_commit(const struct rk_raft_log *log, uint64_t index, uint64_t term)
+{
+    uint64_t own;
+    if (index == 0 || index > log->committed) return false;
+    if (rk_raft_log_term(log, index, &own) == RK_OK) return own != term;
+    return rk_raft_log_term(log, log->committed, &own) == RK_OK && term > own;
+}
+
+/* Rule 6. Logs that agree at an index agree before it, so one entry decides: the last one
+ * of the message that is committed here. */
+static bool has_lost_commit(const struct rk_raft *raft,
+                            const struct rk_raft_message *message)
+{
+    const struct rk_raft_log *log = &raft->log;
+    if (message->index > log->committed) return false;
+    uint64_t count = log->committed - message->index;
+    if (count > message->entry_count) count = message->entry_count;
+    uint64_t term = count > 0 ? message->entries[count - 1].term : message->log_term;
+    return contradicts_commit(log, message->index + count, term);
+}
+
 enum rk_status rk_raft_handle_append(struct rk_raft *raft,
                                      const struct rk_raft_message *message)
 {
+    if (has_lost_commit(raft, message)) return RK_ELOST;
     if (message->index < raft->log.committed && !RK_MUTANT(truncate_committed)) {
         answer(raft, message->from, raft->log.committed);
         return RK_OK;
@@ -136,6 +158,8 @@ enum rk_status rk_raft_handle_snapshot(struct rk_raft *raft,
                                        const struct rk_raft_message *message)
 {
     if (message->snapshot == NULL) return RK_EPROTO;
+    if (contradicts_commit(&raft->log, message->snapshot->index, message->snapshot->term))
+        return RK_ELOST;
     bool is_taken;
     enum rk_status status = restore(raft, message->snapshot, &is_taken);
     if (status != RK_OK) return status;

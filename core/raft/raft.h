@@ -328,7 +328,9 @@ enum rk_status rk_raft_tick(struct rk_raft *raft);
  * RK_EPROTO: entries not in order. RK_EDROPPED: a forwarded proposal was refused.
  * RK_ENOMEM: as if the message was lost.
  * RK_ECORRUPT: the leader counts on entries that this node acknowledged and no longer has:
- * its log was lost, the process must end. */
+ * its log was lost, the process must end.
+ * RK_ELOST: the leader's log contradicts entries that are committed here, so a node that
+ * elected it had lost its log. Nothing is acknowledged, and the process must end. */
 RK_MUST_CHECK enum rk_status rk_raft_step(struct rk_raft *raft,
                                           const struct rk_raft_message *message);
 

@@ -119,24 +119,6 @@ static enum rk_status make_room(struct rk_wal *wal, size_t size,
     return rk_wal_roll(wal, error);
 }
 
-/* Nothing else refers to the end of the log. The file is only a hint, so it is not synced,
- * and a failure is ignored. */
-void rk_wal_record_end(struct rk_wal *wal, uint64_t batch)
-{
-    const struct rk_wal_segment *segment = rk_wal_current(wal);
-    const struct rk_wal_segment_head head = {wal->id, segment->sequence, batch};
-    uint8_t bytes[RK_WAL_SEGMENT_HEAD];
-    char path[RK_FS_PATH_MAX];
-    struct rk_file *file = NULL;
-    wal->newest_noted = segment->sequence;
-    if (rk_fs_join(path, wal->dir, RK_WAL_NEWEST) != RK_OK ||
-        wal->fs->open(wal->fs, &file, path, RK_FS_WRITE | RK_FS_CREATE) != RK_OK)
-        return;
-    rk_wal_segment_head_encode(bytes, &head);
-    (void)wal->fs->pwrite(file, 0, bytes, sizeof(bytes));
-    wal->fs->close(file);
-}
-
 static enum rk_status write_batch(struct rk_wal *wal, struct rk_wal_batch *batch,
                                   struct rk_storage_error *error)
 {
@@ -149,8 +131,8 @@ static enum rk_status write_batch(struct rk_wal *wal, struct rk_wal_batch *batch
     rk_wal_place_runs(batch, segment, wal->offset);
     status = put(wal, &batch->buf, batch->record_count, error);
     if (status != RK_OK) return status;
-    if (wal->options.notes_newest && wal->newest_noted != segment->sequence)
-        rk_wal_record_end(wal, segment->first_batch);
+    wal->end = (struct rk_wal_end){segment->sequence, wal->durable, batch->peers};
+    rk_wal_end_write(wal);
     wal->needs_note = true;
     wal->stats.batches++;
     rk_wal_recycle(wal);

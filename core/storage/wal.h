@@ -38,6 +38,7 @@ enum {
     RK_WAL_SEGMENT_LATER = 64 << 20,     /* size of those after */
     RK_WAL_LIVE_FACTOR = 4,              /* the log may take this multiple of live_bytes */
     RK_WAL_SEGMENTS_MIN = 4,             /* the log may always use that many */
+    RK_WAL_PEERS_MAX = 16,               /* see struct rk_wal_peers */
 };
 
 struct rk_wal;
@@ -84,6 +85,16 @@ struct rk_wal_item {
     uint32_t size;
 };
 
+/* How far the logs of other nodes have reached; see end/wal_end.h. */
+struct rk_wal_peer {
+    uint64_t number; /* of the node; not 0 */
+    uint64_t batch;
+};
+struct rk_wal_peers {
+    uint32_t count;
+    struct rk_wal_peer peers[RK_WAL_PEERS_MAX];
+};
+
 struct rk_wal_batch {
     struct rk_buf buf;         /* header room, then records */
     struct rk_wal_item *items; /* owned */
@@ -94,6 +105,7 @@ struct rk_wal_batch {
     uint32_t run_capacity;
     uint32_t record_count;
     uint64_t live_bytes; /* set by the host: bytes of state that snapshots would hold */
+    struct rk_wal_peers peers; /* set by the host; replaces the stored ones */
     struct rk_wal_result result;
 };
 
@@ -156,7 +168,7 @@ struct rk_wal_options {
     uint64_t segment_first; /* bytes, a multiple of 4096, at least 16 KiB */
     uint64_t segment_later; /* likewise, not below segment_first */
     uint64_t cache_bytes;   /* of each entry log, see entry_log.h */
-    bool notes_newest;      /* in a file, so that the loss of that segment is noticed */
+    bool notes_newest;      /* records the end of the log; see end/wal_end.h */
 };
 void rk_wal_options_init(struct rk_wal_options *options); /* defaults; id 0: must be set */
 
@@ -179,6 +191,7 @@ struct rk_wal_recovered {
     uint64_t batch_count;
     uint64_t dropped_bytes; /* of a torn tail */
     uint64_t last_sequence;
+    struct rk_wal_peers peers; /* as of some recent batch; may be empty */
 };
 void rk_wal_recovered_fini(struct rk_wal_recovered *recovered);
 

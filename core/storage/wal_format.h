@@ -45,9 +45,6 @@ struct rk_wal_segment_head {
     uint64_t first_batch;
 };
 
-/* A file with a copy of the header of the newest segment that has a durable batch. */
-#define RK_WAL_NEWEST "newest"
-
 enum { RK_WAL_FLAG_OPENING = 1 }; /* the batch states all groups, nothing new */
 
 struct rk_wal_batch_head {

@@ -64,8 +64,7 @@ static void free_list(struct rk_wal *wal, struct rk_list *list)
 void rk_wal_free(struct rk_wal *wal)
 {
     if (wal == NULL) return;
-    /* Recovery may drop the last batch, which is usually empty. */
-    if (wal->newest_noted != 0 && !wal->is_failed) rk_wal_record_end(wal, wal->durable - 1);
+    wal->fs->close(wal->end_file);
     free_list(wal, &wal->used);
     free_list(wal, &wal->spare);
     rk_wal_segment_free(wal, wal->fill.segment);
@@ -396,6 +395,9 @@ static enum rk_status take_segment(struct recovery *recovery, uint32_t at)
             recovery->doubt = offset;
         wal->oldest = wal->oldest_noted = head.oldest;
         wal->needs_note = head.count > 0;
+        if (head.count > 0)
+            wal->end =
+                (struct rk_wal_end){segment->sequence, head.sequence, scan->end.peers};
         recovery->out->batch_count++;
     }
     wal->next = cursor.next;
@@ -468,6 +470,7 @@ static enum rk_status report(struct recovery *recovery)
     rk_buf_append_slice(&out->node, rk_buf_slice(&wal->state.node));
     out->id = wal->id;
     out->last_sequence = wal->durable;
+    out->peers = recovery->scan->end.peers;
     return rk_buf_check(&out->node);
 }
 
@@ -485,39 +488,11 @@ static enum rk_status recover(struct recovery *recovery)
     if (status == RK_OK) status = rk_fs_sync_names(wal->fs, wal->dir);
     if (status != RK_OK) return status;
     wal->durable = wal->next - 1;
+    /* The node may acknowledge what it has recovered without another write. */
+    if (wal->end.batch > scan->end.batch) rk_wal_end_write(wal);
     rk_wal_recycle(wal);
     rk_wal_find_oldest(wal);
     return report(recovery);
-}
-
-/* Without the file "id" the log was never in use, unless there is more than its birth. */
-static enum rk_status check_unborn(struct recovery *recovery)
-{
-    struct rk_wal_scan *scan = recovery->scan;
-    for (uint32_t i = 0; i < scan->count; i++) {
-        const struct rk_wal_scan_file *file = &scan->files[i];
-        bool is_used = file->has_head && file->head.sequence != 1;
-        if (file->has_head && !is_used) {
-            scan->id = file->head.id;
-            enum rk_status status =
-                rk_wal_scan_load(scan, file, &recovery->bytes, recovery->error);
-            if (status != RK_OK) return status;
-            struct rk_wal_cursor cursor;
-            struct rk_wal_leftover leftover;
-            rk_wal_cursor_init(&cursor, scan, &file->head, rk_buf_slice(&recovery->bytes));
-            cursor.next++; /* the opening batch alone is no use */
-            status = rk_wal_cursor_leftover(&cursor, &leftover);
-            is_used = leftover.count > 0;
-            rk_buf_fini(&leftover.offsets);
-            if (status != RK_OK) return status;
-        }
-        if (is_used)
-            return rk_storage_fail(
-                recovery->error, RK_ECORRUPT,
-                "%s: contains a log, but the \"id\" file next to it is missing",
-                file->path);
-    }
-    return RK_OK;
 }
 
 /* The first segment, durable, and then the file "id", which makes the log count. */
@@ -525,7 +500,8 @@ static enum rk_status give_birth(struct recovery *recovery)
 {
     struct rk_wal *wal = recovery->wal;
     struct rk_storage_error *error = recovery->error;
-    enum rk_status status = check_unborn(recovery);
+    enum rk_status status =
+        rk_wal_scan_check_unused(recovery->scan, &recovery->bytes, error);
     for (uint32_t i = 0; status == RK_OK && i < recovery->scan->count; i++)
         status = wal->fs->unlink(wal->fs, recovery->scan->files[i].path);
     if (status != RK_OK) return status;

@@ -3,6 +3,7 @@
 #define RK_STORAGE_WAL_PRIVATE_H
 
 #include "base/list.h"
+#include "storage/end/wal_end.h"
 #include "storage/wal_state.h"
 
 /* One file, through its lives. */
@@ -44,7 +45,8 @@ struct rk_wal {
     uint64_t durable;      /* last synced batch */
     uint64_t oldest;       /* sequence of the oldest segment that is needed */
     uint64_t oldest_noted; /* as a durable batch says: older files may be used again */
-    uint64_t newest_noted; /* the segment that the file "newest" names */
+    struct rk_wal_end end; /* the last batch with records; recovery may drop a later one */
+    struct rk_file *end_file; /* "newest"; NULL: not open */
     uint64_t live_bytes;
     uint64_t last_written;
     bool needs_note; /* the last batch is not yet vouched for by a later one */
@@ -54,9 +56,6 @@ struct rk_wal {
     uint8_t *zeros;
     struct rk_wal_stats stats;
 };
-
-/* Writes the file "newest", with the current segment and one of its durable batches. */
-void rk_wal_record_end(struct rk_wal *wal, uint64_t batch);
 
 /* Zeros are written in such pieces. Linux keeps what one write brought as one folio, and
  * ext4 walks all blocks of a folio whenever one of them is written or synced. */

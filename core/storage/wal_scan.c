@@ -1,6 +1,7 @@
 #include "storage/wal_scan.h"
 
 #include "base/alloc.h"
+#include "base/mutant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,6 +32,7 @@ static enum rk_status list_each(void *context, const char *name)
     uint32_t number = 0;
     if (strcmp(name, "id") == 0) scan->has_id = true;
     if (strcmp(name, RK_WAL_NEWEST) == 0) scan->has_newest = true;
+    if (strcmp(name, RK_WAL_OUTDATED) == 0) scan->has_outdated = true;
     if (!parse_name(name, &number)) return RK_OK;
     if (scan->count == scan->capacity) {
         uint32_t capacity = scan->capacity == 0 ? 8 : scan->capacity * 2;
@@ -71,22 +73,6 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
         return rk_storage_fail(error, status, "%s: cannot be read: %s", path,
                                rk_storage_reason(status));
     return RK_OK;
-}
-
-struct rk_wal_end rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id)
-{
-    char path[RK_FS_PATH_MAX];
-    struct rk_wal_segment_head head;
-    struct rk_buf bytes;
-    uint32_t version;
-    rk_buf_init(&bytes);
-    bool is_valid = rk_fs_join(path, dir, RK_WAL_NEWEST) == RK_OK &&
-                    rk_fs_read_file(fs, &bytes, path, RK_WAL_SEGMENT_HEAD) == RK_OK &&
-                    bytes.size == RK_WAL_SEGMENT_HEAD &&
-                    rk_wal_segment_head_decode(&head, &version, bytes.data) == RK_OK;
-    rk_buf_fini(&bytes);
-    if (!is_valid || head.id != id) return (struct rk_wal_end){0};
-    return (struct rk_wal_end){head.sequence, head.first_batch};
 }
 
 static bool is_zero(const uint8_t *bytes, size_t size)
@@ -147,6 +133,9 @@ enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk_fs *fs, const
         return rk_storage_fail(error, status, "%s: cannot be listed: %s", dir,
                                rk_storage_reason(status));
     if (scan->has_id) status = read_id(scan, dir, error);
+    /* Before the segments, because the log of a running node grows during the scan. */
+    if (scan->has_newest && !RK_MUTANT(log_end_ignored))
+        scan->end = rk_wal_end_read(fs, dir, scan->id);
     for (uint32_t i = 0; status == RK_OK && i < scan->count; i++)
         status = read_head(scan, &scan->files[i], error);
     if (status != RK_OK || scan->count == 0) return status;
@@ -368,8 +357,13 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
     enum rk_status status = RK_OK;
     uint32_t to = scan->count;
     uint32_t heads = 0;
-    struct rk_wal_end end = {0};
-    if (scan->has_newest) end = rk_wal_newest_read(scan->fs, scan->dir, scan->id);
+    const struct rk_wal_end end = scan->end;
+    if (scan->has_outdated && !RK_MUTANT(outdated_log_starts))
+        return rk_storage_fail(error, RK_ECORRUPT,
+                               "%s/" RK_WAL_OUTDATED
+                               ": the end of the log is missing; another node has "
+                               "reported that it was longer",
+                               scan->dir);
     /* Only the newest can be torn at its very start: it is then no part of the log yet. */
     while (to > 0 && scan->files[to - 1].has_head && oldest == 0 && heads < 2) {
         const struct rk_wal_scan_file *file = &scan->files[--to];
@@ -414,4 +408,35 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
 out:
     rk_buf_fini(&buf);
     return status;
+}
+
+enum rk_status rk_wal_scan_check_unused(struct rk_wal_scan *scan, struct rk_buf *bytes,
+                                        struct rk_storage_error *error)
+{
+    for (uint32_t i = 0; i < scan->count; i++) {
+        const struct rk_wal_scan_file *file = &scan->files[i];
+        bool is_used = file->has_head && file->head.sequence != 1;
+        if (file->has_head && !is_used) {
+            scan->id = file->head.id;
+            enum rk_status status = rk_wal_scan_load(scan, file, bytes, error);
+            if (status != RK_OK) return status;
+            struct rk_wal_cursor cursor;
+            struct rk_wal_leftover leftover;
+            rk_wal_cursor_init(&cursor, scan, &file->head, rk_buf_slice(bytes));
+            cursor.next++; /* the opening batch alone is no use */
+            status = rk_wal_cursor_leftover(&cursor, &leftover);
+            is_used = leftover.count > 0;
+            rk_buf_fini(&leftover.offsets);
+            if (status != RK_OK) return status;
+        }
+        if (is_used)
+            return rk_storage_fail(
+                error, RK_ECORRUPT,
+                "%s: contains a log, but the \"id\" file next to it is missing",
+                file->path);
+    }
+    if (!scan->has_newest) return RK_OK;
+    return rk_storage_fail(error, RK_ECORRUPT,
+                           "%s/" RK_WAL_NEWEST ": the log that it belongs to is missing",
+                           scan->dir);
 }

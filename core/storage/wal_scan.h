@@ -4,6 +4,7 @@
 #ifndef RK_STORAGE_WAL_SCAN_H
 #define RK_STORAGE_WAL_SCAN_H
 
+#include "storage/end/wal_end.h"
 #include "storage/wal_format.h"
 
 struct rk_wal_scan_file {
@@ -23,9 +24,10 @@ struct rk_wal_scan {
     uint32_t capacity;
     uint32_t from; /* the log is files[from] .. files[to] */
     uint32_t to;
-    bool has_id, has_newest; /* the files */
-    bool has_log;            /* from and to are valid */
+    bool has_id, has_newest, has_outdated; /* the files */
+    bool has_log;                          /* from and to are valid */
     uint64_t id;
+    struct rk_wal_end end; /* from "newest" */
 };
 
 /* Batches of a segment in order. */
@@ -53,15 +55,15 @@ RK_MUST_CHECK enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk
                                              const char *dir,
                                              struct rk_storage_error *error);
 void rk_wal_scan_fini(struct rk_wal_scan *scan);
-/* Finds from and to. RK_ECORRUPT: a segment is missing or truncated, or none is whole. */
+/* Finds from and to. RK_ECORRUPT: a segment is missing or truncated, none is whole, or the
+ * log is shorter than it has been. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan,
                                                struct rk_storage_error *error);
-/* The sequence numbers of a segment and a batch that the log has reached. */
-struct rk_wal_end {
-    uint64_t segment, batch;
-};
-/* What the file "newest" has for the log with this ID, or zeros. */
-struct rk_wal_end rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id);
+/* For a directory without the file "id". RK_ECORRUPT: it has more than an interrupted
+ * creation of the log leaves. `bytes` is scratch space. */
+RK_MUST_CHECK enum rk_status rk_wal_scan_check_unused(struct rk_wal_scan *scan,
+                                                      struct rk_buf *bytes,
+                                                      struct rk_storage_error *error);
 /* The whole file into out (reset first). */
 RK_MUST_CHECK enum rk_status rk_wal_scan_load(const struct rk_wal_scan *scan,
                                               const struct rk_wal_scan_file *file,

@@ -1,6 +1,6 @@
 # The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
-    bounds.c ballots.c members.c operator.c mistakes.c client.c locks.c queues.c caches.c probes.c soak.c
+    bounds.c ballots.c members.c operator.c mistakes.c lost_end.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
     segments.c segment_faults.c situations.c scripts.c jobsets.c
     overload/admin.c overload/checks.c overload/client.c overload/jobsets.c

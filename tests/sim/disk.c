@@ -1,8 +1,9 @@
 #include "sim.h"
 
 #include "base/assert.h"
+#include "storage/end/wal_end.h"
 
-enum { IDLE_US = 1000 * RK_WAL_IDLE_MS };
+enum { IDLE_US = 1000 * RK_WAL_IDLE_MS, END_SYNC_EVERY = 37 };
 
 static void armed_death(struct sim *sim, struct sim_node *node, void *context,
                         uint64_t number)
@@ -110,6 +111,9 @@ static void written(struct sim *sim, struct sim_node *node, void *context, uint6
     if (status == RK_OK) sim_segments_stored(node);
     node->batch = NULL;
     if (status == RK_OK) sim_check_stored(node);
+    /* In rukund, a thread does this at any time. */
+    if (status == RK_OK && node->tend % END_SYNC_EVERY == 0)
+        (void)!rk_wal_end_sync(rk_memfs_fs(node->disk), "data/wal", true);
     /* The disk thread tends the log before it takes the next batch. */
     enum rk_status care =
         status == RK_OK ? rk_wal_tend(node->wal, false, &has_more, &error) : RK_OK;

@@ -1,5 +1,6 @@
 /* What goes wrong, and that it ends. Each seed uses some kinds of faults only, so that
  * runs differ more than by luck. */
+#include "lost_end.h"
 #include "sim.h"
 
 #include "base/assert.h"
@@ -288,7 +289,8 @@ bool sim_faults_have_members(const struct sim *sim)
 
 bool sim_faults_lose_disks(const struct sim *sim)
 {
-    return has(sim, FAULT_MEMBERS) || has(sim, FAULT_WIPE) || has(sim, FAULT_FLIP);
+    return has(sim, FAULT_MEMBERS) || has(sim, FAULT_WIPE) || has(sim, FAULT_FLIP) ||
+           sim_lost_end_is_on(sim);
 }
 
 /* One at a time: the next only once the cluster has replaced the one before. */

@@ -181,6 +181,8 @@ void sim_operator_replace_late(struct sim *sim)
 {
     struct sim_client *client = &sim->clients[sim->config.clients];
     struct sim_node *paused = &sim->nodes[0], *replaced = &sim->nodes[1];
+    /* A paused leader would lose the request together with its leadership. */
+    if (paused->views[0].is_leader) paused = &sim->nodes[2];
     if (!is_idle(sim) || !sim_members_has(sim, paused) || !sim_node_is_up(paused) ||
         !sim_members_has(sim, replaced))
         return;

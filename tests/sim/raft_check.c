@@ -1,5 +1,6 @@
 /* What must hold inside the nodes, checked after every turn and on every frame. A run
  * with --overload skips these checks, which would take most of its time. */
+#include "lost_end.h"
 #include "sim.h"
 
 #include "base/assert.h"
@@ -246,7 +247,10 @@ static void raft_section(struct sim_node *node, const struct sim_section *sectio
     uint32_t id;
     if (!sim_section_message(sim, section, &id, &message))
         sim_fail(sim, "%s sends a message that can not be read", node->name);
-    message_seen(node, id, &message);
+    if (node->has_lost_end)
+        sim_lost_end_check(node, &message);
+    else
+        message_seen(node, id, &message);
     rk_arena_reset(&sim->arena);
 }
 

@@ -1,4 +1,5 @@
 /* The life of a seed: birth, faults, healing, and that all ends well. */
+#include "lost_end.h"
 #include "sim.h"
 
 #include <inttypes.h>
@@ -84,6 +85,7 @@ void sim_run(struct sim *sim)
     if (config->days != 0) sim_soak_start(sim);
     sim_clients_start(sim);
     sim_script_run(sim);
+    sim_lost_end_run(sim);
     sim_faults_start(sim);
     sim_segment_faults_start(sim);
     if (config->is_members)

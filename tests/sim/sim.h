@@ -181,6 +181,7 @@ struct sim_node {
     bool is_lost;          /* the number that it had is gone with its disk */
     bool is_joiner;        /* started with the members of now as its peers */
     bool is_flipped;       /* its data may be refused by our doing */
+    bool has_lost_end;     /* its log is damaged; see lost_end.c */
     bool may_fail;         /* its disk fails by our doing */
     bool has_fallen;       /* fatal was reported */
     bool has_broker_calls; /* that the host has not flushed yet */
@@ -326,6 +327,7 @@ struct sim {
     enum sim_situation expected; /* the rarest ones are then provoked */
     bool was_operator_idle;      /* at the end of the run, before operator_until_us */
     bool is_operator_away;       /* it repairs nothing */
+    bool has_reliable_starts;    /* the power does not fail while a node starts */
     bool has_probed;             /* after healing */
     struct sim_echo *echoes;     /* NULL: the seed has none */
     struct rk_arena arena;

@@ -1,3 +1,4 @@
+#include "lost_end.h"
 #include "sim.h"
 
 #include "base/alloc.h"
@@ -192,7 +193,12 @@ void sim_node_fall(struct sim_node *node, enum rk_status status, const char *tex
 
 static void on_fatal(void *context, enum rk_status status, const char *text)
 {
-    sim_node_fall(context, status, text);
+    struct sim_node *node = context;
+    if (node->has_lost_end && status == RK_ECORRUPT) {
+        node->has_fallen = true;
+        sim_after(node->sim, 0, node, sim_lost_end_exit, NULL, 0);
+    }
+    sim_node_fall(node, status, text);
 }
 
 static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_t number);
@@ -247,7 +253,7 @@ static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_
     sim_broker_flush(node);
     node->is_turn_open = false;
     if (node->has_fallen) return;
-    if (sim->overload == NULL) {
+    if (sim->overload == NULL && !node->has_lost_end) {
         sim_check_flushed(node);
         sim_situations_flushed(node);
         sim_streams_look(node);
@@ -347,6 +353,7 @@ static void options_fill(struct sim_node *node, struct rk_host_options *options,
         .calls_step = sim->seed % 5 < 2 ? 1 : 0, /* a few calls are a crowd */
         .segment_bytes = sim->config.segment_bytes,
         .uncommitted_bytes = sim->config.uncommitted_bytes,
+        .notes_newest = true,
         .fs = rk_memfs_fs(node->disk),
     };
     sim_placement_options(node, options);
@@ -405,7 +412,8 @@ static void start(struct sim_node *node)
     clock_begin(node, node->is_silent);
     node->is_silent = false;
     options_fill(node, &options, peers);
-    if (!sim->is_healed && sim->overload == NULL && sim_chance(sim, 15))
+    if (!sim->is_healed && !sim->has_reliable_starts && sim->overload == NULL &&
+        sim_chance(sim, 15))
         rk_memfs_crash_at(node->disk,
                           rk_memfs_op_count(node->disk) + sim_between(sim, 1, 12));
     enum rk_status status = rk_host_open(&node->host, &options, &io, error);
@@ -430,7 +438,7 @@ static void start(struct sim_node *node)
     sim_broker_open(node);
     sim_say(sim, "%s starts", node->name);
     sim_trace(sim, node->life);
-    sim_check_opened(node);
+    if (!node->has_lost_end) sim_check_opened(node);
     sim_segments_opened(node);
     sim_net_started(node);
     sim_net_follow(node);

@@ -34,6 +34,7 @@ struct salvage {
      * one more if it is in that segment. */
     uint64_t gap;
     bool is_truncated; /* the file of the last batch */
+    bool is_outdated;  /* see rk_wal_mark_outdated */
 };
 
 /* --- files */
@@ -79,6 +80,7 @@ static enum rk_status file_add(void *context, const char *name)
     uint32_t version;
     const char *suffix = strrchr(name, '.');
     bool is_id = strcmp(name, "id") == 0;
+    if (strcmp(name, RK_WAL_OUTDATED) == 0) salvage->is_outdated = true;
     if (!is_id && (suffix == NULL || strcmp(suffix, ".wal") != 0)) return RK_OK;
     enum rk_status status = rk_fs_join(file.path, salvage->dir, name);
     if (status == RK_OK) status = file_read(salvage, file.path, RK_WAL_SEGMENT_HEAD);
@@ -284,8 +286,9 @@ enum rk_status rk_wal_salvage(struct rk_wal_recovered *out, struct rk_wal_losses
             status = segment_take(&salvage, &files[i]);
     for (uint32_t id = 0; status == RK_OK && id < RK_WAL_GROUPS_MAX; id++)
         status = group_end(&out->groups[id], &losses->entry_counts[id]);
-    struct rk_wal_end end = rk_wal_newest_read(fs, dir, salvage.id);
-    losses->has_lost_end = salvage.is_truncated || end.segment > salvage.newest ||
+    struct rk_wal_end end = rk_wal_end_read(fs, dir, salvage.id);
+    losses->has_lost_end = salvage.is_truncated || salvage.is_outdated ||
+                           end.segment > salvage.newest ||
                            (end.batch != 0 && end.batch >= salvage.next);
     losses->has_lost_batches = losses->has_lost_end || salvage.gap > 2 * salvage.oldest;
     rk_buf_fini(&salvage.files);

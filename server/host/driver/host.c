@@ -137,7 +137,9 @@ static enum rk_status groups_recover(struct rk_host *host, struct rk_wal_recover
         }
         if (status != RK_OK) return status;
     }
-    return rk_node_begin(host->node, false);
+    enum rk_status status = rk_node_begin(host->node, false);
+    if (status == RK_OK) rk_witness_start(host->node, found);
+    return status;
 }
 
 /* Consumes and purges free space only through a snapshot. On a full disk, the node makes
@@ -237,7 +239,8 @@ enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *
     rk_wal_batch_init(&host->batches[0]);
     rk_wal_batch_init(&host->batches[1]);
     host->loop.filling = &host->batches[0];
-    host->fs = options->fs;
+    host->loop.fs = host->fs = options->fs;
+    host->loop.wal_dir = host->wal_dir;
 
     enum rk_status status = options_take(&host->loop, options, error);
     if (status == RK_OK) status = rooms_make(host, options);
@@ -391,6 +394,7 @@ void rk_host_written(struct rk_host *host, enum rk_status status)
     loop->metrics.log_space = batch->result.space.file_bytes;
     loop->metrics.log_limit = batch->result.space.limit_bytes;
     loop->is_log_over = batch->result.space.is_over;
+    rk_witness_written(host->node, batch);
     rk_shard_written(host->shard);
     if (loop->is_dead) return;
     if (loop->is_running && batch->result.space.is_over &&
@@ -418,6 +422,7 @@ static void batch_hand_over(struct rk_host *host)
         rk_files_log_basis(host->files, rk_shard_bytes(host->shard));
     rk_shard_writing(host->shard);
     rk_node_writing(host->node);
+    rk_witness_writing(host->node, loop->writing);
     loop->writing_ms = rk_loop_now(loop);
     loop->writing_bytes = rk_wal_batch_size(loop->writing);
     loop->io.write(loop->io.context, host->wal, loop->writing);

@@ -28,6 +28,8 @@ struct rk_backlog;
 
 struct rk_loop {
     struct rk_host_io io;
+    struct rk_fs *fs;
+    const char *wal_dir;
     struct rk_backlog *backlog; /* see backlog/backlog.h */
     char name[RK_HOST_NAME_MAX + 1];
     uint64_t number;      /* of this node; 0 before the birth of its cluster */
@@ -96,6 +98,10 @@ rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *for
 /* The node can not go on. Only the first reason is said. */
 __attribute__((format(printf, 3, 4))) void
 rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *format, ...);
+/* Another node knows that the log has been longer; the text says how. This is fatal, and
+ * the log is marked as corrupt first, because that node may be gone after a restart. */
+__attribute__((format(printf, 2, 3))) void rk_loop_outdated(struct rk_loop *loop,
+                                                            const char *format, ...);
 
 /* A leader steps down unless a majority responds within two thirds of the election timeout.
  */

@@ -251,7 +251,7 @@ bool rk_node_may_campaign(struct rk_node *node, struct rk_group *of)
     struct rk_node_group *group = rk_node_group(node, of);
     const struct rk_loop *loop = node->loop;
     uint64_t now = rk_loop_now(loop);
-    if (!rk_node_has_contact(node, of)) return false;
+    if (node->witness.is_waiting || !rk_node_has_contact(node, of)) return false;
     if (group->contact_ms == 0) group->contact_ms = now;
     return now - group->contact_ms >= place_of(group) * (uint64_t)loop->heartbeat_ms;
 }

@@ -461,6 +461,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_health_encode(node, out);
     rk_usage_encode(out, rk_node_usage(node), true);
     rk_latency_encode(node, to, out);
+    rk_witness_encode(node, to, out);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -494,6 +495,8 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     rk_health_receive(node, from, &in);
     rk_usage_decode(&from->condition.usage, &in, true);
     rk_latency_receive(node, from, &in);
+    rk_witness_receive(node, from, &in);
+    if (loop->is_dead) return;
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

@@ -125,6 +125,7 @@ void rk_node_send(struct rk_node *node, struct rk_group *group,
                                        rk_node_pace_message(node, to, message, committed));
     rk_buf_varint(out, rk_group_id(group));
     rk_raft_message_encode(out, message);
+    rk_witness_batch_encode(node, to, out);
     rk_node_section_end(node, to, link);
 }
 
@@ -221,7 +222,7 @@ static void raft_section(struct rk_node *node, struct rk_member *from, struct rk
     }
     struct rk_group *group = node->groups[id].of;
     uint64_t committed = rk_raft_committed(rk_group_raft(group));
-    rk_group_receive(group, from->number, rk_slice_of(in.at, rk_reader_left(&in)));
+    if (rk_group_receive(group, from->number, &in)) rk_witness_batch_receive(from, &in);
     if (rk_group_is_leader(group) && rk_raft_committed(rk_group_raft(group)) > committed)
         rk_node_pace_needed(node, from);
 }

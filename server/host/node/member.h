@@ -9,6 +9,7 @@
 #include "host/node/health.h"
 #include "host/node/latency.h"
 #include "host/node/placement.h"
+#include "host/node/witness.h"
 #include "policy/verdict.h"
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
@@ -100,6 +101,7 @@ struct rk_member {
     struct rk_placement_report placement;
     struct rk_member_health health;
     struct rk_member_latency latency;
+    struct rk_member_witness witness;
     uint64_t
         stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */

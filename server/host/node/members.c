@@ -78,6 +78,8 @@ static void renumber(struct rk_node *node, struct rk_member *member, uint64_t nu
     member->is_damaged = false;
     member->lag_until_ms = 0;
     member->health = (struct rk_member_health){0};
+    /* has_confirmed stays: a name with two leaving rows gets its former number back. */
+    member->witness.batch = member->witness.sent_batch = 0;
     member->latency = (struct rk_member_latency){0};
     if (member != node->self) member->placement = (struct rk_placement_report){0};
     memset(member->condition.usage.levels, 0, sizeof(member->condition.usage.levels));

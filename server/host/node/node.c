@@ -72,6 +72,7 @@ void rk_node_beat(struct rk_node *node)
     if (!loop->is_running) return;
     rk_node_relay_tick(node);
     if (node->is_removed) return;
+    rk_witness_beat(node);
     rk_node_clock_check(node);
     if (node->is_stopping) rk_node_stop_run(node);
     rk_node_disk_check(node);

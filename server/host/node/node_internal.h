@@ -105,6 +105,7 @@ struct rk_node {
     uint32_t member_count;
     struct rk_member *self;
     struct rk_pace pace;
+    struct rk_witness witness;
     struct rk_placement placement;
 
     struct rk_node_group groups[RK_HOST_GROUPS_MAX + 1];

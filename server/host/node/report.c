@@ -45,7 +45,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
 }
 
 _Static_assert(RK_FIGURE_COUNT == RK_FIGURE_DISK_SIZE + 3,
-               "a new figure must follow the latency fields of the node status");
+               "a new figure must follow the witness fields of the node status");
 
 void rk_usage_encode(struct rk_buf *out, const struct rk_usage *usage, bool is_tail)
 {

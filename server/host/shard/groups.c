@@ -532,20 +532,19 @@ static bool is_disk_behind(const struct rk_shard *shard)
     return bytes > WINDOW_MIN && bytes > shard->memory_bytes / UNWRITTEN_DIVISOR;
 }
 
-void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice bytes)
+bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *in)
 {
     struct rk_loop *loop = group->loop;
     struct rk_raft_message message;
-    struct rk_reader in;
-    rk_loop_carried(loop, bytes.size);
-    rk_reader_init(&in, bytes);
-    enum rk_status status = rk_raft_message_decode(&message, &loop->arena, &in);
-    if (status == RK_ENOMEM) return;
+    size_t size = rk_reader_left(in);
+    rk_loop_carried(loop, size);
+    enum rk_status status = rk_raft_message_decode(&message, &loop->arena, in);
+    if (status == RK_ENOMEM) return false;
     /* Snapshots come in chunks, and every message from who sent the frame. */
     if (status != RK_OK || message.from != from || message.to != loop->number ||
         message.type == RK_RAFT_MSG_SNAP || has_large_entry(&message)) {
         loop->metrics.frames_dropped++;
-        return;
+        return false;
     }
     /* The leader sends dropped entries again when its next append does not fit the log. */
     if (message.entry_count > 0)
@@ -553,13 +552,19 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
                              group->shard->is_paused || is_disk_behind(group->shard));
     uint64_t last_index = rk_raft_last_index(group->raft);
     status = rk_raft_step(rk_group_mutable_raft(group), &message);
-    if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += bytes.size;
-    rk_group_given(group, bytes.size);
+    if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += size;
+    rk_group_given(group, size);
     if (status == RK_ECORRUPT)
-        rk_loop_fatal(loop, status,
-                      "group %u: this node's disk has lost entries that it acknowledged; "
-                      "replace the node with: rukun cluster replace %s",
-                      group->id, loop->name);
+        rk_loop_outdated(loop, "the leader of group %u counts on entries beyond its end",
+                         group->id);
+    else if (status == RK_ELOST)
+        rk_loop_fatal(
+            loop, status,
+            "group %u: the leader lacks committed entries that this node has, so other "
+            "nodes have lost data; this node's data directory may hold the only copy: "
+            "keep it, and save it with rukund recover",
+            group->id);
     else if (status == RK_EPROTO || status == RK_EINVAL || status == RK_ENOENT)
         loop->metrics.frames_dropped++;
+    return true;
 }

@@ -248,7 +248,8 @@ struct rk_machine *rk_group_unload(struct rk_group *group, struct rk_machine *em
 /* A client's request. Answered through io->reply. */
 void rk_group_take(struct rk_group *group, uint64_t number,
                    const struct rk_request *request, uint64_t deadline_ms);
-void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice message);
+/* Reads a Raft message and steps it. False: it was dropped, and `in` is unusable. */
+bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *in);
 /* A leader's own request, to be proposed with the next ones. */
 void rk_group_own(struct rk_group *group, const struct rk_buf *request);
 /* From now on, or no more, outside->ran is to have a part in each of its turns. */

@@ -1,6 +1,8 @@
 /* wal.c - what the write-ahead log makes of a disk: batches of entries of some sizes, each
  * written and synced, beside bare fdatasync of one sector and one page on a zero-filled
- * file in the same run. bench_wal DIR [SECONDS] prints one line of JSON for each. */
+ * file in the same run. bench_wal DIR [SECONDS] prints one line of JSON for each.
+ * `relative` is the throughput divided by that of a log that does not record its end. The
+ * two logs take turns batch by batch, so the load of the machine affects both alike. */
 #include "base/alloc.h"
 #include "storage/entry_log.h"
 
@@ -89,18 +91,58 @@ static void one_batch(struct bench *bench, uint32_t entries, struct rk_slice dat
     check(rk_wal_tend(bench->wal, false, &is_more, &error), &error);
 }
 
-static void bench_log(struct bench *bench, uint32_t entries, size_t size, double seconds)
+static void bench_log(struct bench *bench, struct bench *control, uint32_t entries,
+                      size_t size, double seconds)
 {
     uint8_t *data = rk_calloc(1, size);
     if (data == NULL) exit(1);
     uint64_t count = 0;
-    double start = now();
-    for (; now() - start < seconds; count++)
+    double spent = 0, control_spent = 0;
+    for (; spent < seconds; count++) {
+        double start = now();
+        one_batch(control, entries, rk_slice_of(data, size));
+        double middle = now();
         one_batch(bench, entries, rk_slice_of(data, size));
+        control_spent += middle - start;
+        spent += now() - middle;
+    }
     char name[64];
     (void)snprintf(name, sizeof(name), "log %u x %zu bytes", entries, size);
-    report(name, count, count * entries, count * entries * size, now() - start);
+    report(name, count, count * entries, count * entries * size, spent);
+    printf("{\"bench\":\"%s, end\",\"relative\":%.3f,\"added_us\":%.1f}\n", name,
+           control_spent / spent, (spent - control_spent) * 1e6 / (double)count);
     rk_free(data);
+}
+
+static void bench_open(struct bench *bench, const char *parent, bool notes_newest)
+{
+    static struct rk_wal_recovered found;
+    char dir[RK_FS_PATH_MAX];
+    struct rk_storage_error error = {.message = ""};
+    struct rk_wal_options options;
+    check(rk_fs_join(dir, parent, notes_newest ? "wal" : "control"), &error);
+    rk_wal_options_init(&options);
+    options.id = (uint64_t)time(NULL);
+    options.notes_newest = notes_newest;
+    double start = now();
+    check(rk_wal_open(&bench->wal, rk_fs_posix(), dir, &options, &found, &error), &error);
+    if (notes_newest)
+        printf("{\"bench\":\"open\",\"seconds\":%.3f,\"batches\":%llu}\n", now() - start,
+               (unsigned long long)found.batch_count);
+    bench->log = found.groups[0].log;
+    found.groups[0].log = NULL;
+    if (bench->log == NULL) bench->log = rk_entry_log_new(0, RK_ENTRY_LOG_CACHE_DEFAULT);
+    if (bench->log == NULL) exit(1);
+    bench->next = rk_entry_log_last(bench->log) + 1;
+    rk_wal_recovered_fini(&found);
+    rk_wal_batch_init(&bench->batch);
+}
+
+static void bench_close(struct bench *bench)
+{
+    rk_wal_batch_fini(&bench->batch);
+    rk_entry_log_free(bench->log);
+    rk_wal_free(bench->wal);
 }
 
 int main(int argc, char **argv)
@@ -114,30 +156,15 @@ int main(int argc, char **argv)
         return 2;
     }
     double seconds = argc > 2 ? strtod(argv[2], NULL) : 2;
-    char dir[RK_FS_PATH_MAX];
     struct rk_storage_error error = {.message = ""};
-    struct rk_wal_options options;
-    static struct rk_wal_recovered found;
-    struct bench bench = {0};
+    struct bench bench = {0}, control = {0};
     check(rk_fs_make_dir(rk_fs_posix(), argv[1]), &error);
     bench_bare(argv[1], 512, seconds);
     bench_bare(argv[1], 4096, seconds);
-    check(rk_fs_join(dir, argv[1], "wal"), &error);
-    rk_wal_options_init(&options);
-    options.id = (uint64_t)time(NULL);
-    double start = now();
-    check(rk_wal_open(&bench.wal, rk_fs_posix(), dir, &options, &found, &error), &error);
-    printf("{\"bench\":\"open\",\"seconds\":%.3f,\"batches\":%llu}\n", now() - start,
-           (unsigned long long)found.batch_count);
-    bench.log = found.groups[0].log;
-    found.groups[0].log = NULL;
-    if (bench.log == NULL) bench.log = rk_entry_log_new(0, RK_ENTRY_LOG_CACHE_DEFAULT);
-    if (bench.log == NULL) return 1;
-    bench.next = rk_entry_log_last(bench.log) + 1;
-    rk_wal_recovered_fini(&found);
-    rk_wal_batch_init(&bench.batch);
+    bench_open(&bench, argv[1], true);
+    bench_open(&control, argv[1], false);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-        bench_log(&bench, cases[i].entries, cases[i].size, seconds);
+        bench_log(&bench, &control, cases[i].entries, cases[i].size, seconds);
     struct rk_wal_stats stats;
     rk_wal_stats(bench.wal, &stats);
     printf("{\"bench\":\"stats\",\"segments_opened\":%llu,\"recycled\":%llu,"
@@ -145,8 +172,7 @@ int main(int argc, char **argv)
            (unsigned long long)stats.segments_opened,
            (unsigned long long)stats.segments_recycled,
            (unsigned long long)stats.fill_stalls);
-    rk_wal_batch_fini(&bench.batch);
-    rk_entry_log_free(bench.log);
-    rk_wal_free(bench.wal);
+    bench_close(&bench);
+    bench_close(&control);
     return 0;
 }

@@ -57,7 +57,8 @@ static void test_a_start_takes_no_time(void **state)
     cluster_free(cluster);
 }
 
-/* Groups that are dealt to a node that is away are led by the others a heartbeat later. */
+/* The others wait one election timeout for the report of a node that is away, and then
+ * lead its groups too. */
 static void test_a_start_without_one_node(void **state)
 {
     (void)state;
@@ -70,7 +71,7 @@ static void test_a_start_without_one_node(void **state)
     cluster_start(cluster, 1);
     cluster_start(cluster, 2);
     uint64_t took = cluster_settle(cluster, 3000);
-    if (took > 300) fail_msg("took %u ms", (unsigned)took);
+    if (took < 1000 || took > 1000 + 400) fail_msg("took %u ms", (unsigned)took);
     cluster_free(cluster);
 }
 

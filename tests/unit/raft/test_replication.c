@@ -360,6 +360,42 @@ static void test_lost_log_is_told(void **state)
     cluster_close(&cluster);
 }
 
+/* A node that had lost its log has elected a leader without the committed entries. */
+static void test_a_leader_without_committed_entries_is_rejected(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, NULL);
+    cluster_elect(&cluster, 1);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(cluster_propose(cluster_node(&cluster, 1), "x"), RK_OK);
+    cluster_tick(&cluster, 4);
+    struct node *node = cluster_node(&cluster, 2);
+    assert_int_equal(rk_raft_committed(node->raft), 4);
+    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
+        if (is_compacted) cluster_compact(&cluster, node);
+        for (uint64_t index = 2; index <= 4; index++) {
+            struct rk_raft_entry entry = {.index = index, .term = 2};
+            struct rk_raft_message append = {.type = RK_RAFT_MSG_APP,
+                                             .from = 3,
+                                             .term = 2,
+                                             .index = index - 1,
+                                             .log_term = 1,
+                                             .entries = &entry,
+                                             .entry_count = 1};
+            assert_int_equal(cluster_step(node, append), RK_ELOST);
+            struct rk_raft_message empty = {.type = RK_RAFT_MSG_APP,
+                                            .from = 3,
+                                            .term = 2,
+                                            .index = index,
+                                            .log_term = 2};
+            assert_int_equal(cluster_step(node, empty), RK_ELOST);
+            empty.log_term = 1;
+            assert_int_equal(cluster_step(node, empty), RK_OK);
+        }
+    }
+    cluster_close(&cluster);
+}
+
 static void test_unfit_messages(void **state)
 {
     (void)state;
@@ -721,6 +757,7 @@ int main(void)
         cmocka_unit_test(test_old_completion_marks_nothing_durable),
         cmocka_unit_test(test_heartbeats_carry_what_matches),
         cmocka_unit_test(test_lost_log_is_told),
+        cmocka_unit_test(test_a_leader_without_committed_entries_is_rejected),
         cmocka_unit_test(test_unfit_messages),
         cmocka_unit_test(test_long_divergence),
         cmocka_unit_test(test_entries_stay_in_memory_until_sent_and_applied),

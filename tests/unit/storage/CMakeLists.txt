@@ -8,6 +8,7 @@ if(RK_FUZZ) # sanitizers take eight times as long
 endif()
 rk_test(storage_wal_test SOURCES test_wal.c DEPENDS rk_storage_driver)
 rk_test(storage_wal_damage_test SOURCES test_wal_damage.c DEPENDS rk_storage_driver TIMEOUT 120)
+rk_test(storage_wal_end_test SOURCES test_wal_end.c DEPENDS rk_storage_driver TIMEOUT 120)
 rk_test(storage_entry_log_test SOURCES test_entry_log.c DEPENDS rk_storage_driver)
 rk_test(storage_snapshot_test SOURCES test_snapshot.c DEPENDS rk_storage_driver)
 rk_test(storage_backup_test SOURCES test_backup.c DEPENDS rk_storage_driver)
