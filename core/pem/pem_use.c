@@ -139,6 +139,19 @@ enum rk_status rk_pem_use_ca(SSL_CTX *to, const char *path, char why[RK_PEM_WHY_
     return status;
 }
 
+/* A root need not have a usable list, but an intermediate CA that it lists is rejected. */
+static int allow_missing_root_list(int is_ok, X509_STORE_CTX *store)
+{
+    int code = X509_STORE_CTX_get_error(store);
+    bool is_about_list =
+        code == X509_V_ERR_UNABLE_TO_GET_CRL ||
+        code == X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER || code == X509_V_ERR_CRL_HAS_EXPIRED ||
+        code == X509_V_ERR_CRL_SIGNATURE_FAILURE || code == X509_V_ERR_DIFFERENT_CRL_SCOPE;
+    if (is_ok || !is_about_list || X509_STORE_CTX_get_error_depth(store) == 0) return is_ok;
+    X509_STORE_CTX_set_error(store, X509_V_OK);
+    return 1;
+}
+
 enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path, char why[RK_PEM_WHY_MAX])
 {
     struct rk_pem pem = {0};
@@ -149,7 +162,11 @@ enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path, char why[RK_PEM_W
     for (int i = 0; status == RK_OK && i < sk_X509_CRL_num(pem.lists); i++)
         if (X509_STORE_add_crl(store, sk_X509_CRL_value(pem.lists, i)) != 1)
             status = refuse(why, NULL);
-    if (status == RK_OK) (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
+    if (status == RK_OK) {
+        (void)X509_STORE_set_flags(store,
+                                   X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+        X509_STORE_set_verify_cb(store, allow_missing_root_list);
+    }
     rk_pem_fini(&pem);
     return status;
 }

@@ -213,6 +213,8 @@ def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     check(1, "error: the certificate of node n1 expires soon")
     check(0, "the certificate of node n1 expires soon", "TOPIC", words=TOP)
     shown.replace_by(authority.node("n1", begin=-DAY, end=-60))
+    check(1, "node n1 cannot use tls-cert", "has expired")
+    node.restart()
     check(1, f"the certificate of the node at {node.rpc} expired on")
     issuer = authority.intermediate(tmp_path / "issuer", "issuer", begin=-90 * DAY, end=DAY)
     shown.replace_by(issuer.node("n1", end=20 * DAY).with_issuer())

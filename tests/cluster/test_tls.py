@@ -146,9 +146,11 @@ def test_clients_check_who_answers(node, authority, stranger):
                             (authority.sign("n1", "DNS:elsewhere"), "mismatch"),
                             (stranger.node("n1"), "unable to get local issuer")):
             node.shown.replace_by(bad)
+            node.restart()  # a running node would keep its valid certificate
             wait_until(lambda reason=reason: reason in call(node, authority), what=reason)
     finally:
         node.shown.replace_by(good)
+        node.restart()
     wait_until(lambda: call(node, authority) == "", what="the good one is back")
 
 

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 import pytest
-from harness.authority import Authority
+from harness.authority import Authority, Certificate
 from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
@@ -162,6 +162,36 @@ def test_lists_that_would_lock_out_another_ca_are_not_loaded(alone, tmp_path):
     alone.install_lists(node)
     await_problem(node, "missing or has expired")
     assert alone.accepts(node, other.client("ada"))
+
+
+@pytest.mark.full
+def test_a_revoked_intermediate_ca_is_rejected(alone, tmp_path):
+    node, team = alone.cluster["n1"], alone.authority.intermediate(tmp_path / "team", "a team")
+    team.list_revoked()
+    alone.install_lists(node, team)
+    alone.cluster.start()
+    alone.cluster.wait_ready()
+    member = team.client("ada").with_issuer()
+    assert alone.accepts(node, member)
+    alone.authority.revoke(Certificate(alone.authority, "a team", team.ca, None))
+    alone.install_lists(node, team)
+    wait_until(lambda: not alone.accepts(node, member), what="the revocation")
+    assert alone.accepts(node, alone.authority.client("bob"))
+
+
+@pytest.mark.full
+def test_a_root_needs_no_list(tmp_path):
+    root = Authority(tmp_path / "root", "a root")
+    team = root.intermediate(tmp_path / "team", "a team")
+    with Cluster(1, start=False) as cluster:
+        node, secured = cluster["n1"], Secured(cluster, team)
+        node.shown.with_issuer()
+        node.extra[node.extra.index("--tls-ca") + 1] = str(root.ca)
+        node.context.load_verify_locations(cafile=str(root.ca))
+        cluster.start()
+        cluster.wait_ready()
+        secured.authority = root
+        assert secured.accepts(node, team.client("ada").with_issuer()) and problem(node) == ""
 
 
 def test_a_single_node_needs_only_a_server_certificate_from_any_ca(alone, tmp_path):

@@ -55,11 +55,11 @@ bool rk_unauthenticated_admit(struct rk_connection *connection, int fd)
     if (rk_access_is_open(listener->services->access)) return true;
     if (max > 0 && rk_network_of_peer(&network, fd) && !network.is_loopback) {
         struct rk_source *source = source_of(&listener->listeners->sources, &network);
-        if (source != NULL && source->count >= max) {
+        if (source == NULL || source->count >= max) {
             report_rejection(listener->listeners, fd);
             return false;
         }
-        if (source != NULL) source->count++;
+        source->count++;
         connection->source = source;
     }
     connection->deadline_us =
