@@ -184,7 +184,7 @@ def traces(node):
 
 
 @pytest.mark.parametrize("mode", [
-    "require", *(pytest.param(mode, marks=pytest.mark.full) for mode in FLAGS if mode != "require")])
+    pytest.param(mode, marks=[] if mode == "require" else pytest.mark.full) for mode in FLAGS])
 def test_only_allowed_identities_reach_a_protocol(mode, authority, contexts):
     # Without TLS, a handshake is only an invalid request, for which a protocol may wait.
     senders = ["plaintext"] if mode == "off" else WITHOUT_HANDSHAKE + CERTIFICATES
