@@ -4,9 +4,9 @@ import shutil
 import subprocess
 
 import pytest
+from released.releases import RELEASES
 from roots import ROOT, run
 
-RELEASED = "3c74fb4"
 
 pytestmark = pytest.mark.slow
 
@@ -76,13 +76,14 @@ def library(source, build):
 
 
 @pytest.mark.skipif(shutil.which("abidiff") is None, reason="abigail-tools is not installed")
-def test_abidiff(tmp_path):
+@pytest.mark.parametrize("release", [RELEASES[0], RELEASES[-1]])
+def test_abidiff(tmp_path, release):
     """Structs of options may grow at their ends, which struct_size is for; nothing else changes."""
-    if subprocess.run(["git", "cat-file", "-e", f"{RELEASED}^{{commit}}"], cwd=ROOT).returncode:
-        pytest.skip(f"the history does not reach back to {RELEASED}")
+    if subprocess.run(["git", "cat-file", "-e", f"{release}^{{commit}}"], cwd=ROOT).returncode:
+        pytest.skip(f"the history does not reach back to {release}")
     old = tmp_path / "old"
     old.mkdir()
-    archive = subprocess.run(["git", "archive", RELEASED], cwd=ROOT, capture_output=True,
+    archive = subprocess.run(["git", "archive", release], cwd=ROOT, capture_output=True,
                              check=True)
     subprocess.run(["tar", "-x", "-C", old], input=archive.stdout, check=True)
     done = subprocess.run(

@@ -9,9 +9,9 @@ import shutil
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from releases import ROOT
+
 PYTHON = "/usr/bin/python3"  # The binding is built for Debian's interpreter.
-RELEASES = ("3c74fb4", "bb09a4f", "2f6f8116", "e5ec8546")  # oldest first
 CPUS = int(os.environ.get("RUKUN_JOBS") or len(os.sched_getaffinity(0)))
 #: Neither optimization nor diagnostics, which together take more than half of the time.
 C_FLAGS = "-O0 -DNDEBUG -w -pipe -ftrack-macro-expansion=0"
@@ -84,9 +84,11 @@ def build_typescript(source: pathlib.Path) -> pathlib.Path:
 
 
 def build_release(release: str) -> Build:
-    """Builds it in build/released-COMMIT."""
-    source = ROOT / "build" / f"released-{release}"
-    folder = source / "build/release"
+    """Builds it once for this system. build/released-COMMIT links to the result."""
+    system = subprocess.check_output(["gcc", "--version"]) + repr((sys.version, C_FLAGS)).encode()
+    cache = pathlib.Path(os.environ.get("RUKUN_CACHE") or ROOT / "build")
+    source = cache / "releases" / f"{release}-{hashlib.sha256(system).hexdigest()[:12]}"
+    folder, link = source / "build/release", ROOT / "build" / f"released-{release}"
     source.mkdir(parents=True, exist_ok=True)
     with open(source / "state", "a+") as state:
         fcntl.flock(state, fcntl.LOCK_EX)
@@ -100,4 +102,8 @@ def build_release(release: str) -> Build:
                         "-DRK_LTO=OFF", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={C_FLAGS}")
             run_quietly("cmake", "--build", folder, "-j", str(CPUS), "--target", "product")
             state.write("built\n")
+        if link.resolve() != source.resolve():
+            run_quietly("rm", "-rf", link)
+            link.parent.mkdir(exist_ok=True)
+            link.symlink_to(source)
     return Build(folder)

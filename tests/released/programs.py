@@ -3,9 +3,10 @@
 import pathlib
 from collections.abc import Iterator
 
-from builds import PYTHON, RELEASES, Build
+from builds import PYTHON, Build
 from kit import HERE
 from parts import Part
+from releases import RELEASES
 
 Command = list[str | pathlib.Path]
 
@@ -57,5 +58,12 @@ def of_e5ec8546(sdks: Build, nodes: Build) -> Iterator[Part]:
     yield part("e5ec8546/lua", ["lua5.4", HERE / "e5ec8546/use.lua"], sdks, nodes)
 
 
-PROGRAMS = {"3c74fb4": of_3c74fb4, "bb09a4f": of_bb09a4f, "2f6f8116": of_2f6f8116,
-            "e5ec8546": of_e5ec8546}
+def of_b43979c4(sdks: Build, nodes: Build) -> Iterator[Part]:
+    for name in "typescript", "go":
+        yield part(f"b43979c4/{name}", python("b43979c4/gained.py", name, sdks.source), sdks, nodes)
+    yield part("b43979c4/sets", python("b43979c4/sets.py", nodes.rukund), sdks)
+    yield part("b43979c4/lua", ["lua5.4", HERE / "b43979c4/use.lua"], sdks, nodes)
+    yield part("b43979c4/c", c_program("b43979c4/use.c"), sdks, nodes)
+
+
+PROGRAMS = {release: globals()[f"of_{release}"] for release in RELEASES}

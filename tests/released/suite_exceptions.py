@@ -102,6 +102,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
     "e5ec8546": [PINNED_HTTPX, *ONE_POLL],
+    "b43979c4": [],
 }
 
 #: Helpers that a later release only added to. They count as equal when tests are compared.
@@ -133,4 +134,5 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
             CONNECTOR,
     },
     "e5ec8546": {},
+    "b43979c4": {},
 }

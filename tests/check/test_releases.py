@@ -1,0 +1,52 @@
+"""The table of releases is true, and every list that has to follow it does."""
+
+import re
+import subprocess
+
+import pytest
+from harness.paths import ROOT
+from released import releases
+
+KIT = ROOT / "tests/released"
+
+
+def newest(constants, name):
+    return max(int(line.split()[-1]) for line in constants if re.match(name, line))
+
+
+@pytest.mark.parametrize("commit, release", releases.TABLE.items())
+def test_a_row_agrees_with_its_commit(commit, release):
+    constants = releases.format_versions(commit)
+    project = subprocess.check_output(["git", "show", f"{commit}:CMakeLists.txt"], cwd=ROOT,
+                                      text=True)
+    assert f"project(rukun VERSION {release.version} " in project
+    assert newest(constants, "RK_MACHINE_VERSION ") == release.machine_version
+    assert newest(constants, "RK_STORE_FORMAT") == release.redis_format
+
+
+def test_the_table_has_every_release_of_the_changelog():
+    dated = re.findall(r"^## (\S+), commit (\w+) ", (ROOT / "CHANGELOG.md").read_text(), re.M)
+    assert dated[::-1] == [(one.version, commit) for commit, one in releases.TABLE.items()]
+    assert len(re.findall(r"^## ", (ROOT / "CHANGELOG.md").read_text(), re.M)) <= len(dated) + 1
+
+
+@pytest.mark.parametrize("commit", releases.RELEASES[1:])
+def test_a_release_has_recorded_names_data_and_golden_logs(commit):
+    assert (KIT / commit / "recorded").is_dir() and (KIT / commit / "data").is_dir()
+    assert f'"{commit}/data"' in (KIT / "run").read_text()
+    assert (ROOT / "tests/golden" / releases.TABLE[commit].version / "expected").is_file()
+
+
+def test_every_machine_version_has_recorded_data():
+    first = releases.TABLE[releases.RELEASES[1]].machine_version
+    last = newest(releases.format_versions(), "RK_MACHINE_VERSION ")
+    assert {path.name for path in KIT.glob("data-machine-*")} == {
+        f"data-machine-{version}" for version in range(first, last + 1)}
+
+
+def test_every_documented_format_constant_is_watched():
+    table = (ROOT / "CONTRIBUTING.md").read_text().split("## Formats and versions")[1]
+    documented = set(re.findall(r"`([A-Z_]{8,})`", table.split("###")[0]))
+    assert len(documented) > 10
+    assert documented <= {line.split()[0] for line in releases.format_versions()}
+    assert releases.format_versions(releases.RELEASES[-1]) != releases.format_versions("e5ec8546")
