@@ -27,3 +27,12 @@ rk_test(test_api_json SOURCES test_json.c DEPENDS rk_api PkgConfig::JANSSON)
 add_test(NAME test_api_bad_rows
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_bad_rows.sh ${CMAKE_C_COMPILER} ${PROJECT_SOURCE_DIR}/core)
 set_tests_properties(test_api_bad_rows PROPERTIES LABELS unit)
+
+# The state machine version of the last release.
+set(releases ${PROJECT_SOURCE_DIR}/tests/released/releases.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${releases})
+file(STRINGS ${releases} rows)
+list(GET rows -1 last_release)
+separate_arguments(last_release UNIX_COMMAND "${last_release}")
+list(GET last_release 2 released_version)
+target_compile_definitions(test_api_operations PRIVATE RELEASED_VERSION=${released_version})

@@ -5,8 +5,9 @@
 #include "api/request_parts.h"
 #include "api/rights.h"
 
-/* The newest machine version that released_operations.txt covers. */
-enum { RELEASED_VERSION = 7 };
+#ifndef RELEASED_VERSION /* of the last row in tests/released/releases.txt */
+#error "RELEASED_VERSION must be the state machine version of the last release"
+#endif
 
 static bool role_allows(const char *role, enum rk_op op)
 {
@@ -153,8 +154,26 @@ static void test_later_fields_are_optional_and_default_to_zero(void **state)
     }
 }
 
-int main(void)
+/* Only for the build of a release. */
+static void print_operations(void)
 {
+    for (int op = 0; op < RK_OP_MAX; op++) {
+        const struct rk_op_info *info = rk_op_info((enum rk_op)op);
+        struct rk_buf text;
+        if (info == NULL) continue;
+        rk_buf_init(&text);
+        describe(&text, info);
+        (void)fputs((const char *)text.data, stdout);
+        rk_buf_fini(&text);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    if (argc == 2 && strcmp(argv[1], "--print") == 0) {
+        print_operations();
+        return 0;
+    }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_released_operations_are_unchanged),
         cmocka_unit_test(test_policy_none_is_newer_than_its_field),
