@@ -10,6 +10,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 
+import tidy_cache
 from headers import INCLUDED, _package_flags
 from tree import Finding, Tree
 
@@ -17,6 +18,7 @@ OLDER = "tests/check/unlinted.txt"
 DATA = ("tests/released/api/rukun-0.1.0.h",)  # a copy of what was released
 #: What CMake passes to single files.
 OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
+             "tests/unit/api/test_operations.c": ("-DRELEASED_VERSION=1",),
              "tests/conformance/drivers/lua/read_input.c": ("-I/usr/include/lua5.4",)}
 LINE = re.compile(r"^(?P<path>[^:\s]+):(?P<line>\d+):(?:\d+:)?\s*(?P<text>.*)$")
 PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",
@@ -78,8 +80,14 @@ def run(tree: Tree, command: list[str]) -> list[Finding]:
     name = command[0]
     if shutil.which(name) is None:
         return [Finding(OLDER, 1, f"{name} is missing: apt-get install {PACKAGES[name]}")]
+    stamp = tidy_cache.stamp(tree.root, command) if name == "clang-tidy-14" else None
+    if stamp is not None and stamp.exists():
+        return []
     environment = os.environ | {"MYPYPATH": "bindings/python"}
     done = subprocess.run(command, cwd=tree.root, env=environment, capture_output=True, text=True)
+    if stamp is not None and done.returncode == 0:
+        stamp.parent.mkdir(parents=True, exist_ok=True)
+        stamp.touch()
     findings = []
     for line in done.stdout.splitlines():
         found = LINE.match(line.replace(f"{tree.root}/", ""))
