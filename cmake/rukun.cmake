@@ -75,6 +75,12 @@ function(rk_test_library name)
     target_link_libraries(${name} PRIVATE rk_flags PUBLIC ${arg_DEPENDS} PkgConfig::CMOCKA)
 endfunction()
 
+# rk_skipped_test(NAME REASON): for tests that lack a program, so that the summary lists them.
+function(rk_skipped_test name reason)
+    add_test(NAME ${name} COMMAND sh -c "echo \"$0\"; exit 77" "${reason}")
+    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+endfunction()
+
 # rk_test(NAME SOURCES a.c DEPENDS rk_base [LABELS unit] [TIMEOUT seconds])
 # A cmocka program run by ctest under its target's name. Labels that `./dev test` knows:
 # threads (once more under ThreadSanitizer), fuzz (built by clang), long and bench (with --all).

@@ -36,13 +36,16 @@ cli            600  default front build
 sqs            600  default front build
 redis          900  default front build
 engines        900  default front drivers
+build-bench    900  full    back  build
 build-clang    2400 full    back
 build-tsan     1800 full    back
 build-releases 1800 full    back
 check          1800 full    back
 inventory      1800 full    back  build
+simulationfull 1800 full    back  build
 rules          600  full    front
-extended       2400 full    front drivers
+conformancefull 900 full    front drivers
+extended       2400 full    front drivers build-bench
 sdks           1200 full    front build
 released       900  full    front build
 clang          1800 full    front build-clang
@@ -58,15 +61,17 @@ long           $limit all back  build
 clangall       $limit all front build-clang
 soak           $limit all front build
 slow           $limit all front build
-redis-limits   $limit all front build
-slow-cluster   $limit all front build
-cluster-redis  $limit all front build
+redis-limits   $limit all front build build-bench
+slow-cluster   $limit all front build build-bench
+cluster-redis  $limit all front build build-bench
 allengines     $limit all front drivers
 failovers      $limit all front build
 sdksall        $limit all front build
 conformanceall $limit all front drivers
 sqsall         $limit all front build
 sqsclients     $limit all front build
+upgradesall    $limit all front build
+raft-traces    $limit all front build
 releasedall    $limit all front build
 frameworks     $limit all front build
 celery         $limit all front build
@@ -118,29 +123,30 @@ run_on() {
 
 default='not slow and not full'
 # Only --all adds OpenResty.
-default_drivers=c,python,asyncio,lua,go,typescript
+default_drivers=c,python,go,typescript
+full_drivers=asyncio,lua
 # The longest unit tests. `extended` runs them, and only `clangall` runs them under sanitizers.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
 minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
 minutes+='|test_host_(majority|keeper|fetch_catch_up)'
 minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
 minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
-not_unit='long|bench|fuzz|sim|generative'
+not_unit='long|bench|fuzz|sim|generative|traces'
 
 step_build() {
-    configure "$build" gcc -DRK_BINDINGS=ON
+    configure_product
     compile "$build"
 }
 
 step_drivers() {
     rm -rf "$drivers"
-    RUKUN_BUILD=$build RUKUN_TEST_DRIVERS=$default_drivers \
+    RUKUN_BUILD=$build RUKUN_TEST_DRIVERS=$default_drivers,$full_drivers \
         env -C tests "$python" -m harness.conformance "$drivers"
 }
 
 step_unit() { run_ctest "$build" -LE "$not_unit" -E "$minutes"; }
 step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
-step_simulation() { run_ctest "$build" -L 'sim|generative'; }
+step_simulation() { run_ctest "$build" -L 'sim|generative' -LE full; }
 step_cluster() { run_pytest tests/cluster -m "$default"; }
 step_bindings() { run_pytest tests/bindings -m "$default"; }
 step_cli() { run_pytest tests/cli -m "$default"; }
@@ -179,6 +185,8 @@ step_engines() {
 
 # ---- ./dev test --full -------------------------------------------------------------------
 
+step_build-bench() { compile "$build" tests/bench/all; }
+step_simulationfull() { run_ctest "$build" -L full; }
 step_check() { cmd_check; }
 step_rules() { run_pytest tests/check; }
 step_sdks() { run_pytest tests/sdk -m 'not slow'; }
@@ -194,6 +202,7 @@ list_runs() (
         (IFS=$'\t' && printf 'pytest\t%s\t%s\t%s\n' "$RUKUN_TEST_ENGINE" "$RUKUN_TEST_DRIVERS" "$*")
     }
     variant() { "${@:2}"; }
+    fetch_traces() { :; }
     RUKUN_TEST_ENGINE=embedded RUKUN_TEST_DRIVERS=
     for name in $(steps | awk '{print $1}'); do
         [[ $(declare -f "step_$name") != *' run_'* ]] || ("step_$name")
@@ -206,10 +215,16 @@ step_inventory() {
     list_runs | PYTHONPATH=$root/tests:$PYTHONPATH "$python" tests/check/inventory.py
 }
 
+step_conformancefull() {
+    export RUKUN_TEST_DRIVERS=$full_drivers
+    run_on embedded tests/conformance -m "$default"
+    workers=3 dist=loadgroup run_on redis "${basic_conformance[@]}"
+}
+
 # The tests that are marked `full`, and the longest unit tests.
 step_extended() {
     local directory workers=$fewer_workers
-    export RUKUN_TEST_DRIVERS=$default_drivers
+    export RUKUN_TEST_DRIVERS=$default_drivers,$full_drivers
     for directory in $(grep -rl --include='test_*.py' 'mark\.full' tests | cut -d/ -f2 | sort -u); do
         variant "$directory" run_pytest "tests/$directory" -m 'full and not slow'
     done
@@ -223,7 +238,7 @@ step_build-clang() {
     compile "$clang"
 }
 
-step_clang() { run_ctest "$clang" -LE 'long|bench' -E "$minutes"; }
+step_clang() { run_ctest "$clang" -LE 'long|bench|traces' -E "$minutes"; }
 
 step_build-tsan() {
     configure "$tsan" gcc -DRK_SANITIZE=thread -DRK_BINDINGS=OFF
@@ -281,6 +296,18 @@ step_celery() { RUKUN_FRAMEWORKS_DIR=$frameworks dist=loadgroup run_pytest "$cel
 
 step_frameworks() {
     RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/frameworks --deselect "$celery_suite"
+}
+
+fetch_traces() {
+    [[ -n ${RUKUN_CONFORMANCE_DIR:-} || -d build/conformance/etcd-raft ]] || tests/script/fetch || true
+}
+
+step_upgradesall() { tests/released/upgrades "$build" --all; }
+
+# If the download fails, the test is skipped, and a step that runs no test fails in CI.
+step_raft-traces() {
+    fetch_traces
+    run_ctest "$build" -L traces -V
 }
 
 step_releasedall() {

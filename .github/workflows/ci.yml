@@ -22,6 +22,11 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # The compatibility tests build earlier releases.
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/rukun-container
+          key: builds-${{ github.sha }}
+          restore-keys: builds-
       - run: .ci/container .ci/run
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         if: failure()

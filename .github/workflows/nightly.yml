@@ -33,6 +33,8 @@ jobs:
           - conformanceall
           - sqsall
           - sqsclients
+          - upgradesall
+          - raft-traces
           - releasedall
           - frameworks
           - celery
@@ -52,6 +54,11 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # The compatibility tests build earlier releases.
+      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/rukun-container
+          key: builds-${{ github.sha }}
+          restore-keys: builds-
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           micromamba-version: 2.9.0-0

@@ -155,6 +155,14 @@ def test_a_step_with_nothing_to_run_fails_in_ci(checkout, source):
     assert checkout.verdict("rare") == "FAILED: nothing to run"
 
 
+def test_a_skip_of_ctest_is_reported_with_its_cause(checkout):
+    (checkout.root / "build/CTestTestfile.cmake").write_text(
+        'add_test(traces sh -c "echo no files; exit 77")\n'
+        "set_tests_properties(traces PROPERTIES SKIP_RETURN_CODE 77)\n")
+    checkout.test("rare", status=1, RARE="run_ctest build", CI="true")
+    assert checkout.section("skipped") == ["rare: traces: no files (1)"]
+
+
 def test_the_summary_has_skips_failures_and_times(checkout):
     (checkout.root / "test_sample.py").write_text(
         "import pytest\ndef test_a(): pass\ndef test_b(): assert 0.7 < 0.5\n"

@@ -10,7 +10,7 @@ import pytest
 from harness.paths import script_environment
 from harness.rukun_cluster import BUILD, ROOT
 
-pytestmark = pytest.mark.embedded("the benchmarks choose their engines")
+pytestmark = [pytest.mark.full, pytest.mark.embedded("the benchmarks choose their engines")]
 
 
 def bench(name: str, *options: str) -> str:

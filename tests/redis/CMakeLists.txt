@@ -19,5 +19,5 @@ if(REDIS_SERVER)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
         DEPENDS rk_redis_twin rk_cold_bench TIMEOUT 120)
 else()
-    message(STATUS "redis-server not found: skipping the Redis queue tests")
+    rk_skipped_test(test_redis_queues "redis-server is not installed")
 endif()

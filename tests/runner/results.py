@@ -20,6 +20,8 @@ def _result(case: ElementTree.Element) -> Result:
         if child.tag in ("failure", "error", "skipped"):
             outcome = "skipped" if child.tag == "skipped" else "failed"
             reason = child.get("message", "")
+    if reason.startswith("SKIP_RETURN_CODE"):  # ctest has no reason but the test's output
+        reason = f"{name}: {case.findtext('system-out', '').strip()[:200]}"
     return Result(name if group in ("", name) else f"{group}::{name}",
                   float(case.get("time", 0)), outcome, reason)
 
