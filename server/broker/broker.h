@@ -72,6 +72,16 @@ void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *
 /* Any number of the topic's jobs have ended. */
 void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic);
 
+/* The topic of the job that a request waits for. Empty until the job has been read. */
+struct rk_slice rk_broker_awaited_topic(const struct rk_broker *broker, uint64_t number);
+
+/* A copy of a request with its ID, deadline and position. The decoded request borrows from
+ * the bytes and the arena. RK_ENOMEM. */
+void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request);
+RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
+                                                      struct rk_slice bytes,
+                                                      struct rk_arena *arena);
+
 /* Like rk_host_backup_begin, _read and _end. The backup also has every message that was
  * acknowledged before it began and is on its way to another topic. */
 RK_MUST_CHECK enum rk_status rk_broker_backup_begin(struct rk_broker *broker,

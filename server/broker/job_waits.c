@@ -256,6 +256,14 @@ void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
     }
 }
 
+struct rk_slice rk_broker_awaited_topic(const struct rk_broker *broker, uint64_t number)
+{
+    const struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
+    struct rk_held *held = rk_held_find(&waits->set, number);
+    return held != NULL ? RK_CONTAINER(held, struct wait, held)->seen.topic
+                        : RK_SLICE_EMPTY;
+}
+
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
     bool is_watch = request->op == RK_OP_QUEUE_WATCH;

@@ -103,13 +103,6 @@ enum { RK_BROKER_CLIENT_SIZE = RK_CLIENT_NAME_MAX + 1 };
 struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
                                         struct rk_slice client, uint64_t part);
 
-/* A copy of a request with its ID, deadline and position. The decoded request borrows from
- * the bytes and the arena. RK_ENOMEM. */
-void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request);
-RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
-                                                      struct rk_slice bytes,
-                                                      struct rk_arena *arena);
-
 /* The node. */
 
 /* For the functions of host.h that only read. */

@@ -15,7 +15,7 @@ rk_library(rk_host
         node/incoming.c node/members.c node/node.c node/pace.c node/placement.c node/report.c node/reconcile.c node/relay.c
         node/changes.c node/health.c node/latency.c node/majority.c
         node/readiness.c node/review.c node/containment.c node/sighting.c node/version.c
-        node/witness.c
+        node/permissions.c node/witness.c
         files/backup.c files/backup_capture.c files/damage.c files/files.c files/loading.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
         files/fetching.c files/repair.c files/salvage.c files/serving.c

@@ -67,14 +67,15 @@ rukund_library(rk_rukund_engine
         engine/redis_events.c engine/redis_health.c engine/redis_metrics.c engine/search.c
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config rk_store rk_redis_caches)
 rukund_library(rk_rukund_auth
-    SOURCES auth/access.c auth/access_calls.c auth/access_delegate.c auth/access_filter.c
+    SOURCES auth/access.c auth/access_age.c
+        auth/access_calls.c auth/access_delegate.c auth/access_filter.c
         auth/access_first.c auth/access_limits.c auth/access_mask.c auth/access_names.c
         auth/access_notes.c auth/access_own.c auth/access_keys.c auth/access_waits.c
         auth/call.c auth/keys.c auth/secret_file.c
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
-        runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
+        runtime/calls_age.c runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
         runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
         ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker rk_diagnosis)

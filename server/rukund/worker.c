@@ -400,6 +400,23 @@ static void reject(void *context, struct rk_call *call, const struct rk_reply *r
     rk_calls_reject(&((struct rk_worker *)context)->calls, call, reply);
 }
 
+static void restrict_calls(void *context, uint64_t until_ms)
+{
+    rk_calls_restrict(&((struct rk_worker *)context)->calls, until_ms);
+}
+
+static struct rk_slice awaited_topic(void *context, const struct rk_call *call)
+{
+    return rk_broker_awaited_topic(((struct rk_worker *)context)->services.broker,
+                                   call->number);
+}
+
+static bool store_requires_tokens(void *context)
+{
+    struct rk_engine *engine = &((struct rk_worker *)context)->engine;
+    return engine->ops->requires_tokens(engine);
+}
+
 static void topic_emptied(void *context, struct rk_slice topic)
 {
     rk_broker_topic_emptied(((struct rk_worker *)context)->services.broker, topic);
@@ -438,6 +455,9 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .allow = submit,
         .respond = respond,
         .reject = reject,
+        .restrict_calls = restrict_calls,
+        .awaited_topic = awaited_topic,
+        .store_requires_tokens = store_requires_tokens,
     };
     const struct rk_broker_options broker = {
         .host = worker->host,

@@ -164,3 +164,18 @@ def test_a_wait_ends_when_its_secret_expires(cluster, pool, protocol):
         tenant.node.connect(token=tenant.token)
     with tenant.node.connect(token=token) as rpc:
         assert rpc.call("queue.consume", topic=name)["message"] is None
+
+
+@pytest.mark.parametrize("operation", ["queue.watch", "queue.job"])
+def test_a_narrowed_prefix_ends_the_waits_for_other_jobs(cluster, pool, operation):
+    prefix = operation.replace(".", "-")
+    tenant = Tenant(cluster, f"queue.* {prefix}-", door="rpc")
+    ids = [admin(cluster, "queue.publish", topic=f"{prefix}-{name}", data=1)["id"]
+           for name in ("kept", "lost")]
+    kept, lost = (send(tenant, pool, operation, id=id, wait_ms=600_000) for id in ids)
+    for id in ids:  # these reads follow those of the waits
+        tenant.ok("queue.job", id=id)
+    admin(cluster, "role.set", name=tenant.name, rules=[f"queue.* {prefix}-kept"])
+    assert lost() == "forbidden"
+    admin(cluster, "queue.delete", id=ids[0])
+    assert "removed" in kept().values()

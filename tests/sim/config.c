@@ -1,4 +1,5 @@
 /* The cluster size, speeds, limits and faults that a seed picks. */
+#include "permissions.h"
 #include "sim.h"
 
 enum { BACKLOG_EVERY = 5 };
@@ -68,6 +69,10 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
         return;
     }
     pick_cluster(sim);
+    if (fixed->is_permissions) {
+        sim_permissions_config(sim);
+        return;
+    }
     if (fixed->is_members) {
         sim_mistakes_config(sim);
         return;

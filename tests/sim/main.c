@@ -41,6 +41,7 @@ static void place_print(const struct sim *sim)
             (unsigned)(sim->now_us % 1000000));
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
     if (given.is_members) fprintf(stderr, " --members");
+    if (given.is_permissions) fprintf(stderr, " --permissions");
     if (given.is_overload)
         fprintf(stderr, given.is_impaired ? " --impaired" : " --overload");
     if (given.memory_mib != 0) fprintf(stderr, " --memory %" PRIu64, given.memory_mib);
@@ -179,12 +180,11 @@ static uint64_t number_of(const char *text, const char **end)
 
 __attribute__((noreturn)) static void usage(void)
 {
-    fprintf(
-        stderr,
-        "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
-        "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
-        "[--seconds N] [--keep-going] [--expect SITUATION] "
-        "[--without RULE] [--members] [--overload | --impaired] [--memory MIB]\nrules:");
+    fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
+                    "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
+                    "[--seconds N] [--keep-going] [--expect SITUATION] "
+                    "[--without RULE] [--members] [--permissions] "
+                    "[--overload | --impaired] [--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -234,6 +234,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--repeat") == 0) return &options->must_repeat;
     if (strcmp(name, "--keep-going") == 0) return &options->goes_on;
     if (strcmp(name, "--members") == 0) return &options->fixed.is_members;
+    if (strcmp(name, "--permissions") == 0) return &options->fixed.is_permissions;
     if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;
 }

@@ -25,7 +25,7 @@ static void upgrade(struct sim *sim, struct sim_node *node, void *context, uint6
 bool sim_programs_are_mixed(const struct sim *sim)
 {
     return sim->seed % UPGRADE_EVERY == 1 && sim->config.days == 0 &&
-           !sim->config.is_members;
+           !sim->config.is_members && !sim->config.is_permissions;
 }
 
 /* By numbers of its own, so that the other seeds take the course that they took. */

@@ -1,5 +1,6 @@
 /* The life of a seed: birth, faults, healing, and that all ends well. */
 #include "lost_end.h"
+#include "permissions.h"
 #include "sim.h"
 
 #include <inttypes.h>
@@ -90,6 +91,8 @@ void sim_run(struct sim *sim)
     sim_segment_faults_start(sim);
     if (config->is_members)
         sim_mistakes_run(sim);
+    else if (config->is_permissions)
+        sim_permissions_run(sim);
     else
         sim_run_until(sim, sim->now_us + 1000 * config->run_ms);
     sim_say(sim, "healing");

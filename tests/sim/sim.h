@@ -93,6 +93,7 @@ struct sim_config {
     enum sim_backlog_seeds backlog_seeds; /* on the command line */
     struct sim_backlog_config backlog;
     bool is_members;     /* on the command line; see mistakes.c */
+    bool is_permissions; /* on the command line; see permissions.c */
     bool is_overload;    /* on the command line; see overload/overload.h */
     bool is_impaired;    /* likewise */
     uint64_t memory_mib; /* likewise; 0: the default */

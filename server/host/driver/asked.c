@@ -1,6 +1,7 @@
 #include "host/driver/host_internal.h"
 
 #include "host/consumers.h"
+#include "host/node/permissions.h"
 
 /* What host.h and store.h promise and one of the rooms does. */
 
@@ -163,6 +164,16 @@ uint64_t rk_host_fresh_ask(struct rk_host *host, uint32_t group)
 uint64_t rk_host_fresh_seen(struct rk_host *host, uint32_t group)
 {
     return rk_shard_fresh_seen(host->shard, group);
+}
+
+struct rk_permissions_status rk_host_permissions_check(struct rk_host *host)
+{
+    return rk_permissions_check(host->node);
+}
+
+bool rk_host_permissions_cover(const struct rk_host *host, const struct rk_reply *reply)
+{
+    return rk_permissions_cover(host->node, reply);
 }
 
 void rk_host_store_record(struct rk_host *host, uint64_t number, struct rk_slice record)

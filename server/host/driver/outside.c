@@ -1,5 +1,7 @@
 #include "host/driver/host_internal.h"
 
+#include "host/node/permissions.h"
+
 /* How the rooms reach each other: a shard leaves what it wants of the others with the first
  * table, the node what it wants of the files with the second. */
 
@@ -32,6 +34,7 @@ static void confirmed(void *context, struct rk_group *group,
     const struct rk_host *host = context;
     rk_files_confirmed(host->files, read);
     rk_node_confirmed(host->node, group, read);
+    rk_permissions_confirmed(host->node, read);
 }
 
 static void serves(void *context, struct rk_group *group)

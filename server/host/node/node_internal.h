@@ -15,6 +15,7 @@
 #define RK_HOST_NODE_INTERNAL_H
 
 #include "host/node/node.h"
+#include "host/node/permissions.h"
 #include "state/members.h"
 
 enum {
@@ -107,6 +108,7 @@ struct rk_node {
     struct rk_pace pace;
     struct rk_witness witness;
     struct rk_placement placement;
+    struct rk_permissions permissions;
 
     struct rk_node_group groups[RK_HOST_GROUPS_MAX + 1];
     struct rk_slot_map slots;
@@ -281,6 +283,8 @@ void rk_node_home_lost(struct rk_node *node, struct rk_member *member);
 void rk_node_review_finish(struct rk_node *node, struct rk_member *member);
 
 /* relay.c */
+/* Whether this node has lacked the group's majority for longer than a request waits. */
+bool rk_node_is_alone(const struct rk_node_group *group);
 /* A member that may reach the leader while this node does not; NULL: there is none, or it
  * is too early to say. Another turn may give another one. */
 struct rk_member *rk_node_relay(const struct rk_node_group *group, uint32_t turn);

@@ -67,13 +67,16 @@ static bool is_lone(const struct rk_node_group *group)
            !rk_node_hears(group->node, group->of, rk_group_changed_ms(group->of));
 }
 
+bool rk_node_is_alone(const struct rk_node_group *group)
+{
+    return alone_ms(group) >= REFUSE_TIMEOUTS * (uint64_t)group->loop->election_timeout_ms;
+}
+
 /* Callers wait long enough for an election, or for a short cut to heal. Those who go to
  * leaders by themselves may know another node. */
 static bool is_hopeless(const struct rk_node_group *group, const struct rk_call *call)
 {
-    uint64_t timeout_ms = group->loop->election_timeout_ms;
-    return alone_ms(group) >= REFUSE_TIMEOUTS * timeout_ms ||
-           (!call->can_forward && is_lone(group));
+    return rk_node_is_alone(group) || (!call->can_forward && is_lone(group));
 }
 
 static bool is_of_client(const struct rk_call *call)

@@ -75,6 +75,8 @@ struct rk_store_io {
     void (*job_ended)(void *context, const struct rk_delivery_id *id,
                       enum rk_ending ending);
     void (*emptied)(void *context, struct rk_slice topic);
+    /* Whether the cluster has a token, which enables authentication. May be NULL. */
+    bool (*has_tokens)(void *context);
 };
 
 struct rk_store_options {
@@ -123,6 +125,8 @@ void rk_store_server(struct rk_store *store, const struct rk_redis_server *serve
 /* Why calls are refused although Redis answers: it holds another cluster's data, or a newer
  * format. "" if they are not. */
 const char *rk_store_refusal(const struct rk_store *store);
+/* Whether a heartbeat has found that io.has_tokens was true on some node. */
+bool rk_store_has_tokens(const struct rk_store *store);
 /* Whether Redis said that it holds this cluster's data. Not while it is asked anew. */
 bool rk_store_is_known(const struct rk_store *store);
 /* Calls back once, when that is known, or refused, or was not heard for long: perhaps

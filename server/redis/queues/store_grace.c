@@ -35,6 +35,8 @@ static void beat_heard(void *context, const struct rk_redis_result *result)
             grace->is_at_limit = true;
         return;
     }
+    store->has_tokens |= rk_answer_number(reply, RK_BEAT_OUT_HAS_TOKENS) != 0 &&
+                         rk_answer_number(reply, RK_BEAT_OUT_IS_FOREIGN) == 0;
     long long left_ms = reply->element[RK_BEAT_OUT_LEFT_MS]->integer;
     if (left_ms > 0 && grace->ends_ms <= now)
         rk_store_log(store, RK_REDIS_INFO,
@@ -64,11 +66,14 @@ static void beat(struct rk_grace *grace, struct rk_slice key)
     if (store->io.has_quorum(store->io.context))
         store->ready_until_ms = grace->sent_ms + ELECTION_MS;
     bool is_ready = grace->sent_ms < store->ready_until_ms;
+    bool has_tokens =
+        store->io.has_tokens != NULL && store->io.has_tokens(store->io.context);
     const uint64_t numbers[] = {[RK_BEAT_HISTORY] = store->last_history,
                                 [RK_BEAT_IS_READY] = is_ready,
                                 [RK_BEAT_GAP_MS] = GAP_MS,
                                 [RK_BEAT_GRACE_MS] = GRACE_MS,
-                                [RK_BEAT_LIMIT_MS] = LIMIT_MS};
+                                [RK_BEAT_LIMIT_MS] = LIMIT_MS,
+                                [RK_BEAT_HAS_TOKENS] = has_tokens};
     enum { COUNT = sizeof(numbers) / sizeof(numbers[0]) };
     char texts[COUNT][24];
     struct rk_slice args[COUNT];
@@ -112,6 +117,11 @@ void rk_grace_tick(struct rk_store *store, uint64_t now)
         grace->next_ms = now + BEAT_MS;
         beat(grace, key);
     }
+}
+
+bool rk_store_has_tokens(const struct rk_store *store)
+{
+    return store->has_tokens;
 }
 
 void rk_grace_connected(struct rk_store *store)

@@ -166,6 +166,7 @@ struct rk_store {
     struct rk_buf meta_key; /* of rukun:meta, with the prefix */
     uint64_t history;       /* 0: the meta data is not known */
     uint64_t last_history;  /* before that */
+    bool has_tokens;        /* see rk_store_has_tokens */
     uint64_t format;        /* in rukun:meta */
     uint64_t meta_id;       /* its command under way */
     struct rk_redis_mirror meta_mirror;

@@ -309,6 +309,7 @@ static bool refresh_who(struct rk_access *access, struct rk_who *who)
     if (who->rules_hash == hash_of_role(access, view.role) ||
         !reload_role(access, who, view.role))
         return has_ended;
+    who->narrowed_refresh = access->refresh_count;
     notify_narrowed(who);
     return true;
 }
@@ -332,9 +333,9 @@ static bool refresh_anyone(struct rk_access *access)
 {
     const struct rk_config *config = access->options.config;
     const char *mode = config->tokens;
-    bool is_open = strcmp(mode, "optional") == 0 ||
-                   (strcmp(mode, "auto") == 0 && !access->has_file && !is_exposed(config) &&
-                    rk_access_token_count(access) == 0);
+    bool is_open =
+        access->is_optional || (strcmp(mode, "auto") == 0 && !access->has_file &&
+                                !is_exposed(config) && rk_access_token_count(access) == 0);
     if (!is_open) rk_access_keys_check(access);
     if (is_open == access->anyone.is_known) return false;
     access->anyone.is_known = is_open;
@@ -343,16 +344,21 @@ static bool refresh_anyone(struct rk_access *access)
     return end_logins(access, &access->anyone, UINT32_MAX);
 }
 
-static bool refresh(struct rk_access *access)
+/* has_ended: the caller has ended some logins already. */
+static bool refresh(struct rk_access *access, bool has_ended)
 {
     struct rk_map_cursor cursor;
-    bool has_ended = refresh_anyone(access);
+    access->refresh_count++;
+    has_ended |= refresh_anyone(access);
     /* From now on callers show theirs. */
     if (!access->anyone.is_known || rk_access_token_count(access) > 0) rk_hide_memory();
     rk_list_each_safe (link, &access->replaced)
         has_ended |= refresh_who(access, RK_CONTAINER(link, struct rk_who, replaced));
     rk_map_each (node, &access->whos, &cursor)
         has_ended |= refresh_who(access, RK_CONTAINER(node, struct rk_who, node));
+    if (has_ended && !access->is_optional)
+        access->options.restrict_calls(access->options.context,
+                                       access->confirmation.until_ms);
     return rk_access_waits_recheck(access) || has_ended;
 }
 
@@ -408,7 +414,7 @@ static bool reload_files(struct rk_access *access)
     if (!is_reloaded) return false;
     bool has_ended = end_logins(access, &access->of_file,
                                 is_equal(hash, access->file_hash) ? 0 : UINT32_MAX);
-    return refresh(access) || has_ended;
+    return refresh(access, has_ended);
 }
 
 bool rk_access_run(struct rk_access *access)
@@ -418,8 +424,9 @@ bool rk_access_run(struct rk_access *access)
     bool has_ended = reload_files(access);
     if (version != access->version) {
         access->version = version;
-        has_ended |= refresh(access);
+        has_ended |= refresh(access, false);
     }
+    has_ended |= rk_access_age_run(access);
     if (!access->is_sure && machine != NULL) look_sure(access);
     if (!rk_list_is_empty(&access->doubts)) has_ended |= settle(access);
     if (!rk_list_is_empty(&access->notes)) has_ended |= rk_access_notes_run(access);
@@ -455,6 +462,7 @@ enum rk_status rk_access_new(struct rk_access **out,
     struct rk_access *access = rk_calloc(1, sizeof(*access));
     if (access == NULL) return RK_ENOMEM;
     access->options = *options;
+    access->is_optional = strcmp(options->config->tokens, "optional") == 0;
     rk_map_init(&access->whos);
     rk_list_init(&access->replaced);
     rk_list_init(&access->delegations);
@@ -484,7 +492,7 @@ enum rk_status rk_access_new(struct rk_access **out,
         rk_access_free(access);
         return status;
     }
-    (void)refresh(access);
+    (void)refresh(access, false);
     *out = access;
     return RK_OK;
 }

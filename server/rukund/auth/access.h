@@ -30,7 +30,8 @@ struct rk_who {
     struct rk_list logins;
     struct rk_rights rights;
     uint64_t rules_hash;
-    uint64_t id, serial; /* as in struct rk_token_view */
+    uint64_t narrowed_refresh; /* the last refresh that took a permission away */
+    uint64_t id, serial;       /* as in struct rk_token_view */
     bool expires;
     struct rk_list replaced; /* in access->replaced: a later token has its name */
     struct rk_limits limits;
@@ -89,6 +90,22 @@ struct rk_access_options { /* all pointers are borrowed */
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
     /* Cancels a call of rk_access_watch, and responds with this error. */
     void (*reject)(void *context, struct rk_call *call, const struct rk_reply *reply);
+    /* Some logins have lost a permission; see rk_access_has_lost. Their calls in flight
+     * must end by this boot time. */
+    void (*restrict_calls)(void *context, uint64_t until_ms);
+    /* The topic of the job that a call waits for; empty if it is not known yet. */
+    struct rk_slice (*awaited_topic)(void *context, const struct rk_call *call);
+    /* Without has_messages: whether the store knows that authentication is enabled. */
+    bool (*store_requires_tokens)(void *context);
+};
+
+/* How far this node can rely on its copy of the tokens and roles. */
+enum rk_age {
+    RK_AGE_CURRENT,
+    /* The copy needs no token, but the node may have missed the first one. New requests
+     * wait for a confirmation, and those in flight continue. */
+    RK_AGE_UNCONFIRMED,
+    RK_AGE_EXPIRED, /* no request may change or read anything */
 };
 
 /* RK_EINVAL: the settings do not work, the log says why. RK_ENOMEM. */
@@ -97,6 +114,17 @@ RK_MUST_CHECK enum rk_status rk_access_new(struct rk_access **out,
 void rk_access_free(struct rk_access *access); /* NULL is fine */
 /* After each flush of the host. True: something ended, which the host has to hear. */
 bool rk_access_run(struct rk_access *access);
+
+/* For one login, or with NULL for the node. */
+enum rk_age rk_access_age(const struct rk_access *access, const struct rk_login *login);
+/* For a copy that is not current; see struct rk_permissions_status. */
+bool rk_access_is_isolated(const struct rk_access *access);
+bool rk_access_is_hopeless(const struct rk_access *access);
+/* Writes the error for a request that such a copy cannot authorize. */
+void rk_access_reject_age(const struct rk_access *access, enum rk_op op,
+                          struct rk_reply *reply);
+/* During options.restrict_calls: whether the login has ended or lost a permission. */
+bool rk_access_has_lost(const struct rk_access *access, const struct rk_login *login);
 
 /* Who has no token (size 0) is let in, and told at the first call if he needs one.
  * RK_EBUSY: this node may have missed something; try again when rk_access_doubt has settled

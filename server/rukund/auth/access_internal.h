@@ -2,6 +2,7 @@
 #ifndef RK_RUKUND_ACCESS_INTERNAL_H
 #define RK_RUKUND_ACCESS_INTERNAL_H
 
+#include "host/permissions.h"
 #include "rukund/auth/access.h"
 #include "rukund/auth/secret_file.h"
 #include "rukund/config/config.h"
@@ -28,10 +29,14 @@ struct rk_access {
     struct rk_who nobody;       /* whose login ended */
     struct rk_who of_file;      /* the token of the setting admin-token */
     uint64_t version;           /* of the rights that were last looked at */
-    struct rk_list doubts;      /* struct rk_doubt, the oldest first */
-    struct rk_list secrets;     /* struct secret: made for calls that are under way */
-    struct rk_list notes;       /* struct note: of calls that are under way, or done */
-    struct rk_call first;       /* that makes the first token */
+    uint64_t refresh_count;
+    struct rk_permissions_status confirmation;
+    uint64_t confirmed_until_us; /* its expiry by rk_clock_us */
+    bool is_optional;            /* --auth-mode optional */
+    struct rk_list doubts;       /* struct rk_doubt, the oldest first */
+    struct rk_list secrets;      /* struct secret: made for calls that are under way */
+    struct rk_list notes;        /* struct note: of calls that are under way, or done */
+    struct rk_call first;        /* that makes the first token */
     struct rk_login first_login;
     uint64_t first_us; /* before which it is not tried again */
     struct rk_failures failures[RK_FAILURES];
@@ -47,6 +52,9 @@ struct rk_access {
     uint64_t sure_us; /* when it goes on without an answer */
 };
 
+/* Takes over the host's confirmation of the copy, whose changes must be in force by now.
+ * True if the host has a request to send. */
+bool rk_access_age_run(struct rk_access *access);
 /* Gives the notes of what is done to the cluster; true if there were some. */
 bool rk_access_notes_run(struct rk_access *access);
 void rk_access_notes_free(struct rk_access *access);

@@ -64,14 +64,32 @@ void rk_access_unwatch(struct rk_call *call)
     call->wait = NULL;
 }
 
-static bool is_permitted(const struct rk_wait *wait, struct rk_reply *reply)
+/* A wait for a job names only its ID. */
+static bool may_await_job(const struct rk_access *access, const struct rk_call *call,
+                          struct rk_reply *reply)
+{
+    const struct rk_who *who = call->login->who;
+    enum rk_op op = (enum rk_op)call->op;
+    if (rk_rights_have(who->rights.all, op)) return true;
+    if (who->narrowed_refresh != access->refresh_count) return true;
+    struct rk_slice topic = access->options.awaited_topic(access->options.context, call);
+    if (topic.size > 0 && rk_rights_cover_topic(&who->rights, op, topic)) return true;
+    if (topic.size > 0)
+        rk_access_refuse_id(reply, op, who);
+    else
+        rk_reply_problem(reply, op, RK_EUNAVAILABLE, NULL,
+                         "the role %s has changed; retry the request", who->role);
+    return false;
+}
+
+static bool is_permitted(const struct rk_access *access, const struct rk_wait *wait,
+                         struct rk_reply *reply)
 {
     const struct rk_who *who = wait->call->login->who;
     enum rk_op op = (enum rk_op)wait->call->op;
-    /* The topic of a job is in the response, where rk_access_filter checks it. */
     if ((op == RK_OP_QUEUE_JOB || op == RK_OP_QUEUE_WATCH) &&
         (rk_rights_have(who->rights.all, op) || rk_rights_have(who->rights.some, op)))
-        return true;
+        return may_await_job(access, wait->call, reply);
     struct rk_reader names;
     rk_reader_init(&names, rk_buf_slice(&wait->names));
     struct rk_slice space = rk_read_blob(&names);
@@ -94,13 +112,14 @@ static bool is_permitted(const struct rk_wait *wait, struct rk_reply *reply)
 }
 
 /* Whether the request may go on waiting. If not, the reply says why. */
-static bool recheck(struct rk_wait *wait, struct rk_reply *reply)
+static bool recheck(const struct rk_access *access, struct rk_wait *wait,
+                    struct rk_reply *reply)
 {
     struct rk_call *call = wait->call;
     const struct rk_who *who = call->login->who;
     wait->rules_hash = who->rules_hash;
     call->is_filtered |= !rk_rights_have(who->rights.all, call->op);
-    if (!is_permitted(wait, reply)) return false;
+    if (!is_permitted(access, wait, reply)) return false;
     if (call->op != RK_OP_LOCK_ACQUIRE || wait->is_wide == rk_rights_are_wide(&who->rights))
         return true;
     /* rk_access_own maps the request's ID differently now, so its client could no longer
@@ -123,8 +142,8 @@ bool rk_access_waits_recheck(struct rk_access *access)
         rk_list_remove(&wait->link);
         rk_list_push_back(&access->waits, &wait->link);
         /* A request with a held response has completed while it was permitted. */
-        if (wait->rules_hash == call->login->who->rules_hash || call->held != NULL ||
-            recheck(wait, &reply))
+        if (wait->rules_hash == call->login->who->rules_hash ||
+            (call->held != NULL && !call->is_withheld) || recheck(access, wait, &reply))
             continue;
         access->options.reject(access->options.context, call, &reply);
         has_rejected = true;

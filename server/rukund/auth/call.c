@@ -3,6 +3,14 @@
 #include "base/token.h"
 #include "rukund/auth/access.h"
 
+void rk_call_mark_interrupted(const struct rk_call *call, struct rk_reply *error)
+{
+    bool is_write = rk_op_info((enum rk_op)call->op)->is_write;
+    if (is_write) error->status = RK_EUNKNOWN;
+    error->outcome =
+        is_write || call->op == RK_OP_LIMIT_TAKE ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
+}
+
 /* Masked before it is cut short, which could make a secret unrecognizable. */
 void rk_call_subject_put(char out[RK_SUBJECT_MAX + 1], const struct rk_access *access,
                          struct rk_slice subject)

@@ -23,11 +23,13 @@ struct rk_call {
      * this one waits until rk_calls_go_on. Otherwise returns NULL. */
     struct rk_list *(*behind)(struct rk_call *call);
     const struct rk_login *login; /* borrowed until the call is done */
-    struct rk_caller *client;     /* likewise, or NULL */
-    const char *address; /* the client's IP address, borrowed like `trace`, or NULL */
-    const char *trace;   /* the traceparent, borrowed during rk_calls_start, or NULL */
-    bool is_bulk;        /* its connection sends bulk traffic; see enum rk_traffic */
-    bool is_internal;    /* the node's own: no access control, limits or auditing */
+    /* Of an internal call: the login whose request it is a part of, or NULL. */
+    const struct rk_login *on_behalf;
+    struct rk_caller *client; /* likewise, or NULL */
+    const char *address;      /* the client's IP address, borrowed like `trace`, or NULL */
+    const char *trace;        /* the traceparent, borrowed during rk_calls_start, or NULL */
+    bool is_bulk;             /* its connection sends bulk traffic; see enum rk_traffic */
+    bool is_internal;         /* the node's own: no access control, limits or auditing */
     bool
         must_forward; /* the client cannot follow a redirect, so --forward does not apply */
 
@@ -37,17 +39,22 @@ struct rk_call {
     uint64_t started_us;
     uint64_t size;               /* of its values, if they count toward the buffer limit */
     struct rk_held_answer *held; /* the response while it waits for buffer space, or NULL */
-    struct rk_who *counted;      /* the token whose in-flight limit it uses, or NULL */
-    struct rk_wait *wait;        /* see rk_access_watch, or NULL */
-    struct rk_consumer *consumer; /* of a queue.consume, or NULL */
+    struct rk_paused_call *paused; /* while it waits for current permissions, or NULL */
+    uint64_t end_ms;               /* boot time at which calls_age.c ends it; 0: never */
+    struct rk_who *counted;        /* the token whose in-flight limit it uses, or NULL */
+    struct rk_wait *wait;          /* see rk_access_watch, or NULL */
+    struct rk_consumer *consumer;  /* of a queue.consume, or NULL */
     struct rk_error_context error_context;
     uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */
     bool is_filtered;  /* the response passes through rk_access_filter */
     bool has_next;     /* another rule follows */
+    bool is_withheld;  /* `held` waits for current permissions */
     bool is_wait;      /* a long poll */
     uint8_t op;
 };
 
+/* Marks the error that ends a call which the engine may have executed. */
+void rk_call_mark_interrupted(const struct rk_call *call, struct rk_reply *error);
 /* Copies a name for a log line: secrets are masked, and it is truncated to valid UTF-8. */
 void rk_call_subject_put(char out[RK_SUBJECT_MAX + 1], const struct rk_access *access,
                          struct rk_slice subject);

@@ -67,6 +67,8 @@ struct rk_engine_ops {
     void (*flush)(struct rk_engine *engine);
     /* Why the engine cannot serve although the nodes have a quorum, or "". */
     const char *(*reason)(struct rk_engine *engine);
+    /* Whether some node has told the store that the cluster has tokens. */
+    bool (*requires_tokens)(struct rk_engine *engine);
     bool (*is_store_full)(struct rk_engine *engine);
     void (*missing_shards)(struct rk_engine *engine, rk_missing_shard_visit *visit,
                            void *context);

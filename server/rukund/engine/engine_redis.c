@@ -12,6 +12,7 @@
 #include "rukund/engine/redis_events.h"
 #include "rukund/engine/redis_health.h"
 #include "rukund/sys/problem.h"
+#include "state/tokens.h"
 
 #include <stdio.h>
 
@@ -293,6 +294,13 @@ static bool has_quorum(void *context)
     return status.has_quorum;
 }
 
+static bool has_tokens(void *context)
+{
+    const struct rk_redis_engine *engine = context;
+    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
+    return machine != NULL && rk_machine_token_count(machine) > 0;
+}
+
 static bool is_led_here(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -409,6 +417,11 @@ static const char *reason(struct rk_engine *base)
                               "belongs to this cluster";
 }
 
+static bool requires_tokens(struct rk_engine *base)
+{
+    return rk_store_has_tokens(redis_of(base)->store);
+}
+
 static bool is_store_full(struct rk_engine *base)
 {
     return rk_redis_is_full(redis_of(base)->redis);
@@ -457,10 +470,10 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
-        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
-               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock,
-               has_worker_forms, can_pack, has_tables, has_lifecycle, has_jobsets,
-               on_job_ended, on_emptied},
+        .io = {engine,        on_reply,       on_log,           cluster_of, is_led_here,
+               on_ready,      group_of_slot,  on_outbox,        has_relay,  can_refill,
+               has_quorum,    ranks_by_clock, has_worker_forms, can_pack,   has_tables,
+               has_lifecycle, has_jobsets,    on_job_ended,     on_emptied, has_tokens},
     };
     return rk_store_new(&engine->store, &options);
 }
@@ -615,6 +628,7 @@ const struct rk_engine_ops rk_engine_redis = {
     .call = call,
     .drop = drop,
     .reason = reason,
+    .requires_tokens = requires_tokens,
     .is_store_full = is_store_full,
     .missing_shards = missing_shards,
     .print_durability = print_durability,

@@ -8,6 +8,7 @@ static const char type[] = "application/octet-stream";
 static void end_backup(struct http_request *in)
 {
     in->http->backup = NULL;
+    in->http->is_backup_read = false;
     in->cancel = NULL;
     rk_broker_backup_end(in->http->services->broker);
 }
@@ -52,32 +53,56 @@ static void on_narrowed(struct rk_login *login)
         fail(RK_CONTAINER(login, struct http_request, login), reply.status, reply.text);
 }
 
+/* False: the reply says why the login's permission cannot be trusted. */
+static bool is_recent(const struct http_request *in, struct rk_reply *reply)
+{
+    const struct rk_access *access = in->http->services->access;
+    if (rk_access_age(access, &in->login) != RK_AGE_EXPIRED) return true;
+    rk_access_reject_age(access, RK_OP_NONE, reply);
+    return false;
+}
+
 /* Only the reader knows whether the file was stored and is valid. */
 static bool is_confirmed_later(const struct http_request *in)
 {
     return in->parser->query != NULL && strcmp(in->parser->query, "confirm=true") == 0;
 }
 
+/* False: the backup failed. */
+static bool send_piece(struct http_request *in)
+{
+    struct rk_http *http = in->http;
+    struct rk_buf *bytes = http->services->scratch;
+    char error[256] = "";
+    size_t size = rk_stream_pending(rk_http_stream(in)) > 0 ? 0 : PIECE_SIZE;
+    rk_buf_reset(bytes);
+    enum rk_status status = rk_broker_backup_read(http->services->broker, bytes, size,
+                                                  &http->is_backup_read, error);
+    if (status != RK_OK) {
+        fail(in, status, error);
+        return false;
+    }
+    if (bytes->size == 0 && !http->is_backup_read) return true;
+    if (!in->has_begun) rk_http_begin(in, 200, type, HTTP_SIZE_UNKNOWN);
+    rk_http_write(in, rk_buf_slice(bytes));
+    return true;
+}
+
 void rk_http_backup_run(struct rk_http *http)
 {
     struct http_request *in = http->backup;
-    struct rk_buf *bytes = http->services->scratch;
-    char error[256] = "";
-    bool is_done = false;
+    struct rk_reply reply;
     http->is_backup_drained = false;
     if (in == NULL) return;
-    size_t size = rk_stream_pending(rk_http_stream(in)) > 0 ? 0 : PIECE_SIZE;
-    rk_buf_reset(bytes);
-    enum rk_status status =
-        rk_broker_backup_read(http->services->broker, bytes, size, &is_done, error);
-    if (status != RK_OK) {
-        fail(in, status, error);
+    if (!is_recent(in, &reply)) {
+        fail(in, reply.status, reply.text);
         return;
     }
-    if (bytes->size == 0 && !is_done) return;
-    if (!in->has_begun) rk_http_begin(in, 200, type, HTTP_SIZE_UNKNOWN);
-    rk_http_write(in, rk_buf_slice(bytes));
-    if (!is_done) return;
+    if (!http->is_backup_read && !send_piece(in)) return;
+    /* The backup counts only when the socket has taken its last byte. */
+    const struct rk_stream *stream = rk_http_stream(in);
+    if (!http->is_backup_read || rk_stream_pending(stream) > 0 || stream->out.is_failed)
+        return;
     end_backup(in);
     if (!is_confirmed_later(in)) rk_broker_backup_saved(http->services->broker);
     rk_http_end(in);
@@ -126,8 +151,11 @@ bool rk_http_backup(struct http_request *in)
         !rk_http_may(in, RK_RIGHT_BACKUP))
         return true;
     const char *reason = in->http->services->engine->ops->no_backup_reason;
+    struct rk_reply reply;
     if (reason != NULL)
         rk_http_problem(in, RK_EUNSUPPORTED, NULL, "%s", reason);
+    else if (!is_recent(in, &reply))
+        rk_http_reply(in, &reply);
     else if (is_confirmation)
         confirm(in);
     else

@@ -17,6 +17,7 @@ struct rk_http {
     struct rk_list scans;   /* see rk_scans_join */
     struct rk_events events;
     struct http_request *backup; /* the reader of /snapshot, or NULL */
+    bool is_backup_read;         /* its last piece is in the output buffer */
     bool is_backup_drained;      /* it is ready for the next piece */
     uint32_t linger_count;       /* connections in HTTP_LINGERING */
     struct rk_http_date date;

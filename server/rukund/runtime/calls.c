@@ -24,7 +24,9 @@ static uint64_t now_ms(const struct rk_calls *calls)
 
 void rk_calls_init(struct rk_calls *calls, const struct rk_services *services)
 {
-    *calls = (struct rk_calls){.services = services};
+    *calls = (struct rk_calls){.services = services, .sweep_ms = UINT64_MAX};
+    rk_list_init(&calls->paused);
+    rk_list_init(&calls->withheld);
     rk_list_init(&calls->held);
     rk_consumers_init(&calls->consumers);
 }
@@ -68,6 +70,11 @@ static enum rk_status add(struct rk_calls *calls, struct rk_call *call)
     return RK_OK;
 }
 
+struct rk_call *rk_calls_at(const struct rk_calls *calls, uint32_t place)
+{
+    return slot_at(calls, place)->call;
+}
+
 static struct rk_call *find(const struct rk_calls *calls, uint64_t number)
 {
     uint32_t place = (uint32_t)number - 1;
@@ -76,7 +83,7 @@ static struct rk_call *find(const struct rk_calls *calls, uint64_t number)
     return slot->generation == number >> 32 ? slot->call : NULL;
 }
 
-static void remove_call(struct rk_calls *calls, struct rk_call *call)
+void rk_calls_remove(struct rk_calls *calls, struct rk_call *call)
 {
     uint32_t place = (uint32_t)call->number - 1;
     struct slot *slot = slot_at(calls, place);
@@ -88,6 +95,10 @@ static void remove_call(struct rk_calls *calls, struct rk_call *call)
     calls->services->buffers->under_way -= call->size;
     rk_held_answer_free(call->held);
     call->held = NULL;
+    call->is_withheld = false;
+    rk_paused_call_free(call->paused);
+    call->paused = NULL;
+    call->end_ms = 0;
     if (call->consumer != NULL) rk_consumers_end(&calls->consumers, call, now_ms(calls));
 }
 
@@ -119,7 +130,7 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
         named.durability = rk_buf_slice(services->scratch);
         reply = &named;
     }
-    if (call->number != 0) remove_call(calls, call);
+    if (call->number != 0) rk_calls_remove(calls, call);
     rk_access_leave(call);
     uint64_t duration_us = rk_clock_us() - call->started_us;
     rk_metrics_call(services->metrics, call->protocol, (enum rk_op)call->op, reply->status,
@@ -251,6 +262,42 @@ void rk_calls_submit(struct rk_calls *calls, uint64_t number,
     rk_broker_call(calls->services->broker, number, request);
 }
 
+bool rk_calls_add(struct rk_calls *calls, struct rk_call *call,
+                  const struct rk_request *request)
+{
+    enum rk_status status = add(calls, call);
+    if (status != RK_OK) {
+        struct rk_reply reply;
+        rk_reply_problem(
+            &reply, request->op, status, NULL,
+            "cannot accept the request with %u requests in flight; retry later",
+            rk_calls_count(calls));
+        rk_calls_finish(calls, call, &reply);
+        return false;
+    }
+    call->size = size_of(request);
+    calls->services->buffers->under_way += call->size;
+    return true;
+}
+
+void rk_calls_authorize(struct rk_calls *calls, struct rk_call *call,
+                        struct rk_request *request)
+{
+    const struct rk_services *services = calls->services;
+    if ((!call->is_internal && refuse_right(calls, call, request)) ||
+        answer_here(calls, call, request) || refuse_size(calls, call, request) ||
+        !rk_calls_add(calls, call, request))
+        return;
+    request->traffic = call->is_bulk || call->size > RK_CALL_LIGHT_SIZE ? RK_TRAFFIC_BULK
+                                                                        : RK_TRAFFIC_LIGHT;
+    if (request->op == RK_OP_QUEUE_CONSUME)
+        rk_consumers_begin(&calls->consumers, call, request);
+    if (rk_access_is_delegated(services->access, call))
+        rk_access_delegate(services->access, call, request);
+    else
+        rk_calls_submit(calls, call->number, request);
+}
+
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request)
 {
@@ -264,30 +311,7 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
     rk_call_log_begin(services, call, request);
     rk_reactor_pace(services->reactor, call->started_us);
     if (!services->config->forward && !call->must_forward) request->forward = false;
-    if ((!call->is_internal && refuse_right(calls, call, request)) ||
-        answer_here(calls, call, request) || refuse_size(calls, call, request))
-        return;
-
-    enum rk_status status = add(calls, call);
-    if (status != RK_OK) {
-        struct rk_reply reply;
-        rk_reply_problem(
-            &reply, request->op, status, NULL,
-            "cannot accept the request with %u requests in flight; retry later",
-            rk_calls_count(calls));
-        rk_calls_finish(calls, call, &reply);
-        return;
-    }
-    call->size = size_of(request);
-    services->buffers->under_way += call->size;
-    request->traffic = call->is_bulk || call->size > RK_CALL_LIGHT_SIZE ? RK_TRAFFIC_BULK
-                                                                        : RK_TRAFFIC_LIGHT;
-    if (request->op == RK_OP_QUEUE_CONSUME)
-        rk_consumers_begin(&calls->consumers, call, request);
-    if (rk_access_is_delegated(services->access, call))
-        rk_access_delegate(services->access, call, request);
-    else
-        rk_calls_submit(calls, call->number, request);
+    if (rk_calls_age_start(calls, call, request)) rk_calls_authorize(calls, call, request);
 }
 
 static void drop(struct rk_calls *calls, struct rk_call *call, bool is_cancelled)
@@ -300,7 +324,7 @@ static void drop(struct rk_calls *calls, struct rk_call *call, bool is_cancelled
     if (rk_op_info((enum rk_op)call->op)->is_noted)
         rk_access_note_end(services->access, call, RK_EUNKNOWN);
     rk_call_log_end(services, call, NULL);
-    remove_call(calls, call);
+    rk_calls_remove(calls, call);
     rk_access_leave(call);
     services->metrics->dropped++;
     rk_broker_drop(services->broker, number, is_cancelled);
@@ -335,13 +359,15 @@ void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_re
 {
     struct rk_call *call = find(calls, number);
     if ((uint32_t)number == RK_HISTORY_PLACE) rk_history_take(&calls->history, reply);
-    if (call != NULL && !rk_calls_hold(calls, call, reply))
+    if (call != NULL && rk_calls_age_answer(calls, call, reply) &&
+        !rk_calls_hold(calls, call, reply))
         rk_calls_finish(calls, call, reply);
 }
 
 void rk_calls_prepare(struct rk_calls *calls)
 {
     const struct rk_services *services = calls->services;
+    rk_calls_age_run(calls);
     if (services->reactor->is_stopping) return;
     rk_consumers_run(&calls->consumers, services->host, now_ms(calls));
     rk_history_run(&calls->history, services, now_ms(calls));
@@ -350,12 +376,9 @@ void rk_calls_prepare(struct rk_calls *calls)
 static void abort_call(struct rk_calls *calls, struct rk_call *call, const char *why)
 {
     struct rk_reply reply;
-    const struct rk_op_info *info = rk_op_info((enum rk_op)call->op);
-    rk_reply_problem(&reply, (enum rk_op)call->op,
-                     info->is_write ? RK_EUNKNOWN : RK_EUNAVAILABLE, NULL, "node %s %s",
+    rk_reply_problem(&reply, (enum rk_op)call->op, RK_EUNAVAILABLE, NULL, "node %s %s",
                      calls->services->config->name, why);
-    bool may_be_done = info->is_write || info->op == RK_OP_LIMIT_TAKE;
-    reply.outcome = may_be_done ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
+    if (call->paused == NULL) rk_call_mark_interrupted(call, &reply);
     rk_calls_finish(calls, call, &reply);
 }
 

@@ -19,9 +19,13 @@ struct rk_calls {
     struct rk_array slots; /* by number: low 32 bits are the place + 1 */
     uint32_t slot_count;
     uint32_t free_count;
-    uint32_t first_free; /* a place, if free_count is not 0 */
-    struct rk_list held; /* struct rk_held_answer */
-    uint64_t told;       /* calls that nobody waits for */
+    uint32_t first_free;     /* a place, if free_count is not 0 */
+    struct rk_list held;     /* struct rk_held_answer */
+    struct rk_list withheld; /* the same, until the permissions are current */
+    struct rk_list paused;   /* struct rk_paused_call, oldest first */
+    uint64_t sweep_ms;       /* the earliest end_ms of a call, or less */
+    bool is_swept;           /* no call has started since the permissions expired */
+    uint64_t told;           /* calls that nobody waits for */
     struct rk_consumers consumers;
     struct rk_history history;
 };
@@ -56,7 +60,11 @@ void rk_calls_end(struct rk_calls *calls);
 /* The node was removed: fails the open calls of both engines with a retryable error. */
 void rk_calls_turn_away(struct rk_calls *calls);
 
-/* Once per iteration, before the flush: reports the consumers and samples the history. */
+/* See rk_access_options.restrict_calls. */
+void rk_calls_restrict(struct rk_calls *calls, uint64_t until_ms);
+
+/* Once per iteration, before the flush: ends or resumes calls by the age of the
+ * permissions, reports the consumers and samples the history. */
 void rk_calls_prepare(struct rk_calls *calls);
 /* The connection with that list has taken all that was written. */
 void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind);
@@ -70,4 +78,26 @@ bool rk_calls_hold(struct rk_calls *calls, struct rk_call *call,
 void rk_held_answer_free(struct rk_held_answer *held); /* NULL is fine */
 void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
                      const struct rk_reply *reply);
+/* Keeps the response until rk_calls_release_withheld. False: out of memory. */
+bool rk_calls_withhold(struct rk_calls *calls, struct rk_call *call,
+                       const struct rk_reply *reply);
+void rk_calls_release_withheld(struct rk_calls *calls);
+
+/* Between calls.c and calls_age.c. */
+struct rk_call *rk_calls_at(const struct rk_calls *calls, uint32_t place); /* or NULL */
+/* Gives the call a number. False: it was rejected. */
+bool rk_calls_add(struct rk_calls *calls, struct rk_call *call,
+                  const struct rk_request *request);
+void rk_calls_remove(struct rk_calls *calls, struct rk_call *call);
+/* Checks the permissions of a new call, and submits it. */
+void rk_calls_authorize(struct rk_calls *calls, struct rk_call *call,
+                        struct rk_request *request);
+/* These two return false if they have rejected or kept the call. */
+bool rk_calls_age_start(struct rk_calls *calls, struct rk_call *call,
+                        const struct rk_request *request);
+bool rk_calls_age_answer(struct rk_calls *calls, struct rk_call *call,
+                         const struct rk_reply *reply);
+void rk_calls_age_run(struct rk_calls *calls);
+bool rk_calls_can_resume(const struct rk_calls *calls);
+void rk_paused_call_free(struct rk_paused_call *paused); /* NULL is fine */
 #endif

@@ -16,12 +16,8 @@ struct rk_held_answer {
     uint32_t position_group;
 };
 
-bool rk_calls_hold(struct rk_calls *calls, struct rk_call *call,
-                   const struct rk_reply *reply)
+static bool keep(struct rk_list *list, struct rk_call *call, const struct rk_reply *reply)
 {
-    if ((rk_list_is_empty(&calls->held) && rk_buffers_may_grow(calls->services->buffers)) ||
-        rk_reply_blob_size(reply) <= RK_BUFFERS_ANSWER)
-        return false;
     struct rk_held_answer *held = rk_malloc(sizeof(*held));
     if (held == NULL) return false;
     *held = (struct rk_held_answer){.call = call,
@@ -32,9 +28,32 @@ bool rk_calls_hold(struct rk_calls *calls, struct rk_call *call,
         rk_free(held);
         return false;
     }
-    rk_list_push_back(&calls->held, &held->link);
+    rk_list_push_back(list, &held->link);
     call->held = held;
     return true;
+}
+
+bool rk_calls_hold(struct rk_calls *calls, struct rk_call *call,
+                   const struct rk_reply *reply)
+{
+    if ((rk_list_is_empty(&calls->held) && rk_buffers_may_grow(calls->services->buffers)) ||
+        rk_reply_blob_size(reply) <= RK_BUFFERS_ANSWER)
+        return false;
+    return keep(&calls->held, call, reply);
+}
+
+bool rk_calls_withhold(struct rk_calls *calls, struct rk_call *call,
+                       const struct rk_reply *reply)
+{
+    call->is_withheld = keep(&calls->withheld, call, reply);
+    return call->is_withheld;
+}
+
+void rk_calls_release_withheld(struct rk_calls *calls)
+{
+    rk_list_each (link, &calls->withheld)
+        RK_CONTAINER(link, struct rk_held_answer, link)->call->is_withheld = false;
+    rk_list_splice_back(&calls->held, &calls->withheld);
 }
 
 void rk_held_answer_free(struct rk_held_answer *held)
@@ -45,9 +64,14 @@ void rk_held_answer_free(struct rk_held_answer *held)
     rk_free(held);
 }
 
-bool rk_calls_have_more(const struct rk_calls *calls)
+static bool can_respond(const struct rk_calls *calls)
 {
     return !rk_list_is_empty(&calls->held) && rk_buffers_may_grow(calls->services->buffers);
+}
+
+bool rk_calls_have_more(const struct rk_calls *calls)
+{
+    return can_respond(calls) || rk_calls_can_resume(calls);
 }
 
 void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind)
@@ -74,7 +98,7 @@ void rk_calls_run(struct rk_calls *calls)
 {
     struct rk_arena arena;
     struct rk_reply reply;
-    struct rk_held_answer *held = rk_calls_have_more(calls) ? next_of(calls) : NULL;
+    struct rk_held_answer *held = can_respond(calls) ? next_of(calls) : NULL;
     if (held == NULL) return;
     rk_arena_init(&arena);
     if (rk_kept_show(&reply, &held->kept, &arena) == RK_OK) {

@@ -420,9 +420,16 @@ static void await_topics(struct rk_events *events)
                                 rk_slice_of(node->key.data + 1, node->key.size - 1));
 }
 
+/* Events stay in the feeds until the node knows who may see them. */
+static bool is_paused(const struct rk_events *events)
+{
+    return rk_access_age(events->services->access, NULL) != RK_AGE_CURRENT;
+}
+
 static void catch_up(struct rk_events *events)
 {
     const struct rk_feed *feed;
+    if (!rk_list_is_empty(&events->listeners) && is_paused(events)) return;
     for (uint32_t group = 0; group <= RK_HOST_GROUPS_MAX; group++) {
         feed = feed_of(events, group);
         if (feed == NULL) break;
@@ -493,6 +500,6 @@ enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *
         return status;
     }
     rk_list_push_back(&events->listeners, &listener->link);
-    out->is_gap = !resume(events, listener, wish, out);
+    out->is_gap = is_paused(events) || !resume(events, listener, wish, out);
     return RK_OK;
 }

@@ -151,6 +151,7 @@ static void start_call(struct exchange *exchange, struct rk_request *request)
     exchange->call = (struct rk_call){
         .done = on_done,
         .login = is_internal ? &node->own_login : &exchange->login,
+        .on_behalf = exchange->is_background ? NULL : &exchange->login,
         .client = is_internal ? NULL : client->program,
         .address = client != NULL ? client->address : NULL,
         .is_internal = is_internal,

@@ -1,0 +1,33 @@
+/* permissions.h - inside a node: the confirmation that host/permissions.h describes. */
+#ifndef RK_HOST_NODE_PERMISSIONS_H
+#define RK_HOST_NODE_PERMISSIONS_H
+
+#include "host/permissions.h"
+#include "host/shard/shard.h"
+
+struct rk_node;
+
+/* A response to a ReadIndex request. Times are boot times. */
+struct rk_permissions_round {
+    uint64_t index; /* 0: none */
+    uint64_t asked_ms, answered_ms;
+};
+
+struct rk_permissions {
+    struct rk_read_index request;
+    uint64_t asked_ms;                          /* of its first attempt */
+    struct rk_permissions_round oldest, newest; /* that the copy has not reached */
+    uint64_t vouched_index; /* a peer saw no change between the copy and this index */
+    uint64_t until_ms;
+    /* Each group's commit index while the confirmation was valid, or at the start. */
+    uint64_t committed[RK_HOST_GROUPS_MAX + 1];
+    bool has_committed;
+};
+
+struct rk_permissions_status rk_permissions_check(struct rk_node *node);
+bool rk_permissions_cover(const struct rk_node *node, const struct rk_reply *reply);
+void rk_permissions_confirmed(struct rk_node *node, const struct rk_raft_read_state *read);
+/* The fields of the node status section. */
+void rk_permissions_encode(const struct rk_node *node, struct rk_buf *out);
+void rk_permissions_receive(struct rk_node *node, struct rk_reader *in);
+#endif
