@@ -9,6 +9,7 @@ add_executable(rukun
     doctor.c help.c lines.c lock.c main.c manual.c manual_markdown.c manual_roff.c mask.c once.c
     options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
     usage.c view_failures.c view_generic.c worker.c
+    backup/stream.c
     jobs/control.c
     jobs/failures.c jobs/jobset.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c

@@ -139,7 +139,8 @@ static const struct manual_entry details[] = {
      "Exits with 0 if the other voters form a majority in every Raft group, and with 75 "
      "and the reason if they do not. It connects to every node."},
     {"cluster transfer", "GROUP is a group number from `cluster info`."},
-    {"snapshot save", "The backup is verified with `rukund` if that is installed."},
+    {"snapshot save", "The backup is verified with `rukund` if that is installed. FILE may "
+                      "be `-` for standard output, a pipe or a device."},
     {"snapshot", "Runs `rukund` on this machine and needs no running cluster."},
     {"certs node",
      "The certificate covers NAME, each HOST and localhost. A CA is created if "

@@ -11,11 +11,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/secrets/stderr.h"
 #include "c/src/net/cluster_id.h"
+#include "cli/backup/stream.h"
 #include "cli/node/survey.h"
 #include "cli/terminal/screen.h"
 
@@ -140,10 +142,9 @@ static int address_find(struct cli *cli, char *out, size_t out_size)
 }
 
 /* What a problem document says. */
-static void print_problem(const char *address, FILE *file)
+static void print_problem(const char *address, const char *text, size_t size)
 {
-    rewind(file);
-    json_t *problem = json_loadf(file, 0, NULL);
+    json_t *problem = json_loadb(text, size, 0, NULL);
     const char *title = json_string_value(json_object_get(problem, "title"));
     const char *detail = json_string_value(json_object_get(problem, "detail"));
     fprintf(rk_stderr(), "rukun: %s: %s%s%s%s\n", address,
@@ -164,9 +165,18 @@ static void print_progress(uint64_t before, uint64_t after)
 
 enum step { IDENTIFY, DOWNLOAD, CONFIRM };
 
-/* Writes the body to out. Returns the HTTP status, or 0 with the cause in error. */
+/* Where a download goes. */
+struct sink {
+    bool (*write)(void *context, struct rk_slice bytes);
+    void *context;
+    const int *error; /* the errno of a failed write */
+};
+
+/* Writes the body to out, or that of a backup to the sink. Returns the HTTP status, or 0
+ * with the cause in error. */
 static int request(const struct cli *cli, enum step step, const char *address, FILE *out,
-                   uint64_t *size, char error[CONNECTION_ERROR_SIZE])
+                   const struct sink *sink, uint64_t *size,
+                   char error[CONNECTION_ERROR_SIZE])
 {
     struct connection_settings settings;
     struct connection connection;
@@ -188,6 +198,8 @@ static int request(const struct cli *cli, enum step step, const char *address, F
     if (connection_open(&connection, &settings, endpoint.address,
                         step == DOWNLOAD ? SILENCE_S : CONFIRM_S)) {
         connection.received = print_progress;
+        connection.consume = sink != NULL ? sink->write : NULL;
+        connection.context = sink != NULL ? sink->context : NULL;
         status =
             step != CONFIRM
                 ? connection_get(&connection, &settings, endpoint.address,
@@ -202,20 +214,19 @@ static int request(const struct cli *cli, enum step step, const char *address, F
     return status;
 }
 
-static int fetch(const struct cli *cli, const char *address, const char *path,
-                 uint64_t *size)
+/* name: of the sink, for errors. */
+static int download(const struct cli *cli, const char *address, const struct sink *sink,
+                    const char *name, uint64_t *size)
 {
-    char error[CONNECTION_ERROR_SIZE] = "";
-    int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    FILE *file = fd < 0 ? NULL : fdopen(fd, "w+");
-    if (file == NULL) {
-        if (fd >= 0) (void)close(fd);
-        return complain(path, strerror(errno));
-    }
+    char error[CONNECTION_ERROR_SIZE] = "", *text = NULL;
+    size_t text_size = 0;
+    FILE *problem = open_memstream(&text, &text_size);
+    if (problem == NULL) return complain(address, strerror(errno));
     int code = EXIT_DONE;
-    int status = request(cli, DOWNLOAD, address, file, size, error);
-    if (status == 0 && ferror(file)) {
-        code = complain(path, error);
+    int status = request(cli, DOWNLOAD, address, problem, sink, size, error);
+    (void)fclose(problem);
+    if (*sink->error != 0) {
+        code = complain(name, strerror(*sink->error));
     } else if (status == 0) {
         fprintf(rk_stderr(), "rukun: %s: %s%s\n", address, error,
                 cli->http == NULL && *size == 0
@@ -223,15 +234,42 @@ static int fetch(const struct cli *cli, const char *address, const char *path,
                     : "");
         code = EXIT_UNAVAILABLE;
     } else if (status != 200) {
-        print_problem(address, file);
+        print_problem(address, text, text_size);
         code = status == 503 || status == 429 ? EXIT_UNAVAILABLE : EXIT_ERROR;
     } else if (*size == 0) {
         code =
             complain(address, "the response is empty, or has neither a length nor chunks");
-    } else if (fflush(file) != 0 || fsync(fileno(file)) != 0) {
-        code = complain(path, strerror(errno));
     }
-    if (fclose(file) != 0 && code == EXIT_DONE) code = complain(path, strerror(errno));
+    free(text);
+    return code;
+}
+
+struct part {
+    FILE *file;
+    int error;
+};
+
+static bool part_write(void *context, struct rk_slice bytes)
+{
+    struct part *part = context;
+    if (fwrite(bytes.data, 1, bytes.size, part->file) != bytes.size) part->error = errno;
+    return part->error == 0;
+}
+
+static int fetch(const struct cli *cli, const char *address, const char *path,
+                 uint64_t *size)
+{
+    int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    struct part part = {.file = fd < 0 ? NULL : fdopen(fd, "w")};
+    if (part.file == NULL) {
+        if (fd >= 0) (void)close(fd);
+        return complain(path, strerror(errno));
+    }
+    const struct sink sink = {part_write, &part, &part.error};
+    int code = download(cli, address, &sink, path, size);
+    if (code == EXIT_DONE && (fflush(part.file) != 0 || fsync(fd) != 0))
+        code = complain(path, strerror(errno));
+    if (fclose(part.file) != 0 && code == EXIT_DONE) code = complain(path, strerror(errno));
     return code;
 }
 
@@ -348,7 +386,8 @@ static void confirm(const struct cli *cli, const char *address)
     char error[CONNECTION_ERROR_SIZE] = "";
     uint64_t size;
     FILE *sink = fopen("/dev/null", "we");
-    int status = sink != NULL ? request(cli, CONFIRM, address, sink, &size, error) : 0;
+    int status =
+        sink != NULL ? request(cli, CONFIRM, address, sink, NULL, &size, error) : 0;
     if (sink != NULL) (void)fclose(sink);
     if (status == 202 || status == 404) return;
     if (status != 0) (void)snprintf(error, sizeof(error), "HTTP status %d", status);
@@ -366,7 +405,8 @@ static int check_cluster(const struct cli *cli, const char *address)
     size_t text_size = 0;
     uint64_t size;
     FILE *body = open_memstream(&text, &text_size);
-    int status = body != NULL ? request(cli, IDENTIFY, address, body, &size, error) : 0;
+    int status =
+        body != NULL ? request(cli, IDENTIFY, address, body, NULL, &size, error) : 0;
     if (body != NULL) (void)fclose(body);
     json_t *document = json_loadb(text, text_size, 0, NULL);
     bool is_allowed = status == 200 && survey_is_allowed(pin, document);
@@ -379,22 +419,38 @@ static int check_cluster(const struct cli *cli, const char *address)
     return is_allowed ? EXIT_DONE : EXIT_UNAVAILABLE;
 }
 
-static int snapshot_save(struct cli *cli)
+/* A backup in the making. */
+struct save {
+    struct cli *cli;
+    const char *target;
+    char address[256];
+    uint64_t size;
+    enum verdict verdict;
+    char reason[REASON_SIZE]; /* unless it is VERIFIED */
+};
+
+static int find_source(struct save *save)
 {
-    char address[256], path[PATH_MAX], reason[REASON_SIZE] = "";
-    const char *final = cli->arguments[0];
-    uint64_t size = 0;
+    int code = address_find(save->cli, save->address, sizeof(save->address));
+    return code == EXIT_DONE ? check_cluster(save->cli, save->address) : code;
+}
+
+static int save_file(struct save *save)
+{
+    char path[PATH_MAX];
+    const char *final = save->target;
+    struct stat state;
     int length =
         snprintf(path, sizeof(path), "%s%s.part", final[0] == '-' ? "./" : "", final);
     if (length < 0 || (size_t)length >= sizeof(path))
         return complain(final, "the path is too long");
-    int code = address_find(cli, address, sizeof(address));
-    if (code == EXIT_DONE) code = check_cluster(cli, address);
+    if (stat(path, &state) == 0 && !S_ISREG(state.st_mode))
+        return complain(path, "is not a regular file; remove it, or choose another name");
+    int code = find_source(save);
     if (code != EXIT_DONE) return code;
-    code = fetch(cli, address, path, &size);
-    enum verdict verdict =
-        code == EXIT_DONE ? verify(reason, path, cli->is_json) : UNVERIFIED;
-    if (verdict == INVALID) return keep_invalid(path, final, reason);
+    code = fetch(save->cli, save->address, path, &save->size);
+    if (code == EXIT_DONE) save->verdict = verify(save->reason, path, save->cli->is_json);
+    if (save->verdict == INVALID) return keep_invalid(path, final, save->reason);
     if (code == EXIT_DONE && rename(path, final) != 0)
         code = complain(final, strerror(errno));
     if (code != EXIT_DONE) {
@@ -402,20 +458,68 @@ static int snapshot_save(struct cli *cli)
         return code;
     }
     code = sync_folder(final);
+    if (code == EXIT_DONE) confirm(save->cli, save->address);
+    return code;
+}
+
+static int send_stream(struct save *save, struct backup_stream *stream)
+{
+    const struct sink sink = {backup_stream_write, stream, &stream->error};
+    char copy[32];
+    int code = find_source(save);
+    if (code == EXIT_DONE)
+        code = download(save->cli, save->address, &sink, save->target, &save->size);
     if (code != EXIT_DONE) return code;
-    confirm(cli, address);
-    if (verdict == UNVERIFIED)
+    const char *error = backup_stream_close(stream);
+    if (error != NULL) return complain(save->target, error);
+    (void)snprintf(copy, sizeof(copy), "/proc/self/fd/%d", stream->copy_fd);
+    if (stream->copy_fd >= 0)
+        save->verdict = verify(save->reason, copy, save->cli->is_json);
+    else
+        (void)snprintf(save->reason, REASON_SIZE, "%s", stream->no_copy_reason);
+    if (save->verdict == INVALID) {
+        fprintf(rk_stderr(),
+                "rukun: the backup failed verification, so discard what was written to %s: "
+                "%s\n",
+                save->target, save->reason);
+        return EXIT_ERROR;
+    }
+    if (stream->is_null)
+        (void)complain(save->target, "the backup was discarded, and is not recorded");
+    else
+        confirm(save->cli, save->address);
+    return EXIT_DONE;
+}
+
+/* The target is opened first, so that the reader of a FIFO sees its end after any error. */
+static int save_stream(struct save *save)
+{
+    struct backup_stream stream;
+    const char *error = backup_stream_open(&stream, save->target);
+    int code = error != NULL ? complain(save->target, error) : send_stream(save, &stream);
+    backup_stream_fini(&stream);
+    return code;
+}
+
+static int snapshot_save(struct cli *cli)
+{
+    struct save save = {.cli = cli, .target = cli->arguments[0], .verdict = UNVERIFIED};
+    int code = backup_stream_is_one(save.target) ? save_stream(&save) : save_file(&save);
+    if (code != EXIT_DONE) return code;
+    if (save.verdict == UNVERIFIED)
         fprintf(
             rk_stderr(),
             "rukun: %s was saved but not verified: %s; run `rukund verify` on it with the "
             "nodes' version\n",
-            final, reason);
+            save.target, save.reason);
     char bytes[SCREEN_BYTES_SIZE];
-    screen_bytes(bytes, (double)size);
+    screen_bytes(bytes, (double)save.size);
     if (cli->is_json)
-        print_saved(final, size, address, verdict == VERIFIED ? NULL : reason);
+        print_saved(save.target, save.size, save.address,
+                    save.verdict == VERIFIED ? NULL : save.reason);
     else
-        fprintf(rk_stderr(), "rukun: saved %s (%s) from %s\n", final, bytes, address);
+        fprintf(rk_stderr(), "rukun: saved %s (%s) from %s\n", save.target, bytes,
+                save.address);
     return EXIT_DONE;
 }
 

@@ -268,8 +268,12 @@ static bool read_response(struct connection *connection, struct rk_get_response 
         const char *error = rk_get_parse(response, &input, &body);
         if (response->is_http_1_0 || (error != NULL && strcmp(error, RK_GET_NOT_HTTP) == 0))
             error = RK_GET_NOT_HTTP "; use the node's HTTP port";
-        if (error == NULL && fwrite(body.data, 1, body.size, out) != body.size)
+        if (error == NULL && connection->consume != NULL && response->status == 200) {
+            if (!connection->consume(connection->context, body))
+                error = "cannot write the response";
+        } else if (error == NULL && fwrite(body.data, 1, body.size, out) != body.size) {
             error = strerror(errno);
+        }
         if (error != NULL) return connection_fail(connection, CONNECTION_BROKEN, error);
         if (connection->received != NULL) connection->received(*size, *size + body.size);
         *size += body.size;

@@ -36,6 +36,9 @@ struct connection {
     int chain_count;
     /* Optional. connection_get calls it with the body's size before and after each read. */
     void (*received)(uint64_t before, uint64_t after);
+    /* Optional. It gets the body of a response with status 200 in place of `out`. */
+    bool (*consume)(void *context, struct rk_slice bytes);
+    void *context;
 };
 
 /* What the endpoints and the environment say about all connections. */

@@ -167,6 +167,17 @@ static enum rk_status finish(const char *from, const char *to,
     return rk_storage_fail(error, RK_EIO, "%s: cannot sync the directory to disk", dir);
 }
 
+enum rk_status rk_backup_file_check_new(const char *path, struct rk_storage_error *error)
+{
+    if (strcmp(path, "-") == 0)
+        return rk_storage_fail(error, RK_EINVAL,
+                               "this command cannot write a backup to standard output; "
+                               "name a file");
+    if (access(path, F_OK) != 0) return RK_OK;
+    return rk_storage_fail(error, RK_EEXIST, "%s already exists; choose another file name",
+                           path);
+}
+
 enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header header,
                                     rk_backup_file_source source, void *context,
                                     struct rk_segments *segments,

@@ -11,6 +11,11 @@ typedef enum rk_status (*rk_backup_file_source)(void *context, struct rk_machine
                                                 uint64_t *index, uint32_t group,
                                                 struct rk_storage_error *error);
 
+/* Checks that a backup can be written to `path`. RK_EEXIST: it exists. RK_EINVAL: it is
+ * "-".
+ */
+RK_MUST_CHECK enum rk_status rk_backup_file_check_new(const char *path,
+                                                      struct rk_storage_error *error);
 /* Writes PATH.part, syncs and verifies it, and only then gives it the name path. The time
  * and the binary's version are added to the header. `segments` has the segments of the
  * machines. RK_EEXIST: path exists. */

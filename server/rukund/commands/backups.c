@@ -270,12 +270,25 @@ static bool arguments_parse(struct arguments *out, int argc, char *const *argv)
             out->data = data;
         else if (strcmp(argv[i], "--json") == 0)
             out->is_json = true;
-        else if (argv[i][0] != '-' && out->path == NULL)
+        else if ((argv[i][0] != '-' || argv[i][1] == '\0') && out->path == NULL)
             out->path = argv[i];
         else
             return false;
     }
     return out->path != NULL;
+}
+
+/* A pipe would look like an empty file, and so like a corrupt backup. */
+static enum rk_status check_seekable(const char *path, struct rk_storage_error *error)
+{
+    struct stat file;
+    if (strcmp(path, "-") != 0 &&
+        (stat(path, &file) != 0 || S_ISREG(file.st_mode) || S_ISDIR(file.st_mode)))
+        return RK_OK;
+    return rk_storage_fail(error, RK_EINVAL,
+                           "%s: cannot read a backup from a pipe or a device; copy it to a "
+                           "file first",
+                           path);
 }
 
 int rk_verify_main(int argc, char *const *argv)
@@ -287,7 +300,10 @@ int rk_verify_main(int argc, char *const *argv)
         (void)fputs("usage: rukund verify FILE [--json]\n", rk_stderr());
         return 2;
     }
-    if (!given.is_json) return rk_backup_show(given.path, false);
+    enum rk_status status = check_seekable(given.path, &error);
+    if (!given.is_json)
+        return status == RK_OK ? rk_backup_show(given.path, false)
+                               : rk_backup_fail(status, &error);
     struct rk_progress_printer printer;
     rk_progress_printer_init(&printer);
     const struct rk_restore_report report = {.header = json_header,
@@ -296,7 +312,8 @@ int rk_verify_main(int argc, char *const *argv)
                                              .progress = &printer.progress};
     rk_buf_init(&json.out);
     json_member(&json, "file", rk_slice_of_string(given.path));
-    enum rk_status status = rk_restore_verify(rk_fs_posix(), given.path, &report, &error);
+    if (status == RK_OK)
+        status = rk_restore_verify(rk_fs_posix(), given.path, &report, &error);
     return json_print(&json, "valid", status, &error);
 }
 
@@ -305,7 +322,8 @@ static enum rk_status restore(const struct arguments *given, struct rk_storage_e
     bool is_new = access(given->data, F_OK) != 0, is_root_only = false;
     struct rk_progress_printer printer;
     rk_progress_printer_init(&printer);
-    enum rk_status status = rk_data_dir_check_restore(given->data, error);
+    enum rk_status status = check_seekable(given->path, error);
+    if (status == RK_OK) status = rk_data_dir_check_restore(given->data, error);
     if (status == RK_OK)
         status = rk_restore_prepare(rk_fs_posix(), given->path, given->data,
                                     &printer.progress, error);

@@ -6,6 +6,7 @@
 #include "host/restore.h"
 #include "redis/migrate/export.h"
 #include "redis/migrate/import.h"
+#include "rukund/commands/backup_file.h"
 #include "rukund/commands/migrate_file.h"
 #include "rukund/commands/migrate_numbers.h"
 #include "rukund/commands/progress.h"
@@ -131,9 +132,7 @@ static enum rk_status write_with(struct move *move, const char *path,
 
 static enum rk_status check_is_new(const char *path, struct rk_storage_error *error)
 {
-    if (path == NULL || access(path, F_OK) != 0) return RK_OK;
-    return rk_storage_fail(error, RK_EEXIST, "%s already exists; choose another file name",
-                           path);
+    return path != NULL ? rk_backup_file_check_new(path, error) : RK_OK;
 }
 
 /* --- from a backup to Redis ----------------------------------------------------------- */

@@ -332,9 +332,9 @@ int rk_recover_main(int argc, char *const *argv)
                     rk_stderr());
         return 2;
     }
-    if (access(recovery.path, F_OK) == 0) {
-        (void)fprintf(rk_stderr(), "rukund: %s already exists; choose another file name\n",
-                      recovery.path);
+    struct rk_storage_error error;
+    if (rk_backup_file_check_new(recovery.path, &error) != RK_OK) {
+        (void)fprintf(rk_stderr(), "rukund: %s\n", error.message);
         return 1;
     }
     if (!dirs_lock(&recovery)) return 1;
