@@ -11,9 +11,9 @@
 
 enum { DOUBT_US = 1000000, FILES_CHECK_US = 1000000, FILE_TOKEN_MIN = 32 };
 
-void rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token)
+bool rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token)
 {
-    (void)SHA256(token.data, token.size, out);
+    return SHA256(token.data, token.size, out) != NULL;
 }
 
 const struct rk_machine *rk_access_machine(const struct rk_access *access)
@@ -165,7 +165,7 @@ static bool is_equal(const uint8_t *a, const uint8_t *b)
     return a != NULL && CRYPTO_memcmp(a, b, RK_TOKEN_HASH_SIZE) == 0;
 }
 
-enum match { MATCH_NONE, MATCH_FILE, MATCH_PRESENT, MATCH_FORMER };
+enum match { MATCH_NONE, MATCH_FAILED, MATCH_FILE, MATCH_PRESENT, MATCH_FORMER };
 
 static enum match match_token(const struct rk_access *access, struct rk_slice token,
                               struct rk_token_view *view)
@@ -178,7 +178,7 @@ static enum match match_token(const struct rk_access *access, struct rk_slice to
     bool is_named = size >= 2 && machine != NULL &&
                     rk_machine_token(machine, rk_slice_of(token.data, size - 1), view);
     if (!is_named && (!access->has_file || token.size < FILE_TOKEN_MIN)) return MATCH_NONE;
-    rk_access_hash(hash, token);
+    if (!rk_access_hash(hash, token)) return MATCH_FAILED;
     if (access->has_file && is_equal(access->file_hash, hash)) return MATCH_FILE;
     if (!is_named) return MATCH_NONE;
     if (is_equal(view->hash, hash)) return MATCH_PRESENT;
@@ -197,6 +197,7 @@ static enum rk_status login_by_token(struct rk_access *access, struct rk_login *
     struct rk_token_view view = {.id = 0};
     enum match match = match_token(access, token, &view);
     if (match == MATCH_NONE) return RK_EAUTH;
+    if (match == MATCH_FAILED) return RK_ENOMEM;
     if (match == MATCH_FILE) {
         out->who = &access->of_file;
         return RK_OK;
@@ -447,8 +448,10 @@ static enum rk_status take_token(void *context, struct rk_slice content,
     if (status == RK_OK &&
         (token.size < FILE_TOKEN_MIN || token.size > RK_ACCESS_TOKEN_MAX))
         status = RK_EINVAL;
+    uint8_t hash[RK_TOKEN_HASH_SIZE];
+    if (status == RK_OK && !rk_access_hash(hash, rk_buf_slice(&token))) status = RK_ENOMEM;
     if (status == RK_OK) {
-        rk_access_hash(access->file_hash, rk_buf_slice(&token));
+        memcpy(access->file_hash, hash, sizeof(hash));
         access->has_file = true;
     }
     if (token.data != NULL) OPENSSL_cleanse(token.data, token.size);

@@ -152,7 +152,9 @@ bool rk_access_shows(const struct rk_login *login, const struct rk_event *event)
     case RK_EVENT_LOCK_LOST:
         return rk_rights_cover(rights, RK_OP_LOCK_ACQUIRE, none, event->resource) ||
                rk_rights_cover(rights, RK_OP_LOCK_INFO, none, event->resource);
-    default: return true; /* of a session, whose id only its own client knows */
+    case RK_EVENT_SESSION_ENDED: /* only its own client knows the ID */
+    case RK_EVENT_MEMBERS: return true;
+    default: return false;
     }
 }
 
@@ -185,7 +187,7 @@ enum rk_status rk_access_secret_make(char token[RK_ACCESS_TOKEN_MAX + 1],
     rk_secret_print(token + size, bits);
     size += RK_KEY_SECRET_SIZE;
     OPENSSL_cleanse(bits, sizeof(bits));
-    rk_access_hash(digest, rk_slice_of(token, size));
+    if (!rk_access_hash(digest, rk_slice_of(token, size))) return RK_EIO;
     *rk_hex_encode(hash, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
     return RK_OK;
 }

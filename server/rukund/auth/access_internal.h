@@ -90,7 +90,8 @@ bool rk_access_waits_recheck(struct rk_access *access);
 void rk_access_unwatch(struct rk_call *call);
 /* Forgets a call of rk_access_delegate; NULL: all. */
 void rk_access_delegations_end(struct rk_access *access, const struct rk_call *call);
-/* Whether the text is a valid token of this cluster, secret included. */
+/* Whether the text is a valid token of this cluster, secret included. Also true if that
+ * cannot be checked, so that the text is masked. */
 bool rk_access_is_token(const struct rk_access *access, struct rk_slice text);
 /* Whether a token, or something like one, is anywhere in the text. */
 bool rk_access_has_secret(const struct rk_access *access, struct rk_slice text);
@@ -117,8 +118,8 @@ void rk_access_issue_key(struct rk_access *access, const struct rk_call *call,
                          const struct rk_request *request);
 /* Makes the first token where one is needed; true: it was begun. */
 bool rk_access_first_run(struct rk_access *access);
-/* SHA-256. */
-void rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token);
+/* SHA-256. False: OpenSSL failed, for example without memory. */
+RK_MUST_CHECK bool rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token);
 /* How many tokens the cluster has, as far as this node knows. */
 uint32_t rk_access_token_count(const struct rk_access *access);
 #endif

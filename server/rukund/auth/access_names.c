@@ -103,7 +103,7 @@ static enum rk_status topic_of(const struct rk_host *host, struct rk_slice text,
         return RK_ENOENT;
     const struct rk_machine *machine =
         rk_host_machine(host, rk_host_group_of(host, id.slot));
-    if (machine == NULL) return RK_EBUSY;
+    if (machine == NULL || rk_machine_history(machine) == 0) return RK_EBUSY;
     if (rk_machine_history(machine) != id.history) return RK_ENOENT;
     return rk_machine_message_topic(machine, &id, topic);
 }

@@ -6,7 +6,6 @@
 #include "base/hash.h"
 
 #include <inttypes.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 #include <sys/random.h>
 
@@ -22,7 +21,7 @@ enum {
 static bool make_private(const struct rk_access *access, const struct rk_who *who,
                          struct rk_slice *client)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
+    uint8_t digest[RK_TOKEN_HASH_SIZE];
     char text[2 * RK_ACCESS_NAME_MAX + SERIAL_SIZE + 2];
     if (client->size == 0) return true;
     /* With its NUL, so that no other pair is the same text. */
@@ -33,7 +32,7 @@ static bool make_private(const struct rk_access *access, const struct rk_who *wh
     char *own = rk_arena_alloc(access->options.arena, OWN_SIZE + 1);
     if (own == NULL || client->size > sizeof(text) - size) return false;
     memcpy(text + size, client->data, client->size);
-    (void)SHA256((const uint8_t *)text, size + client->size, digest);
+    if (!rk_access_hash(digest, rk_slice_of(text, size + client->size))) return false;
     own[0] = '=';
     *rk_hex_encode(own + 1, digest, OWN_BYTES, RK_HEX_LOWER) = '\0';
     *client = rk_slice_of(own, OWN_SIZE);
@@ -71,17 +70,18 @@ static bool hide_session(const struct rk_access *access, const struct rk_call *c
 }
 
 /* Tenants may use the same owner names. Their waits must not look like one deadlock. */
-static void scope_owner(const struct rk_access *access, const struct rk_who *who,
+static bool scope_owner(const struct rk_access *access, const struct rk_who *who,
                         struct rk_request *request)
 {
     const struct rk_machine *machine = rk_access_machine(access);
-    uint8_t digest[SHA256_DIGEST_LENGTH];
+    uint8_t digest[RK_TOKEN_HASH_SIZE];
     if (rk_rights_are_wide(&who->rights) || machine == NULL ||
         rk_machine_version(machine) < 6)
-        return;
-    (void)SHA256((const uint8_t *)who->name, strlen(who->name), digest);
+        return true;
+    if (!rk_access_hash(digest, rk_slice_of_string(who->name))) return false;
     request->number = rk_take_u64(digest) | 1;
     RK_SET(request, NUMBER);
+    return true;
 }
 
 /* The leader gives each token its own share of the memory for rate limiters. */
@@ -96,7 +96,6 @@ bool rk_access_own(const struct rk_access *access, const struct rk_call *call,
                    struct rk_request *request, struct rk_reply *reply)
 {
     const struct rk_login *login = call->login;
-    if (request->op == RK_OP_LOCK_ACQUIRE) scope_owner(access, login->who, request);
     if (request->op == RK_OP_LIMIT_TAKE) own_limiter(login->who, request);
     /* Else a token for data could use up an administrator's id in advance, and the
      * revocation sent under it would be taken for a retry. */
@@ -105,6 +104,7 @@ bool rk_access_own(const struct rk_access *access, const struct rk_call *call,
              ? make_private(access, login->who, &request->client)
              : rk_access_own_client(access, login, &request->client)) &&
         rk_access_own_client(access, login, &request->target_client) &&
+        (request->op != RK_OP_LOCK_ACQUIRE || scope_owner(access, login->who, request)) &&
         (request->op != RK_OP_SESSION_OPEN || hide_session(access, call, request)))
         return true;
     rk_reply_problem(reply, request->op, RK_ENOMEM, NULL,

@@ -141,9 +141,12 @@ bool rk_access_waits_recheck(struct rk_access *access)
         struct rk_call *call = wait->call;
         rk_list_remove(&wait->link);
         rk_list_push_back(&access->waits, &wait->link);
+        /* The hash is 0 for any role that could not be loaded completely. */
+        bool is_same =
+            wait->rules_hash != 0 && wait->rules_hash == call->login->who->rules_hash;
         /* A request with a held response has completed while it was permitted. */
-        if (wait->rules_hash == call->login->who->rules_hash ||
-            (call->held != NULL && !call->is_withheld) || recheck(access, wait, &reply))
+        if (is_same || (call->held != NULL && !call->is_withheld) ||
+            recheck(access, wait, &reply))
             continue;
         access->options.reject(access->options.context, call, &reply);
         has_rejected = true;

@@ -15,6 +15,22 @@ static bool is_special(const char *path)
     return stat(path, &state) == 0 && !S_ISREG(state.st_mode);
 }
 
+/* Notes the file's state, and returns whether it has changed. */
+static bool look(struct rk_secret_file *file)
+{
+    struct rk_pem_seen now;
+    struct stat state;
+    rk_pem_look(&now, file->path);
+    struct timespec changed =
+        stat(file->path, &state) == 0 ? state.st_ctim : (struct timespec){0};
+    bool has_changed = memcmp(&now, &file->seen, sizeof(now)) != 0 ||
+                       changed.tv_sec != file->status_changed.tv_sec ||
+                       changed.tv_nsec != file->status_changed.tv_nsec;
+    file->seen = now;
+    file->status_changed = changed;
+    return has_changed;
+}
+
 static enum rk_status load(struct rk_secret_file *file, char why[RK_PEM_WHY_MAX])
 {
     struct rk_buf content;
@@ -42,7 +58,7 @@ enum rk_status rk_secret_file_open(struct rk_secret_file *file, const char *type
     if (typed[0] == '\0') return RK_OK;
     file->path = rk_pem_path(typed, getenv("HOME"));
     if (file->path == NULL) return RK_ENOMEM;
-    rk_pem_look(&file->seen, file->path); /* first, so that no change is missed */
+    (void)look(file); /* first, so that no change is missed */
     enum rk_status status = load(file, why);
     if (status != RK_OK) log_failure(file, "", why);
     if (is_special(file->path)) rk_secret_file_close(file);
@@ -52,12 +68,9 @@ enum rk_status rk_secret_file_open(struct rk_secret_file *file, const char *type
 bool rk_secret_file_check(struct rk_secret_file *file)
 {
     char why[RK_PEM_WHY_MAX] = "is not a regular file", message[MESSAGE_SIZE];
-    struct rk_pem_seen now;
     if (file->path == NULL) return false;
-    rk_pem_look(&now, file->path);
-    bool has_changed = memcmp(&now, &file->seen, sizeof(now)) != 0;
+    bool has_changed = look(file);
     if (!has_changed && !file->has_failed) return false;
-    file->seen = now;
     file->has_failed = is_special(file->path) || load(file, why) != RK_OK;
     if (file->has_failed) {
         if (has_changed) log_failure(file, "; keeping the previous secret", why);

@@ -19,7 +19,8 @@ struct rk_secret_file {
 
     char *path; /* owned; NULL: there is nothing to check */
     struct rk_pem_seen seen;
-    bool has_failed; /* the last attempt, so the next check tries again */
+    struct timespec status_changed; /* catches a copy that preserves the mtime */
+    bool has_failed;                /* the last attempt, so the next check tries again */
 };
 
 /* The first four fields are set, and the others are zero. `typed` is the setting, and may
