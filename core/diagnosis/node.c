@@ -78,7 +78,13 @@ static void check_state(struct rk_diagnosis *diagnosis, const json_t *cluster,
     bool has_quorum = document_is_true(health, "quorum");
     /* With a quorum the node is catching up. Any other reason is about Redis. */
     const char *source = has_quorum || strncmp(reason, "Redis", 5) == 0 ? "" : "Redis: ";
-    if (!is_usual)
+    if (strncmp(state, "misplaced", 9) == 0)
+        rk_diagnosis_add(diagnosis, "state", RK_FINDING_WRONG, name,
+                         "Join it to that cluster with --name, --peers, an empty data "
+                         "directory and rukun cluster replace, or change its addresses.",
+                         "node %s rejects all requests, because its state is: %s", name,
+                         state);
+    else if (!is_usual)
         rk_diagnosis_add(diagnosis, "state", RK_FINDING_WRONG, name,
                          "Check its log, and see docs/operations/membership.md.",
                          "node %s is running, but its state is: %s", name, state);

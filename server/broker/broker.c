@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/slot.h"
+#include "host/claims.h"
 #include "state/definitions.h"
 
 #include <stdarg.h>
@@ -190,7 +191,8 @@ void rk_broker_reply(struct rk_broker *broker, uint64_t number,
 
 bool rk_broker_run(struct rk_broker *broker)
 {
-    bool is_active = rk_broker_is_active(broker) && !rk_host_is_removed(broker->host);
+    bool is_active =
+        rk_broker_is_active(broker) && rk_host_out_of_service(broker->host) == NULL;
     broker->wake_ms = UINT64_MAX;
     for (size_t i = 0; is_active && modules[i] != NULL; i++) {
         if (modules[i]->tick == NULL) continue;

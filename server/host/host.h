@@ -354,7 +354,8 @@ struct rk_host_status {
     const struct rk_host_node_status *nodes;
     uint32_t node_count;
     const uint16_t *slots; /* 4096: slot -> group */
-    /* "joining", "running", "stopping", "removed", "refused: ...", "damaged: ..." */
+    /* "joining", "running", "stopping", "removed", "refused: ...", "damaged: ...",
+     * "misplaced: ..." */
     const char *state;
     bool is_damaged;
     uint64_t members_version; /* of the member table */
@@ -379,8 +380,6 @@ bool rk_host_can_stop(const struct rk_host *host, uint32_t at,
 uint64_t rk_host_members_version(const struct rk_host *host);
 /* The group that serves a slot (0 to 4095); 0 before birth. */
 uint32_t rk_host_group_of(const struct rk_host *host, uint32_t slot);
-/* Whether this node was removed from the cluster. It then serves no client. */
-bool rk_host_is_removed(const struct rk_host *host);
 /* Whether this node leads the group, as far as it knows. */
 bool rk_host_leads(const struct rk_host *host, uint32_t group);
 /* This node's memory limit in bytes; 0: unknown. */

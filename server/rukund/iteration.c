@@ -182,7 +182,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_calls_prepare(&worker->calls);
         flush(worker);
         rk_answers_look(&worker->answers, worker->answers_most);
-        if (rk_host_is_removed(worker->host)) rk_calls_turn_away(&worker->calls);
+        rk_calls_turn_away(&worker->calls);
         rk_calls_run(&worker->calls);
         rk_listeners_run(worker->listeners);
         if (worker->engine.ops->flush != NULL) worker->engine.ops->flush(&worker->engine);

@@ -1,5 +1,8 @@
 #include "host/driver/host_internal.h"
 
+#include "host/claims.h"
+#include "host/node/misplaced.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -98,7 +101,10 @@ static const char *state_text(struct rk_host *host)
     const char *refusal = rk_node_refusal(host->node);
     if (rk_node_is_stopping(host->node)) return "stopping";
     if (rk_node_is_removed(host->node)) return "removed";
-    if (damage[0] != '\0')
+    if (rk_node_misplaced(host->node) != NULL)
+        snprintf(host->state_text, sizeof(host->state_text), "misplaced: the node %s",
+                 rk_node_misplaced(host->node));
+    else if (damage[0] != '\0')
         snprintf(host->state_text, sizeof(host->state_text),
                  "damaged: %s; replace it with: rukun cluster replace %s", damage,
                  host->loop.name);
@@ -135,7 +141,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->cluster = host->cluster_text;
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;
-    out->has_quorum = !rk_node_is_removed(host->node) && has_quorum(host);
+    out->has_quorum = rk_host_out_of_service(host) == NULL && has_quorum(host);
     out->is_caught_up = rk_node_is_caught_up(host->node) && !loop->is_impaired;
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);
@@ -204,11 +210,6 @@ const struct rk_feed *rk_host_feed(const struct rk_host *host, uint32_t group)
 {
     const struct rk_group *found = group_of(host, group);
     return found == NULL ? NULL : rk_group_feed(found);
-}
-
-bool rk_host_is_removed(const struct rk_host *host)
-{
-    return rk_node_is_removed(host->node);
 }
 
 bool rk_host_leads(const struct rk_host *host, uint32_t group)

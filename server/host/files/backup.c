@@ -1,5 +1,7 @@
 #include "host/files/files_internal.h"
 
+#include "host/node/misplaced.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -51,7 +53,8 @@ enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program
 {
     struct rk_loop *loop = files->loop;
     struct rk_host_backup *backup = &files->backup;
-    bool serves = loop->is_running && !rk_node_is_removed(files->node) && !loop->is_dead;
+    bool serves = loop->is_running && !rk_node_is_removed(files->node) &&
+                  rk_node_misplaced(files->node) == NULL && !loop->is_dead;
     if (backup->encoder != NULL) return RK_EBUSY;
     if (serves) backup->encoder = rk_calloc(1, sizeof(*backup->encoder));
     if (backup->encoder == NULL) {
@@ -256,7 +259,8 @@ enum rk_status rk_files_backup_read(struct rk_files *files, struct rk_buf *out, 
     size_t size_before = out->size;
     if (backup->status != RK_OK)
         status = rk_storage_fail(&why, backup->status, "%s", backup->why);
-    if (rk_node_is_removed(files->node) || loop->is_dead)
+    if (rk_node_is_removed(files->node) || rk_node_misplaced(files->node) != NULL ||
+        loop->is_dead)
         status = rk_storage_fail(&why, RK_EUNAVAILABLE,
                                  "the node is no longer serving; use another node");
     while (status == RK_OK && !*is_done && out->size < size)

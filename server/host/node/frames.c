@@ -198,6 +198,16 @@ static bool header_read(struct rk_reader *in, struct header *out)
     return !in->is_failed;
 }
 
+bool rk_node_frame_is_for_member(struct rk_cluster_id *out, struct rk_slice frame)
+{
+    struct header header;
+    struct rk_reader in;
+    rk_reader_init(&in, frame);
+    if (!header_read(&in, &header) || frame.data[0] != RK_HOST_PROTOCOL) return false;
+    *out = header.cluster;
+    return header.to != 0;
+}
+
 /* Of our cluster, from the member that it says it is, for us. */
 static bool header_is_ours(const struct rk_node *node, const struct header *header,
                            const struct rk_member *from)

@@ -60,6 +60,7 @@ enum rk_status rk_node_begin(struct rk_node *node, bool is_birth)
     node->refused[0] = '\0';
     loop->started_ms = rk_loop_now(loop);
     rk_node_greet_all(node);
+    rk_node_claims_check(node);
     return RK_OK;
 }
 
@@ -68,6 +69,7 @@ enum rk_status rk_node_begin(struct rk_node *node, bool is_birth)
 void rk_node_beat(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
+    rk_node_claims_check(node);
     rk_node_birth_beat(node);
     if (!loop->is_running) return;
     rk_node_relay_tick(node);

@@ -14,6 +14,7 @@
 #ifndef RK_HOST_NODE_INTERNAL_H
 #define RK_HOST_NODE_INTERNAL_H
 
+#include "host/node/misplaced.h"
 #include "host/node/node.h"
 #include "host/node/permissions.h"
 #include "state/members.h"
@@ -107,6 +108,7 @@ struct rk_node {
     struct rk_member *self;
     struct rk_pace pace;
     struct rk_witness witness;
+    struct rk_claims claims;
     struct rk_placement placement;
     struct rk_permissions permissions;
 
@@ -127,6 +129,10 @@ struct rk_node_group *rk_node_group(struct rk_node *node, const struct rk_group 
 /* Members of the group heard since then, and this node, are a majority. */
 bool rk_node_hears(const struct rk_node *node, const struct rk_group *group,
                    uint64_t since_ms);
+
+/* frames.c */
+/* Whether the sender addresses a member of its cluster, whose ID is then in *out. */
+bool rk_node_frame_is_for_member(struct rk_cluster_id *out, struct rk_slice frame);
 
 /* identity.c */
 enum rk_status rk_node_identity_write(struct rk_node *node); /* into the next batch */

@@ -3,6 +3,7 @@
 #include "rukund/http/http_internal.h"
 
 #include "base/alloc.h"
+#include "host/claims.h"
 #include "rukund/runtime/events.h"
 
 #include <inttypes.h>
@@ -161,7 +162,7 @@ void rk_http_events_run(struct rk_http *http)
 {
     uint64_t now_us = http->services->reactor->start_us;
     rk_events_run(&http->events);
-    if (rk_host_is_removed(http->services->host)) {
+    if (rk_host_out_of_service(http->services->host) != NULL) {
         rk_list_each_safe (link, &http->streams)
             rk_http_abort(RK_CONTAINER(link, struct http_stream, link)->in, false);
     }

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/crc32c.h"
+#include "host/claims.h"
 #include "state/members.h"
 
 #include <errno.h>
@@ -172,6 +173,7 @@ static void send_hello(struct peer_out *out)
     rk_buf_blob(&hello, rk_slice_of_string(config->name));
     rk_buf_blob(&hello, rk_slice_of_string(out->node.name));
     rk_buf_blob(&hello, rk_slice_of_string(config->engine));
+    rk_host_claim_encode(out->peers->services->host, out->node.name, &hello);
     rk_peer_frame(&out->stream.out, rk_buf_slice(&hello));
     rk_buf_fini(&hello);
     rk_stream_touch(&out->stream);

@@ -95,6 +95,8 @@ static void greet(struct peer_in *in, struct rk_slice payload)
         rk_peers_wake(in->peers, in->name);
         return;
     }
+    if (magic == PEER_MAGIC && version == PEER_VERSION && !reader.is_failed)
+        rk_peer_claim_dial(in, to, rk_slice_of(reader.at, rk_reader_left(&reader)));
     in->peers->services->metrics->peers_refused++;
     rk_log_event(in->peers->services->log, RK_LOG_WARN, "peer connection rejected",
                  RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
@@ -152,6 +154,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
         services->metrics->peer_frames_received++;
         rk_reactor_touch(services->reactor);
         rk_host_receive(services->host, in->name, in->link, payload);
+        rk_peer_claim_frame(in, payload);
         rk_reactor_pace(services->reactor, rk_clock_us());
     }
     return in->is_refused ? input.size : at;

@@ -73,4 +73,10 @@ void rk_peer_in_close(struct peer_in *in);
 /* The node connected to this one, so it is up: links to it that wait for their next attempt
  * make it now. */
 void rk_peers_wake(struct rk_peers *peers, const char *name);
+
+/* claims.c */
+/* A well-formed hello for the node `to` was rejected. `cluster` is its last field. */
+void rk_peer_claim_dial(const struct peer_in *in, struct rk_slice to,
+                        struct rk_slice cluster);
+void rk_peer_claim_frame(const struct peer_in *in, struct rk_slice frame);
 #endif

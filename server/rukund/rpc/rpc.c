@@ -1,5 +1,6 @@
 #include "rukund/rpc/rpc_internal.h"
 
+#include "host/claims.h"
 #include "policy/admission.h"
 #include "base/alloc.h"
 
@@ -409,7 +410,7 @@ static void run(struct rk_listener *listener)
     struct rk_list *first;
     size_t size = 0;
     rk_events_run(&rpc->events);
-    if (rk_host_is_removed(rpc->services->host)) rk_rpc_close_listeners(rpc);
+    if (rk_host_out_of_service(rpc->services->host) != NULL) rk_rpc_close_listeners(rpc);
     while (size < RK_ANSWERS_PIECE && (first = rk_list_first(&rpc->ready)) != NULL) {
         struct rpc_connection *connection =
             RK_CONTAINER(first, struct rpc_connection, ready);

@@ -1,6 +1,7 @@
 #include "rukund/runtime/calls.h"
 
 #include "base/assert.h"
+#include "host/claims.h"
 #include "rukund/runtime/call_log.h"
 #include "rukund/runtime/services.h"
 
@@ -199,10 +200,9 @@ static bool answer_here(struct rk_calls *calls, struct rk_call *call,
     } else if (services->reactor->is_stopping) {
         rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
                          "node %s is stopping; use another node", services->config->name);
-    } else if (rk_host_is_removed(services->host)) {
-        rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
-                         "node %s was removed from the cluster; use another node",
-                         services->config->name);
+    } else if (rk_host_out_of_service(services->host) != NULL) {
+        rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL, "node %s %s",
+                         services->config->name, rk_host_out_of_service(services->host));
     } else if (request->op == RK_OP_QUEUE_HISTORY || request->op == RK_OP_CACHE_HISTORY) {
         reply_history(&reply, calls, request);
     } else {
@@ -384,11 +384,13 @@ static void abort_call(struct rk_calls *calls, struct rk_call *call, const char 
 
 void rk_calls_turn_away(struct rk_calls *calls)
 {
+    const char *why = rk_host_out_of_service(calls->services->host);
+    if (why == NULL) return;
     for (uint32_t i = 0; i < calls->slot_count && rk_calls_count(calls) > 0; i++) {
         struct rk_call *call = slot_at(calls, i)->call;
         if (call == NULL || call->held != NULL) continue;
         uint64_t number = call->number;
-        abort_call(calls, call, "was removed from the cluster; use another node");
+        abort_call(calls, call, why);
         rk_broker_drop(calls->services->broker, number, false);
     }
 }

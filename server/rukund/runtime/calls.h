@@ -57,7 +57,8 @@ void rk_calls_reject(struct rk_calls *calls, struct rk_call *call,
 void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_reply *reply);
 /* Answers all that is open, when the node ends: writes have an unknown outcome. */
 void rk_calls_end(struct rk_calls *calls);
-/* The node was removed: fails the open calls of both engines with a retryable error. */
+/* If the node is out of service, fails the open calls of both engines with a retryable
+ * error. */
 void rk_calls_turn_away(struct rk_calls *calls);
 
 /* See rk_access_options.restrict_calls. */

@@ -3,6 +3,7 @@
 #include "rukund/runtime/calls.h"
 
 #include "base/alloc.h"
+#include "host/claims.h"
 #include "host/permissions.h"
 #include "rukund/runtime/services.h"
 
@@ -115,7 +116,7 @@ static bool is_harmless(const struct rk_calls *calls, const struct rk_call *call
     const struct rk_services *services = calls->services;
     return call->op == RK_OP_CLUSTER_INFO || call->op == RK_OP_QUEUE_HISTORY ||
            call->op == RK_OP_CACHE_HISTORY || services->reactor->is_stopping ||
-           rk_host_is_removed(services->host) || subject_of(call) == NULL ||
+           rk_host_out_of_service(services->host) != NULL || subject_of(call) == NULL ||
            (!call->is_internal && !call->login->who->is_known);
 }
 

@@ -1,6 +1,7 @@
 #include "rukund/runtime/events.h"
 
 #include "base/alloc.h"
+#include "host/claims.h"
 #include "host/feed.h"
 #include "rukund/runtime/services.h"
 
@@ -492,7 +493,7 @@ enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *
     rk_events_end(events, listener);
     catch_up(events); /* from here on it hears what comes */
     rk_events_now(events, out);
-    if (out->history == 0 || rk_host_is_removed(events->services->host))
+    if (out->history == 0 || rk_host_out_of_service(events->services->host) != NULL)
         return RK_EUNAVAILABLE;
     enum rk_status status = listen_for_wish(events, listener, wish);
     if (status != RK_OK || listener->name_count == 0) {

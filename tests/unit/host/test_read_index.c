@@ -1,6 +1,8 @@
 /* Everything that needs a ReadIndex round completes, whenever the response arrives. */
 #include "cluster.h"
 
+#include "host/claims.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -130,7 +132,7 @@ static void test_a_member_is_removed_over_slow_links(void **state)
     assert_int_equal(
         cluster_ask(cluster, 0, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n4\"}")->status, RK_OK);
     cluster_run(cluster, 20000);
-    assert_true(rk_host_is_removed(cluster->nodes[3].host));
+    assert_non_null(rk_host_out_of_service(cluster->nodes[3].host));
     cluster_free(cluster);
 }
 

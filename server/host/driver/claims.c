@@ -1,0 +1,32 @@
+#include "host/claims.h"
+
+#include "host/driver/host_internal.h"
+#include "host/node/misplaced.h"
+
+void rk_host_claim_dial(struct rk_host *host, const char *from, const char *to,
+                        struct rk_slice cluster)
+{
+    struct rk_cluster_id id;
+    struct rk_reader in;
+    rk_reader_init(&in, cluster);
+    id.high = rk_read_u64(&in);
+    id.low = rk_read_u64(&in);
+    if (cluster.size == 0 || !in.is_failed)
+        rk_node_claimed(host->node, from, to, cluster.size == 0 ? NULL : &id);
+}
+
+void rk_host_claim_frame(struct rk_host *host, const char *from, struct rk_slice frame)
+{
+    rk_node_claim_frame(host->node, from, frame);
+}
+
+void rk_host_claim_encode(const struct rk_host *host, const char *to, struct rk_buf *out)
+{
+    rk_node_claim_encode(host->node, to, out);
+}
+
+const char *rk_host_out_of_service(const struct rk_host *host)
+{
+    return rk_node_is_removed(host->node) ? "was removed from the cluster; use another node"
+                                          : rk_node_misplaced(host->node);
+}
