@@ -119,6 +119,22 @@ static enum rk_status make_room(struct rk_wal *wal, size_t size,
     return rk_wal_roll(wal, error);
 }
 
+void rk_wal_end_write(struct rk_wal *wal)
+{
+    uint8_t bytes[RK_WAL_SEGMENT_HEAD];
+    RK_ASSERT(wal->end.batch <= wal->durable);
+    if (!wal->options.notes_newest) return;
+    if (wal->end_file == NULL) {
+        char path[RK_FS_PATH_MAX];
+        if (rk_fs_join(path, wal->dir, RK_WAL_NEWEST) != RK_OK ||
+            wal->fs->open(wal->fs, &wal->end_file, path, RK_FS_WRITE | RK_FS_CREATE) !=
+                RK_OK)
+            return;
+    }
+    rk_wal_end_encode(bytes, wal->id, &wal->end);
+    (void)wal->fs->pwrite(wal->end_file, 0, bytes, sizeof(bytes));
+}
+
 static enum rk_status write_batch(struct rk_wal *wal, struct rk_wal_batch *batch,
                                   struct rk_storage_error *error)
 {

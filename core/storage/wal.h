@@ -85,7 +85,7 @@ struct rk_wal_item {
     uint32_t size;
 };
 
-/* How far the logs of other nodes have reached; see end/wal_end.h. */
+/* How far the logs of other nodes have reached; see wal_format.h. */
 struct rk_wal_peer {
     uint64_t number; /* of the node; not 0 */
     uint64_t batch;
@@ -168,7 +168,7 @@ struct rk_wal_options {
     uint64_t segment_first; /* bytes, a multiple of 4096, at least 16 KiB */
     uint64_t segment_later; /* likewise, not below segment_first */
     uint64_t cache_bytes;   /* of each entry log, see entry_log.h */
-    bool notes_newest;      /* records the end of the log; see end/wal_end.h */
+    bool notes_newest;      /* records the end of the log; see wal_format.h */
 };
 void rk_wal_options_init(struct rk_wal_options *options); /* defaults; id 0: must be set */
 

@@ -1,5 +1,6 @@
 #include "storage/wal_format.h"
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
 
@@ -40,6 +41,42 @@ enum rk_status rk_wal_segment_head_decode(struct rk_wal_segment_head *out,
     out->sequence = rk_take_u64(bytes + 24);
     out->first_batch = rk_take_u64(bytes + 32);
     return RK_OK;
+}
+
+/* "newest" has the layout of a segment header. The peers are in the header's unused bytes,
+ * which its CRC covers and older versions ignore. */
+enum { PEERS_AT = 40, PEER_SIZE = 16 };
+_Static_assert(PEERS_AT + RK_WAL_PEERS_MAX * PEER_SIZE <= RK_WAL_SEGMENT_HEAD,
+               "the file must fit in one sector");
+
+void rk_wal_end_encode(uint8_t out[RK_WAL_SEGMENT_HEAD], uint64_t id,
+                       const struct rk_wal_end *end)
+{
+    const struct rk_wal_peers *peers = &end->peers;
+    RK_ASSERT(peers->count <= RK_WAL_PEERS_MAX);
+    rk_wal_segment_head_encode(out,
+                               &(struct rk_wal_segment_head){id, end->segment, end->batch});
+    if (peers->count == 0) return;
+    for (size_t i = 0; i < peers->count; i++) {
+        rk_put_u64(out + PEERS_AT + i * PEER_SIZE, peers->peers[i].number);
+        rk_put_u64(out + PEERS_AT + i * PEER_SIZE + 8, peers->peers[i].batch);
+    }
+    rk_put_u32(out + 4, rk_crc32c(0, out + 8, RK_WAL_SEGMENT_HEAD - 8));
+}
+
+struct rk_wal_end rk_wal_end_decode(struct rk_slice bytes, uint64_t id)
+{
+    struct rk_wal_segment_head head;
+    uint32_t version;
+    if (bytes.size != RK_WAL_SEGMENT_HEAD ||
+        rk_wal_segment_head_decode(&head, &version, bytes.data) != RK_OK || head.id != id)
+        return (struct rk_wal_end){0};
+    struct rk_wal_end end = {.segment = head.sequence, .batch = head.first_batch};
+    for (const uint8_t *at = bytes.data + PEERS_AT;
+         end.peers.count < RK_WAL_PEERS_MAX && rk_take_u64(at) != 0; at += PEER_SIZE)
+        end.peers.peers[end.peers.count++] =
+            (struct rk_wal_peer){rk_take_u64(at), rk_take_u64(at + 8)};
+    return end;
 }
 
 void rk_wal_id_encode(uint8_t out[RK_WAL_ID_SIZE], uint64_t id)

@@ -45,6 +45,22 @@ struct rk_wal_segment_head {
     uint64_t first_batch;
 };
 
+/* A log whose end was zeroed or removed looks like one that was never longer. This file
+ * therefore names the last durable batch. It is written only after that batch's sync, so
+ * after any crash it is at most behind the log, and never causes a false alarm.
+ *
+ * An older copy of the whole directory is consistent in itself, so only another node can
+ * notice it. For that, the file also stores how far the logs of the peers have reached. */
+#define RK_WAL_NEWEST "newest"
+/* An empty file: a peer has reported that this log was longer. */
+#define RK_WAL_OUTDATED "outdated"
+
+/* The content of "newest": the numbers of a segment, and of a durable batch in it. */
+struct rk_wal_end {
+    uint64_t segment, batch;
+    struct rk_wal_peers peers;
+};
+
 enum { RK_WAL_FLAG_OPENING = 1 }; /* the batch states all groups, nothing new */
 
 struct rk_wal_batch_head {
@@ -67,6 +83,11 @@ void rk_wal_segment_head_encode(uint8_t out[RK_WAL_SEGMENT_HEAD],
 RK_MUST_CHECK enum rk_status
 rk_wal_segment_head_decode(struct rk_wal_segment_head *out, uint32_t *out_version,
                            const uint8_t bytes[RK_WAL_SEGMENT_HEAD]);
+
+void rk_wal_end_encode(uint8_t out[RK_WAL_SEGMENT_HEAD], uint64_t id,
+                       const struct rk_wal_end *end);
+/* Returns zeros if the bytes are invalid, or belong to a log with another ID. */
+struct rk_wal_end rk_wal_end_decode(struct rk_slice bytes, uint64_t id);
 
 void rk_wal_id_encode(uint8_t out[RK_WAL_ID_SIZE], uint64_t id);
 /* RK_ECORRUPT; RK_EPROTO with *out_version. */

@@ -3,7 +3,6 @@
 #define RK_STORAGE_WAL_PRIVATE_H
 
 #include "base/list.h"
-#include "storage/end/wal_end.h"
 #include "storage/wal_state.h"
 
 /* One file, through its lives. */
@@ -100,6 +99,9 @@ RK_MUST_CHECK enum rk_status rk_wal_take_items(struct rk_wal *wal,
                                                const struct rk_wal_batch *batch,
                                                struct rk_wal_segment *segment,
                                                struct rk_storage_error *error);
+/* Writes wal->end to "newest" without a sync. A failure only leaves the file behind the
+ * log, so it is ignored, and the next call tries again. */
+void rk_wal_end_write(struct rk_wal *wal);
 /* Writes and syncs a batch without records. */
 RK_MUST_CHECK enum rk_status rk_wal_write_note(struct rk_wal *wal,
                                                struct rk_storage_error *error);

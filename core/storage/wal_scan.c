@@ -75,6 +75,19 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
     return RK_OK;
 }
 
+struct rk_wal_end rk_wal_end_read(struct rk_fs *fs, const char *dir, uint64_t id)
+{
+    char path[RK_FS_PATH_MAX];
+    struct rk_wal_end end = {0};
+    struct rk_buf bytes;
+    rk_buf_init(&bytes);
+    if (rk_fs_join(path, dir, RK_WAL_NEWEST) == RK_OK &&
+        rk_fs_read_file(fs, &bytes, path, RK_WAL_SEGMENT_HEAD) == RK_OK)
+        end = rk_wal_end_decode(rk_buf_slice(&bytes), id);
+    rk_buf_fini(&bytes);
+    return end;
+}
+
 static bool is_zero(const uint8_t *bytes, size_t size)
 {
     for (size_t i = 0; i < size; i++)

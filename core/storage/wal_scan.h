@@ -4,7 +4,6 @@
 #ifndef RK_STORAGE_WAL_SCAN_H
 #define RK_STORAGE_WAL_SCAN_H
 
-#include "storage/end/wal_end.h"
 #include "storage/wal_format.h"
 
 struct rk_wal_scan_file {
@@ -59,6 +58,8 @@ void rk_wal_scan_fini(struct rk_wal_scan *scan);
  * log is shorter than it has been. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan,
                                                struct rk_storage_error *error);
+/* The content of "newest" for the log with this ID. Zeros if it is missing or invalid. */
+struct rk_wal_end rk_wal_end_read(struct rk_fs *fs, const char *dir, uint64_t id);
 /* For a directory without the file "id". RK_ECORRUPT: it has more than an interrupted
  * creation of the log leaves. `bytes` is scratch space. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_check_unused(struct rk_wal_scan *scan,

@@ -45,7 +45,7 @@ endfunction()
 
 rukund_library(rk_rukund_sys
     SOURCES sys/address.c sys/alarm.c sys/background.c sys/convert.c sys/cpu.c sys/crash_loop.c
-        sys/data_dir.c sys/disk.c sys/end_sync.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c
+        sys/data_dir.c sys/disk.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c
         sys/log_output.c sys/problem.c sys/stop.c sys/zoneinfo.c ${heap_source}
     DEPENDS rk_policy rk_cron rk_storage rk_api PkgConfig::EVENT Threads::Threads
         ${heap_library})
@@ -76,7 +76,7 @@ rukund_library(rk_rukund_auth
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
         runtime/calls_age.c runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
-        runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
+        runtime/end_sync.c runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
         ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker rk_diagnosis)
 rukund_library(rk_rukund_listener

@@ -1,6 +1,7 @@
 #include "rukund/worker.h"
 
 #include "rukund/commands/backups.h"
+#include "rukund/runtime/end_sync.h"
 #include "rukund/sys/crash_loop.h"
 #include "rukund/sys/data_dir.h"
 #include "rukund/http/http.h"
@@ -141,6 +142,7 @@ static void on_written(void *context, enum rk_status status, const char *text)
                      RK_LOG_TEXT("code", rk_status_text(status)));
     rk_reactor_touch(&worker->reactor);
     rk_host_written(worker->host, status);
+    rk_end_sync_request(worker->end_sync);
 }
 
 static void on_reserve(void *context, enum rk_status status, const char *text)
@@ -313,6 +315,7 @@ static enum rk_status open_loop(struct rk_worker *worker)
     enum rk_status status =
         rk_alarm_open(&worker->alarm, worker->reactor.base, on_alarm, worker);
     if (status == RK_OK) status = rk_disk_new(&worker->disk, &disk);
+    if (status == RK_OK) status = rk_end_sync_new(&worker->end_sync, disk.fs, disk.data);
     for (int i = 0; status == RK_OK && i < RK_HOST_LANES; i++)
         status = rk_background_new(
             &worker->lanes[i], &(struct rk_background_options){
@@ -550,6 +553,7 @@ static void close_all(struct rk_worker *worker)
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
     if (worker->engine.ops->close != NULL) worker->engine.ops->close(&worker->engine);
     rk_disk_free(worker->disk);
+    rk_end_sync_free(worker->end_sync);
     rk_budget_close(worker);
     for (int i = 0; i < RK_HOST_LANES; i++)
         rk_background_free(worker->lanes[i]);

@@ -28,6 +28,7 @@ struct rk_worker {
     uint64_t answers_most; /* the limit for rk_answers_look */
 
     struct rk_host *host;
+    struct rk_end_sync *end_sync;
     struct rk_disk *disk;
     struct rk_background *lanes[RK_HOST_LANES]; /* threads for the host's long work */
     struct rk_engine engine;

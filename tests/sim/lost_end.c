@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "host/driver/host_internal.h"
+#include "storage/end/wal_end.h"
 #include "storage/wal_private.h"
 
 /* These seeds have no rolling upgrade, which would stop the intact nodes. */

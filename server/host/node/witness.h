@@ -6,7 +6,7 @@
 #ifndef RK_HOST_NODE_WITNESS_H
 #define RK_HOST_NODE_WITNESS_H
 
-#include "storage/wal.h"
+#include "host/loop/loop.h"
 
 struct rk_node;
 struct rk_member;

@@ -3,7 +3,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "rukund/sys/clock.h"
-#include "rukund/sys/end_sync.h"
 #include "storage/reserve.h"
 #include "storage/wal_release.h"
 
@@ -20,7 +19,6 @@ enum { SPACE_RETRY_MS = 10, SPACE_RETRIES = 300, MEASURE_MS = 10 };
 
 struct rk_disk {
     struct rk_disk_options options;
-    struct rk_end_sync *end_sync;
     struct event *event;
     int wake;
     bool is_edge_triggered; /* each write wakes the loop, so the counter is never read */
@@ -195,7 +193,6 @@ static bool write_batch(struct rk_disk *disk, struct rk_wal *wal,
     enum rk_status status = allocate(disk, wal, batch, &error);
     if (status == RK_OK) status = rk_wal_write(wal, batch, &error);
     report(disk, status, &error, false);
-    rk_end_sync_request(disk->end_sync);
     disk->is_tended = false;
     return status == RK_OK && tend(disk, wal, false);
 }
@@ -269,7 +266,6 @@ enum rk_status rk_disk_new(struct rk_disk **out, const struct rk_disk_options *o
                             EV_READ | EV_PERSIST | (disk->is_edge_triggered ? EV_ET : 0),
                             on_wake, disk);
     if (disk->event == NULL || event_add(disk->event, NULL) != 0) goto fail;
-    if (rk_end_sync_new(&disk->end_sync, options->fs, options->data) != RK_OK) goto fail;
 
     pthread_condattr_t attributes;
     (void)pthread_condattr_init(&attributes);
@@ -290,7 +286,6 @@ enum rk_status rk_disk_new(struct rk_disk **out, const struct rk_disk_options *o
     return RK_OK;
 
 fail:
-    rk_end_sync_free(disk->end_sync);
     if (disk->event != NULL) event_free(disk->event);
     if (disk->wake >= 0) (void)close(disk->wake);
     rk_free(disk);
@@ -305,7 +300,6 @@ void rk_disk_free(struct rk_disk *disk)
     (void)pthread_cond_signal(&disk->signal);
     (void)pthread_mutex_unlock(&disk->mutex);
     (void)pthread_join(disk->thread, NULL);
-    rk_end_sync_free(disk->end_sync);
     if (disk->has_reserve) rk_reserve_close(&disk->reserve);
     (void)pthread_cond_destroy(&disk->signal);
     (void)pthread_mutex_destroy(&disk->mutex);

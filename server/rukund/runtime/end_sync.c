@@ -1,4 +1,4 @@
-#include "rukund/sys/end_sync.h"
+#include "rukund/runtime/end_sync.h"
 
 #include "base/alloc.h"
 #include "rukund/sys/thread.h"
