@@ -10,7 +10,7 @@ enum {
     GOLDEN_GROUPS = 2,        /* logs recorded: group 0 and a data group */
     GOLDEN_CHECK_ENTRIES = 8, /* entries between two hashes in `expected` */
     GOLDEN_SNAPSHOT_TERM = 3,
-    GOLDEN_FILE_MAX = 1 << 22,
+    GOLDEN_FILE_MAX = 1 << 24,
     GOLDEN_NODE_GROUPS = 3, /* of the recorded node, with group 0 */
 };
 
