@@ -1,16 +1,18 @@
 """Django tasks in transactions, their failures and a shutdown. See test_django.py."""
 
+import contextlib
+import os
 import signal
+import subprocess
 import sys
 import time
-import uuid
 
 import django
 from django.conf import settings
 from django.core.management import call_command
 from django.db import transaction
 
-OPTIONS = {"namespace": uuid.uuid4().hex, "deadline": 60, "max_attempts": 2}
+OPTIONS = {"namespace": os.environ["NAMESPACE"], "deadline": 60, "max_attempts": 2}
 BACKEND = "django_rukun.tasks.RukunBackend"
 settings.configure(
     INSTALLED_APPS=["django_rukun", "django_tasks"],
@@ -38,6 +40,13 @@ def require(text: str) -> int:
     return notes.index(text)
 
 
+@task(takes_context=True)
+def fail_after_commit(context) -> None:
+    while task_backends["default"].records.get(context.task_result.id).precedes_commit:
+        time.sleep(0.01)
+    raise ValueError("the rows were missing")
+
+
 @task
 def stop_the_worker() -> None:
     assert not current_job.get().is_stopping
@@ -49,6 +58,10 @@ def stop_the_worker() -> None:
 
 def burst(backend: str = "default") -> None:
     call_command("rukun_worker", "--burst", "--backend", backend)
+
+
+def start_worker() -> subprocess.Popen:
+    return subprocess.Popen([sys.executable, __file__, "burst"])
 
 
 def on_commit() -> None:
@@ -81,11 +94,33 @@ def redrive() -> None:
 
 
 def default_failures() -> None:
-    require.enqueue("outside")
+    """Only an attempt that starts before the commit leaves a dead letter."""
+    results = [require.enqueue("outside")]
+    with contextlib.suppress(ZeroDivisionError), transaction.atomic():
+        transaction.on_commit(lambda: 1 / 0)
+        results.append(require.enqueue("committed"))
+        with transaction.atomic(using="other"):
+            results.append(require.enqueue("committed twice"))
     with transaction.atomic():
-        early = require.enqueue("inside")
-    burst()
+        with transaction.atomic(using="other"):
+            early = require.enqueue("committed only in one database")
+        assert start_worker().wait() == 0
     assert [line["message"]["id"] for line in queue.peek(dead=True)] == [early.id]
+    assert queue.redrive() == 1
+    burst()
+    assert [require.get_result(each.id).status for each in [*results, early]] == ["FAILED"] * 4
+    assert len(require.get_result(early.id).errors) == 2 and queue.info()["dead"] == 0
+
+
+def commit_during_a_task() -> None:
+    with transaction.atomic():
+        early = fail_after_commit.enqueue()
+        worker = start_worker()
+        while fail_after_commit.get_result(early.id).status == "READY":
+            time.sleep(0.01)
+    assert worker.wait() == 0 and queue.redrive() == 1
+    burst()
+    assert len(fail_after_commit.get_result(early.id).errors) == 2 and queue.info()["dead"] == 0
 
 
 def shutdown() -> None:

@@ -53,7 +53,8 @@ def test_tasks_with_django_6(django_6, environment, scenario):
     run(django_6, environment, "task_scenarios.py", scenario)
 
 
-@pytest.mark.parametrize("scenario", ["on_commit", "redrive", "default_failures", "shutdown"])
+@pytest.mark.parametrize("scenario", ["on_commit", "redrive", "default_failures",
+                                      "commit_during_a_task", "shutdown"])
 def test_the_life_of_a_task(folder, environment, scenario):
     run(folder / "environment/bin/python", environment, HERE / "django_transactions.py", scenario)
 

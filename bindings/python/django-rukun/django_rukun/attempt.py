@@ -19,6 +19,8 @@ from .records import Record, log
 from .tasks import RukunBackend, WorkerLost
 
 _RETRY_SECONDS = 1.0
+#: How long after its publication a task waits for its transaction to commit.
+_COMMIT_SECONDS = 0.5
 #: Replaces arguments that leave no space for the result.
 _NO_ARGUMENTS = "[[], {}]"
 
@@ -60,6 +62,7 @@ class Attempt:
         except WorkerLost as error:
             return self._give_up(record, error, task)
         try:
+            self._await_commit(record)
             started = self._update(record, self._start)
         except rukun.Error as error:
             log.warning("cannot record the start of task %s: %s", record.id, error)
@@ -80,6 +83,16 @@ class Attempt:
             status = self._backend.client.queue(self._job.topic).job(self._job.message_id)
             left = max(left, self._backend.max_attempts - 1 - status["failures"])
         return left
+
+    def _await_commit(self, record: Record) -> None:
+        """An idle worker would otherwise race with the producer, which records the commit a moment
+        after it has happened."""
+        left = min(record.enqueued_at - time.time(), 0) + _COMMIT_SECONDS
+        until, pause = time.monotonic() + left, 0.002
+        with contextlib.suppress(rukun.Error):  # the update that follows handles it
+            while record.precedes_commit and (left := until - time.monotonic()) > 0:
+                time.sleep(min(pause, left))
+                record, pause = self._backend.records.get(record.id) or record, pause * 2
 
     def _start(self, stored: Record) -> Record | None:
         if stored.finished_at is not None and not stored.is_dead:
@@ -131,7 +144,8 @@ class Attempt:
         def replace(stored: Record) -> Record | None:
             is_superseded = stored.delivery != record.delivery and \
                 len(stored.worker_ids) >= len(record.worker_ids)
-            return None if is_superseded else record
+            return None if is_superseded else dataclasses.replace(
+                record, precedes_commit=record.precedes_commit and stored.precedes_commit)
 
         try:
             return self._update(record, replace) is not None

@@ -5,6 +5,7 @@ message is sufficient to run the task, so a lost entry never loses a task."""
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import json
@@ -57,7 +58,7 @@ class Record:
     #: The message is in the dead-letter queue, and runs again if it is redriven.
     is_dead: bool = False
     attempts_before_redrive: int = 0
-    #: It was published inside a transaction, so it can fail merely because it ran too early.
+    #: It was published inside a transaction. The stored record loses this mark at the commit.
     precedes_commit: bool = False
 
     @classmethod
@@ -127,8 +128,22 @@ class Records:
         """Stores a task whose transaction may still roll back."""
         self._write(record, _UNCOMMITTED_TTL)
 
-    def create(self, record: Record) -> None:
-        self._write(record, self._ttl(record))
+    def create(self, record: Record) -> int:
+        """Returns the version of the entry."""
+        return self._write(record, self._ttl(record))
+
+    def note_commit(self, created: Record, version: int) -> None:
+        """Clears `precedes_commit`. It reads the record only if a worker has already changed it,
+        because a producer's role may lack cache.get."""
+        stored: Record | None = created
+        with contextlib.suppress(rukun.Forbidden):
+            while stored is not None and stored.precedes_commit:
+                try:
+                    self._write(dataclasses.replace(stored, precedes_commit=False),
+                                self._ttl(stored), if_version=version)
+                    return
+                except rukun.VersionMismatch:
+                    stored, version = self._read(created.id)
 
     def delete(self, id: str) -> None:
         self._client.cache(self._name).delete(id)
@@ -157,10 +172,12 @@ class Records:
             return self._result_ttl
         return self._result_ttl + _UNFINISHED_TTL + max((record.run_after or 0) - time.time(), 0)
 
-    def _write(self, record: Record, ttl: float, **conditions: int) -> None:
+    def _write(self, record: Record, ttl: float, **conditions: int) -> int:
         self._disable_eviction()
-        self._client.call("cache.put", cache=self._name, key=record.id, value=record.to_json(),
-                          ttl_ms=max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions)
+        version: int = self._client.call(
+            "cache.put", cache=self._name, key=record.id, value=record.to_json(),
+            ttl_ms=max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions)["version"]
+        return version
 
     def _disable_eviction(self) -> None:
         configured = _configured.setdefault(self._client, set())

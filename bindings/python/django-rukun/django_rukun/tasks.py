@@ -27,6 +27,7 @@ from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
 
 from .clients import shared_client
+from .commits import after_commit
 from .framework import BaseTaskBackend, exceptions, normalize_json, signals
 from .records import TTL_MAX, Record, Records
 
@@ -111,13 +112,13 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
                        if connection.in_atomic_block}
         if not (uncommitted and self.enqueue_on_commit):
             record.precedes_commit = bool(uncommitted)
-            self._publish(record, result)
+            self._publish(record, result, uncommitted)
             return result
 
         def on_commit(alias: str) -> None:
             uncommitted.discard(alias)
             if not uncommitted:
-                self._publish(record, result)
+                self._publish(record, result, uncommitted)
 
         # This also raises for an outage or large arguments while the caller can still roll back.
         self.records.reserve(record)
@@ -125,9 +126,9 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
             connections[alias].on_commit(functools.partial(on_commit, alias))
         return result
 
-    def _publish(self, record: Record, result: Any) -> None:
+    def _publish(self, record: Record, result: Any, uncommitted: set[str]) -> None:
         is_deferred = record.run_after is not None and record.run_after > time.time()
-        self.records.create(record)
+        version = self.records.create(record)
         try:
             self.client.queue(self.topic(record.queue)).publish(
                 record.to_json(), priority=bisect.bisect_right(_PRIORITY_STEPS, record.priority),
@@ -138,6 +139,7 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
                 with contextlib.suppress(rukun.Error):
                     self.records.delete(record.id)
             raise
+        after_commit(uncommitted, lambda: self.records.note_commit(record, version))
         signals.task_enqueued.send(type(self), task_result=result)
 
     def get_result(self, result_id: str) -> Any:
