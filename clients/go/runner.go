@@ -25,8 +25,10 @@ type runner struct {
 	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
 	isolation isolationBudget
 	stopping  <-chan struct{}
-	starting  sync.WaitGroup // The started jobs whose goroutines have yet to run.
-	freed     chan struct{}  // Signals that a slot or a topic may have become free.
+	stop      context.CancelFunc
+	failure   atomic.Pointer[error] // See fail.
+	starting  sync.WaitGroup        // The started jobs whose goroutines have yet to run.
+	freed     chan struct{}         // Signals that a slot or a topic may have become free.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
@@ -52,15 +54,25 @@ func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOp
 func (r *runner) run(ctx context.Context) error {
 	detached := withoutHolder(withoutCancel(ctx))
 	ctx, stop := context.WithCancel(ctx)
-	r.stopping = ctx.Done()
+	r.stopping, r.stop = ctx.Done(), stop
 	err := r.poll(ctx, detached)
 	stop()
 	now := time.Now()
 	r.stoppedAt.Store(&now)
-	if shutdownErr := r.shutDown(detached); err == nil {
+	shutdownErr := r.shutDown(detached)
+	if failure := r.failure.Load(); failure != nil {
+		return *failure
+	}
+	if err == nil {
 		return shutdownErr
 	}
 	return err
+}
+
+// fail stops the worker gracefully, and makes run return the first such error.
+func (r *runner) fail(err error) {
+	r.failure.CompareAndSwap(nil, &err)
+	r.stop()
 }
 
 // poll starts handlers until ctx ends, which is not an error.

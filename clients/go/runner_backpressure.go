@@ -109,7 +109,7 @@ func (r *runner) hasSlot(job *Job) bool {
 
 // unsaturated returns the consumer without the topics that have more than Concurrency held-back
 // acks and abandoned handlers, or nil if none is left. That limits a topic's live handlers to
-// twice Concurrency.
+// twice Concurrency, apart from those that are written off.
 func (r *runner) unsaturated(consumer *Consumer) *Consumer {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,8 +15,6 @@ const (
 	gateWait = 2 * time.Second
 	// The range of the delay with which a blocked job is returned.
 	postponeMin, postponeMax = time.Second, 10 * time.Second
-	// hungAfter is the time after its timeout from which a handler fails the retries of its job.
-	hungAfter = time.Minute
 	// logInterval is the time between two warnings about one blocking handler.
 	logInterval = time.Minute
 )
@@ -28,14 +26,15 @@ const (
 	otherSuspect = "another job that may crash the worker is running"
 )
 
-var errHung = errors.New("the handler of an earlier attempt exceeded its timeout and is still running")
-
-// liveHandler is a handler that has not returned, even if its job has timed out or is lost.
+// liveHandler is a handler that has not returned, even if its job has timed out or is lost. It
+// leaves the gate early if it is written off.
 type liveHandler struct {
 	job         *Job
 	startedAt   time.Time
-	abandonedAt time.Time // Zero until its timeout.
+	isAbandoned bool // It has exceeded its timeout.
 	loggedAt    time.Time
+	overdue     *time.Timer // See noteOverdue.
+	writtenOff  chan struct{}
 }
 
 type nameInTopic struct{ topic, name string }
@@ -45,6 +44,7 @@ type gate struct {
 	byMessage, byGroup map[nameInTopic]*liveHandler
 	suspects           map[*liveHandler]struct{} // Without the abandoned ones.
 	abandoned          map[string]int            // By topic.
+	hung               int                       // The written-off handlers that have not returned.
 	changed            chan struct{}             // Nil unless a job waits.
 }
 
@@ -70,6 +70,18 @@ func (g *gate) handlerOf(job *Job) *liveHandler {
 		return h
 	}
 	return nil
+}
+
+func (g *gate) remove(h *liveHandler) {
+	delete(g.byMessage, nameInTopic{h.job.Topic, h.job.MessageID})
+	delete(g.suspects, h)
+	g.freeGroup(h)
+	if h.isAbandoned {
+		g.abandoned[h.job.Topic]--
+	}
+	if h.overdue != nil {
+		h.overdue.Stop()
+	}
 }
 
 func (g *gate) freeGroup(h *liveHandler) {
@@ -115,7 +127,7 @@ func (r *runner) blocker(job *Job) (_ *liveHandler, why string) {
 type blockage struct {
 	by          *liveHandler
 	why         string
-	abandonedAt time.Time
+	isAbandoned bool
 	changed     <-chan struct{}
 }
 
@@ -131,7 +143,7 @@ func (r *runner) tryEnter(job *Job) *blockage {
 	if r.gate.changed == nil {
 		r.gate.changed = make(chan struct{})
 	}
-	return &blockage{h, why, h.abandonedAt, r.gate.changed}
+	return &blockage{h, why, h.isAbandoned, r.gate.changed}
 }
 
 // awaitEntry repeats tryEnter until the time is up, the job is lost or the worker stops.
@@ -154,15 +166,11 @@ func (r *runner) awaitEntry(job *Job, b *blockage, limit time.Duration) *blockag
 // disposed of the job. A blocked job is not held for long, because a crash would use its attempt.
 func (r *runner) enter(ctx, detached context.Context, job *Job) bool {
 	b := r.tryEnter(job)
-	if b != nil && b.why != otherSuspect && b.abandonedAt.IsZero() && !job.lastAttempt {
+	if b != nil && b.why != otherSuspect && !b.isAbandoned && !job.lastAttempt {
 		b = r.awaitEntry(job, b, gateWait)
 	}
 	if b == nil {
 		return true
-	}
-	if b.why == sameJob && !b.abandonedAt.IsZero() && time.Since(b.abandonedAt) > hungAfter {
-		r.settle(detached, job, errHung)
-		return false
 	}
 	if r.isWarningDue(b.by) {
 		log.Printf("rukun: %s: postponing job %s: %s", job.Topic, job.MessageID, b.why)
@@ -200,11 +208,12 @@ func (r *runner) leave(job *Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := r.gate.handlerOf(job)
-	delete(r.gate.byMessage, nameInTopic{job.Topic, job.MessageID})
-	delete(r.gate.suspects, h)
-	r.gate.freeGroup(h)
-	if !h.abandonedAt.IsZero() {
-		r.gate.abandoned[job.Topic]--
+	if h == nil { // It was written off.
+		r.gate.hung--
+		return
+	}
+	r.gate.remove(h)
+	if h.isAbandoned {
 		r.wake()
 	}
 }
@@ -213,7 +222,7 @@ func (r *runner) leave(job *Job) {
 func (r *runner) noteSettled(job *Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h := r.gate.handlerOf(job); h != nil && h.abandonedAt.IsZero() {
+	if h := r.gate.handlerOf(job); h != nil && !h.isAbandoned {
 		r.gate.freeGroup(h)
 	}
 }
@@ -223,7 +232,7 @@ func (r *runner) abandon(job *Job) {
 	count, isCancelled := 0, errors.Is(job.Err(), ErrGone)
 	r.mu.Lock()
 	if h := r.gate.handlerOf(job); h != nil {
-		h.abandonedAt = time.Now()
+		h.isAbandoned = true
 		delete(r.gate.suspects, h)
 		r.gate.abandoned[job.Topic]++
 		count = r.gate.abandoned[job.Topic]
@@ -235,10 +244,51 @@ func (r *runner) abandon(job *Job) {
 		r.gate.notify()
 	}
 	r.mu.Unlock()
+	r.noteOverdue(job)
 	if count == r.options.Concurrency+1 {
 		log.Printf("rukun: %s: %d handlers are still running after their timeout; "+
-			"taking no jobs from this topic until some return", job.Topic, count)
+			"taking no jobs from this topic until some return or are written off", job.Topic, count)
 	}
+}
+
+// writeOffAfter is how long a handler can outlive its timeout or the cancellation of its job. The
+// worker then writes it off, and continues as if it had returned.
+const writeOffAfter = 30 * time.Second
+
+// noteOverdue starts the time until a live handler is written off, unless that is running already.
+// It returns a channel that closes at the write-off, or nil if the handler has returned.
+func (r *runner) noteOverdue(job *Job) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.gate.handlerOf(job)
+	if h == nil {
+		return nil
+	}
+	if h.overdue == nil {
+		h.writtenOff = make(chan struct{})
+		h.overdue = time.AfterFunc(r.options.writeOffAfter, func() { r.writeOff(h) })
+	}
+	return h.writtenOff
+}
+
+func (r *runner) writeOff(h *liveHandler) {
+	r.mu.Lock()
+	if r.gate.handlerOf(h.job) != h {
+		r.mu.Unlock()
+		return
+	}
+	r.gate.remove(h)
+	r.gate.hung++
+	count := r.gate.hung
+	r.mu.Unlock()
+	log.Printf("rukun: %s: writing off the handler of job %s, which is still running %g s after its "+
+		"timeout or cancellation; hung handlers: %d", h.job.Topic, h.job.MessageID,
+		r.options.writeOffAfter.Seconds(), count)
+	if limit := r.options.MaxHungHandlers; limit != 0 && count >= limit {
+		r.fail(fmt.Errorf("%w: %d, and MaxHungHandlers is %d; restart the process", ErrHungHandlers, count, limit))
+	}
+	close(h.writtenOff)
+	r.wake()
 }
 
 const (

@@ -42,20 +42,31 @@ func newRoute(handler Handler, own HandlerOptions, defaults WorkerOptions) *rout
 	return r
 }
 
-// run returns the handler's result. At the timeout, it leaves the handler behind.
+// run returns the handler's result. It leaves the handler behind at the timeout, or when the handler
+// of a cancelled job is written off.
 func (r *route) run(job *Job) error {
 	result := make(chan error, 1)
 	go callHandler(r.handler, job, result)
-	if r.timeout == 0 {
-		return <-result
+	var timer *time.Timer
+	var timedOut <-chan time.Time
+	if r.timeout != 0 {
+		timer = time.NewTimer(r.timeout)
+		defer timer.Stop()
+		timedOut = timer.C
 	}
-	timer := time.NewTimer(r.timeout)
-	defer timer.Stop()
-	for {
+	var writtenOff <-chan struct{}
+	for lost := job.Context().Done(); ; {
 		select {
 		case err := <-result:
 			return err
-		case <-timer.C:
+		case <-lost:
+			if lost = nil; errors.Is(job.Err(), ErrGone) {
+				writtenOff = job.runner.noteOverdue(job)
+			}
+			continue
+		case <-writtenOff:
+			return job.Err()
+		case <-timedOut:
 		}
 		// Backpressure on the handler's own ack is not a failure, so the timeout waits for the ack.
 		// It restarts after ErrFull, because the handler needs time to react.

@@ -19,6 +19,10 @@ var ErrShutdownTimeout = errors.New("rukun: jobs were still running at the shutd
 // ErrHandlerTimeout is the failure of a job whose handler did not return within its Timeout.
 var ErrHandlerTimeout = errors.New("rukun: the handler exceeded its timeout")
 
+// ErrHungHandlers is returned by a worker that has reached WorkerOptions.MaxHungHandlers. Only the
+// end of the process stops those handlers.
+var ErrHungHandlers = errors.New("rukun: too many handlers are hung")
+
 // Snooze returns an error with which a Handler postpones its job, as Job.Snooze does.
 func Snooze(delay time.Duration) error { return &snoozeError{delay} }
 
@@ -53,7 +57,7 @@ type WorkerOptions struct {
 	Visibility time.Duration
 	// Timeout limits the run time of a handler. The worker then cancels its context, nacks the job
 	// with ErrHandlerTimeout and frees the slot. It skips a topic while more than Concurrency of
-	// its handlers continue after their timeout. Default: none.
+	// its handlers continue after their timeout, for up to 30 seconds each. Default: none.
 	Timeout time.Duration
 	// Limiter must grant one token before a job starts. Otherwise, the job is snoozed.
 	Limiter *Limiter
@@ -68,6 +72,11 @@ type WorkerOptions struct {
 	// OnError receives the errors of handlers, and of requests that the worker cannot complete.
 	// job is nil if the error does not concern a job. It is called concurrently. Default: log.Print.
 	OnError func(job *Job, err error)
+	// MaxHungHandlers stops the worker with ErrHungHandlers when this many handlers are still running
+	// 30 seconds after their timeout or the cancellation of their job. Default: no limit.
+	MaxHungHandlers int
+
+	writeOffAfter time.Duration
 }
 
 func workerOptions(options []WorkerOptions) (WorkerOptions, error) {
@@ -77,6 +86,12 @@ func workerOptions(options []WorkerOptions) (WorkerOptions, error) {
 	}
 	if o.Timeout < 0 {
 		err = negativeTimeoutError(o.Timeout)
+	}
+	if o.MaxHungHandlers < 0 {
+		err = newError(ErrOutOfBounds, "MaxHungHandlers: got %d; pass at least 1", o.MaxHungHandlers)
+	}
+	if o.writeOffAfter == 0 {
+		o.writeOffAfter = writeOffAfter
 	}
 	if o.Concurrency == 0 {
 		o.Concurrency = 8
@@ -108,8 +123,8 @@ func logWorkerError(job *Job, err error) {
 // When ctx ends, Run takes no more jobs, waits for the running handlers and returns nil. After the
 // shutdown timeout, it requeues the unfinished jobs without counting a failure and returns
 // ErrShutdownTimeout. Run outlasts an outage, and so does the ack or nack of a finished job. It
-// returns another error only if the client is closed, or if the cluster rejects its token or
-// options at startup.
+// returns another error only if the client is closed, if the cluster rejects its token or
+// options at startup, or at WorkerOptions.MaxHungHandlers.
 func (c *Consumer) Run(ctx context.Context, handler Handler, options ...WorkerOptions) error {
 	o, err := workerOptions(options)
 	if err != nil {

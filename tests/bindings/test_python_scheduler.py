@@ -87,17 +87,21 @@ def test_abandoned_handlers_and_held_back_acks_pause_their_topic() -> None:
     assert worker.go([]) == Fetch(set(), 1, math.inf)
 
 
-def test_a_retry_is_postponed_until_its_earlier_handler_counts_as_hung(
+def test_a_retry_is_postponed_until_its_earlier_handler_is_written_off(
         caplog: pytest.LogCaptureFixture) -> None:
     worker, first = Worker(2), job()
     worker.go([first])
     worker.time_out(first)
     retry = job(message_id=first.message_id)
-    for worker.now, delay_ms in (0, 1000), (20, 5000), (60, 10_000):
+    for worker.now, delay_ms in (0, 1000), (20, 5000), (29, 7250):
+        worker.scheduler.write_off()
         assert advance(worker.scheduler.admit(retry)) == postponed(retry, delay_ms)
-    assert caplog.text.count("postponing job") == 2
-    worker.now = 61
-    assert advance(worker.scheduler.admit(retry)).request[0] == "queue_fail"
+    assert caplog.text.count("postponing job") == 1
+    worker.now = 30
+    worker.scheduler.write_off()
+    assert advance(worker.scheduler.admit(retry)) is True
+    worker.scheduler.leave(first)
+    assert worker.scheduler.is_running(retry)
 
 
 def test_a_job_waits_for_its_group_even_if_it_cannot_be_postponed() -> None:

@@ -25,9 +25,9 @@ from .client import Client, deadline
 from .election import Election, Leader, Leadership
 from .errors import (
     Busy, Cancelled, CannotConnect, Closed, Corrupt, Deadlock, Dropped, Error, Exists,
-    Forbidden, Forked, Full, Gone, InputOutputError, Invalid, JobTimeout, LimitReached, LockHeld,
-    LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound, NotLeader,
-    NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
+    Forbidden, Forked, Full, Gone, HungHandlers, InputOutputError, Invalid, JobTimeout,
+    LimitReached, LockHeld, LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound,
+    NotLeader, NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
     RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
 )
@@ -57,5 +57,6 @@ __all__ = [
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
     "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
+    "HungHandlers",
     "JobSetResult",
 ]

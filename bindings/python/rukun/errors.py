@@ -100,6 +100,10 @@ class JobTimeout(StaleDelivery):
     """The handler ran longer than its timeout, and the worker has failed the attempt."""
 
 
+class HungHandlers(LimitReached):
+    """A worker has reached its `hung_handlers_max`. Only the end of the process stops them."""
+
+
 class Gone(Error):
     """The message is no more: acknowledged, purged or expired."""
 

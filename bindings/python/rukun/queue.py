@@ -158,7 +158,7 @@ class Consumer:
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
             visibility: Duration | None = None, stop: threading.Event | None = None,
             timeout: Duration | None = None, limit: Limiter | None = None,
-            cancel_with_job: bool = False) -> None:
+            cancel_with_job: bool = False, hung_handlers_max: int | None = None) -> None:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
@@ -172,7 +172,9 @@ class Consumer:
         timeout: fails the attempt of a handler that runs this long. Its thread is abandoned,
             and its waits in this SDK raise JobTimeout.
         limit: a rate limiter. Each job takes a token, or is snoozed if there is none.
-        cancel_with_job: only for `rukun.aio`."""
+        cancel_with_job: only for `rukun.aio`.
+        hung_handlers_max: stops and raises HungHandlers when this many handlers are still running
+            30 s after their timeout or the cancellation of their job. Default: no limit."""
         if cancel_with_job:
             raise TypeError("cancel_with_job: a thread cannot be cancelled; call job.check() in "
                             "the handler, or use a rukun.aio queue")
@@ -184,7 +186,8 @@ class Consumer:
                 time.sleep(restarts.POLL_SECONDS)
             restarts.end(self._label)
         with restarts.watching(self._label, origin):
-            Runner(self, handle, concurrency, seconds, stop, limits).run()
+            Runner(self, handle, concurrency, seconds, stop, limits,
+                   hung_handlers_max=hung_handlers_max).run()
 
 
 class Queue(Consumer):

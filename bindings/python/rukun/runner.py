@@ -64,7 +64,7 @@ class Runner:
     def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
                  visibility: float | None, stop: threading.Event | None,
                  limits: Mapping[str, Limits], *, grace: float = math.inf,
-                 fatal: tuple[type[errors.Error], ...] = ()):
+                 fatal: tuple[type[errors.Error], ...] = (), hung_handlers_max: int | None = None):
         check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("handle: an async function requires a rukun.aio queue")
@@ -81,9 +81,11 @@ class Runner:
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
         self._mutex = threading.RLock()  # guards the scheduler, the timeouts and the threads
         self._changed = threading.Condition(self._mutex)
-        self._scheduler = Scheduler(limits, concurrency, self._changed.notify_all)
+        self._scheduler = Scheduler(limits, concurrency, self._changed.notify_all,
+                                    hung_handlers_max=hung_handlers_max)
         self._timeouts = Timeouts()
         self._threads: set[threading.Thread] = set()  # without the abandoned ones
+        self._thread_of: dict[BaseJob, threading.Thread] = {}
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
@@ -95,7 +97,7 @@ class Runner:
             poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
             try:
                 poller.start()
-                while poller.is_alive() and not self._is_terminated and \
+                while poller.is_alive() and not self._scheduler.is_stopping and \
                         not self._stop.wait(self._scheduler.tick_seconds):
                     self._tick()
             finally:
@@ -104,8 +106,8 @@ class Runner:
                 finally:
                     self._acks.close()
                     self._settler.close()
-        if self._failure is not None:
-            raise self._failure
+        if (failure := self._failure or self._scheduler.failure) is not None:
+            raise failure
 
     def unfinished(self) -> list[Job]:
         """After `run`: the jobs whose handlers are still running."""
@@ -121,6 +123,8 @@ class Runner:
             self._timeouts.tick()
             for interrupt in self._scheduler.tick():
                 interrupt()
+            for job in self._scheduler.write_off():
+                self._threads.remove(self._thread_of[job])
 
     def _finish(self, poller: threading.Thread) -> None:
         until = time.monotonic() + self._grace
@@ -220,9 +224,11 @@ class Runner:
             self._jobs.put(job)
 
     def _work(self) -> None:
+        thread = threading.current_thread()
         for job in iter(self._jobs.get, None):
             assert job is not None
             is_interrupted = False
+            self._thread_of[job] = thread
             try:
                 self._process(job)
             except KeyboardInterrupt:
@@ -230,9 +236,12 @@ class Runner:
                     raise
                 log.exception("rukun: %s: %r was interrupted and requeued", job.topic, job)
                 is_interrupted = True
-            if job._is_inherited or job._timeout is not None:
-                return  # this is a forked child of the handler, or an abandoned thread
+            if job._is_inherited:
+                return  # this is a forked child of the handler
             with self._mutex:
+                del self._thread_of[job]
+                if thread not in self._threads:
+                    return  # it was abandoned or written off
                 if is_interrupted:  # as in 0.1.0, the other handlers continue
                     self._scheduler.concurrency -= 1
                     self._scheduler.is_stopping |= self._scheduler.concurrency == 0

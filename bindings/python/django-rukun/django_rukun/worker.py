@@ -42,6 +42,9 @@ class _Runner(Runner):
         self._attempts_max = backend.max_attempts
         self._is_burst = is_burst
 
+    def _write_off(self) -> None:
+        """A cancelled task keeps its slot, because it also keeps its thread of the pool."""
+
     async def _poll(self) -> None:
         try:
             await super()._poll()

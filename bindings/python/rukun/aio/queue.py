@@ -243,12 +243,13 @@ class Consumer:
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
                   visibility: Duration | None = None, stop: asyncio.Event | None = None,
                   timeout: Duration | None = None, limit: Limiter | None = None,
-                  cancel_with_job: bool = False) -> None:
+                  cancel_with_job: bool = False, hung_handlers_max: int | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time.
 
         When `stop` is set, or on SIGTERM as in `rukun.Queue.run`, running handlers finish and it
         returns. If its task is cancelled, they are cancelled too and their jobs are requeued.
-        `timeout` cancels a handler's task. With `cancel_with_job`, so does `Queue.cancel`."""
+        `timeout` cancels a handler's task. With `cancel_with_job`, so does `Queue.cancel`.
+        `hung_handlers_max` is as in `rukun.Queue.run`."""
         limits = dict.fromkeys(self._inner._topics, Limits(timeout, limit, cancel_with_job))
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
@@ -260,7 +261,8 @@ class Consumer:
             await asyncio.sleep(restarts.EXIT_SECONDS)  # another task may be cleaning up
             restarts.end(topic)
         with restarts.watching(topic, origin):
-            await Runner(self, handle, concurrency, seconds, stop or asyncio.Event(), limits).run()
+            await Runner(self, handle, concurrency, seconds, stop or asyncio.Event(), limits,
+                         hung_handlers_max).run()
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -37,16 +38,19 @@ class Runner:
     limits: of each topic's handler."""
 
     def __init__(self, queue: Consumer, handle: Callable[[Job], Awaitable[Any]], concurrency: int,
-                 visibility: float | None, stop: asyncio.Event, limits: Mapping[str, Limits]):
+                 visibility: float | None, stop: asyncio.Event, limits: Mapping[str, Limits],
+                 hung_handlers_max: int | None = None):
         self._queue = queue
         self._handle = handle
         self._visibility = visibility
         self._loop = asyncio.get_running_loop()
         self._stop = stop
         self._settler = runner.settler_of(queue._inner)
-        self._scheduler = Scheduler(limits, concurrency, self._wake)
+        self._scheduler = Scheduler(limits, concurrency, self._wake,
+                                    hung_handlers_max=hung_handlers_max)
         self._is_cancelling = False  # this runner cancels its handlers
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks: dict[asyncio.Task[None], Job | None] = {}
+        self._written_off: weakref.WeakSet[asyncio.Task[None]] = weakref.WeakSet()
         self._fetching: asyncio.Task[Any] | None = None
         self._sleepers: set[asyncio.Future[None]] = set()
         self._ended: asyncio.Future[None] = self._loop.create_future()
@@ -71,26 +75,39 @@ class Runner:
                 await asyncio.wait([self._ended], timeout=self._scheduler.tick_seconds)
                 for interrupt in self._scheduler.tick():
                     interrupt()
+                self._write_off()
         finally:
             self._is_cancelling = True
             self._begin_stop()
-            for task in (watcher, *self._tasks - {poller}):
+            for task in (watcher, *self._tasks.keys() - {poller}, *self._written_off):
                 task.cancel()
             for task in (watcher, *self._tasks):
                 await until_over(task)
             # A task that is cancelled before its first step leaves its job behind.
             await self._queue._give_back(list(self._scheduler.jobs))
             self._settler.close()
-        if self._failure is not None:
-            raise self._failure
+        if (failure := self._failure or self._scheduler.failure) is not None:
+            raise failure
 
-    def _spawn(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        self._tasks.add(task := self._loop.create_task(coroutine))
+    def _write_off(self) -> None:
+        if jobs := set(self._scheduler.write_off()):
+            for task in [task for task, job in self._tasks.items() if job in jobs]:
+                del self._tasks[task]
+                self._written_off.add(task)
+                _abandoned.add(task)
+                task.add_done_callback(_forget)
+        if self._scheduler.failure is not None and not self._settler.is_stopping:
+            self._begin_stop()
+
+    def _spawn(self, coroutine: Coroutine[Any, Any, None],
+               job: Job | None = None) -> asyncio.Task[None]:
+        task = self._loop.create_task(coroutine)
+        self._tasks[task] = job
         task.add_done_callback(self._on_done)
         return task
 
     def _on_done(self, task: asyncio.Task[None]) -> None:
-        self._tasks.remove(task)
+        self._tasks.pop(task, None)
         if not task.cancelled() and task.exception() is not None:
             self._failure = self._failure or task.exception()
             self._begin_stop()
@@ -158,7 +175,7 @@ class Runner:
                 await self._sleep(step.seconds)
             elif isinstance(step, Start):
                 for job in step.jobs:
-                    self._spawn(self._process(job))
+                    self._spawn(self._process(job), job)
             elif isinstance(step, Requeue):
                 await self._queue._give_back(step.jobs)
             elif isinstance(step, Send):

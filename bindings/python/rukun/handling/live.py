@@ -9,6 +9,9 @@ import math
 from ..job import BaseJob
 from . import crashes, waits
 
+#: How long a handler can outlive its timeout or the cancellation of its job. The worker then
+#: writes it off, and continues as if it had returned.
+WRITE_OFF_SECONDS = 30.0
 BESIDE_ITSELF = "its previous handler is still running"
 BESIDE_GROUP = "a handler of its ordering group is still running"
 
@@ -17,13 +20,11 @@ BESIDE_GROUP = "a handler of its ordering group is still running"
 class Handler:
     job: BaseJob
     started_at: float
-    abandoned_at: float = math.inf
+    is_abandoned: bool = False
+    #: When it exceeded its timeout, or its job was cancelled.
+    overdue_at: float = math.inf
     #: When the worker last warned that this handler postpones a job.
     warned_at: float = -math.inf
-
-    @property
-    def is_abandoned(self) -> bool:
-        return self.abandoned_at < math.inf
 
 
 class LiveHandlers:
@@ -32,6 +33,8 @@ class LiveHandlers:
     def __init__(self) -> None:
         #: The number of abandoned handlers of each topic.
         self.abandoned: collections.Counter[str] = collections.Counter()
+        #: The jobs whose handlers are written off, and have not returned.
+        self.hung: set[BaseJob] = set()
         self._by_message: dict[tuple[str, str], Handler] = {}
         #: The newest of each group. Any older one has settled its job, or has timed out.
         self._by_group: dict[tuple[str, str | None], Handler] = {}
@@ -51,7 +54,7 @@ class LiveHandlers:
 
     def abandon(self, handler: Handler, now: float) -> None:
         assert not handler.is_abandoned
-        handler.abandoned_at = now
+        handler.is_abandoned, handler.overdue_at = True, min(handler.overdue_at, now)
         self.abandoned[handler.job.topic] += 1
         self._suspects.discard(handler)
         # A handler that hangs forever must not stop its group. A cancelled one could overwrite
@@ -63,7 +66,18 @@ class LiveHandlers:
         if self._by_group.get(key := (handler.job.topic, handler.job._group)) is handler:
             del self._by_group[key]
 
+    def due_for_write_off(self, now: float) -> list[Handler]:
+        for handler in self._by_message.values():
+            if handler.overdue_at == math.inf and handler.job.is_cancelled:
+                handler.overdue_at = now
+        return [it for it in self._by_message.values() if now - it.overdue_at >= WRITE_OFF_SECONDS]
+
+    def write_off(self, job: BaseJob) -> None:
+        self.remove(job)
+        self.hung.add(job)
+
     def remove(self, job: BaseJob) -> None:
+        self.hung.discard(job)
         if (handler := self.of(job)) is None:
             return
         del self._by_message[job.topic, job.message_id]

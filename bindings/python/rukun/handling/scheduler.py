@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, NamedTuple, TypeVar, Union
 
-from .. import errors
+from .. import errors, values
 from ..job import BaseJob, Request, log
 from ..limiter import Limiter
 from . import crashes, live
@@ -25,11 +25,8 @@ _PARTIAL_POLL_SECONDS = 1.0
 _HOLD_BACK_SECONDS = 1.0
 #: How long a job waits in its slot for a handler that is about to return.
 _GATE_SECONDS = 2.0
-#: A handler that outlives its timeout by this much uses up the attempts of its job.
-_HUNG_SECONDS = 60.0
 _WARNING_SECONDS = 60.0
 _TICK_SECONDS, _SHORT_TICK_SECONDS = 0.2, 0.05
-_HUNG = "the handler of an earlier attempt exceeded its timeout and is still running"
 
 
 class Fetch(NamedTuple):
@@ -80,14 +77,18 @@ class Scheduler:
     """A job has a slot from its `Start` until `finish`, with two exceptions. Its handler may be
     abandoned after a timeout. Or its ack may be held back, by an outage of its topic or by
     backpressure on its follow-ups. A topic with more such jobs than the concurrency is skipped.
+    A handler that is written off no longer counts, and blocks no job.
 
     Up to `concurrency` jobs whose batched acks are in flight lend their slots to the next fetch.
 
     limits: of each topic's handler.
-    wake: ends every `Wait`."""
+    wake: ends every `Wait`.
+    hung_handlers_max: with this many written-off handlers, it stops and sets `failure`."""
 
     def __init__(self, limits: Mapping[str, Limits], concurrency: int, wake: Callable[[], object],
-                 clock: Callable[[], float] = time.monotonic):
+                 clock: Callable[[], float] = time.monotonic, hung_handlers_max: int | None = None):
+        self.failure: errors.HungHandlers | None = None
+        self._hung_handlers_max = values.number(hung_handlers_max, "hung_handlers_max") or math.inf
         self.limits = limits
         self.concurrency = concurrency
         #: A signal handler can set this. It must be followed by `stop`.
@@ -124,17 +125,39 @@ class Scheduler:
         self._cancellable.difference_update(cancelled)
         return list(cancelled.values())
 
+    def write_off(self) -> list[BaseJob]:
+        """Call this after `tick`. Returns the jobs whose handlers had a slot until now. They are
+        finished, and the runner must no longer wait for them."""
+        due = self._live.due_for_write_off(self._clock())
+        for handler in due:
+            self._live.write_off(job := handler.job)
+            count = len(self._live.hung)
+            log.warning("rukun: %s: writing off the handler of job %s, which is still running %g s "
+                        "after its timeout or cancellation; hung handlers: %d", job.topic,
+                        job.message_id, live.WRITE_OFF_SECONDS, count)
+            if not handler.is_abandoned:
+                self.finish(job)
+            if count >= self._hung_handlers_max and self.failure is None:
+                self.failure = errors.HungHandlers(
+                    f"too many handlers are hung: {count}, and hung_handlers_max is "
+                    f"{self._hung_handlers_max}; restart the process")
+                self.is_stopping = True
+            self._wake()
+        return [handler.job for handler in due if not handler.is_abandoned]
+
     def is_running(self, job: BaseJob) -> bool:
         return self._live.of(job) is not None
 
     def abandon(self, job: BaseJob) -> None:
         """The job's handler is running, and has exceeded its timeout."""
-        handler = self._live.of(job)
-        assert handler is not None
+        if (handler := self._live.of(job)) is None:
+            assert job in self._live.hung
+            return
         self._live.abandon(handler, self._clock())
         if (count := self._live.abandoned[job.topic]) == self.concurrency + 1:
             log.warning("rukun: %s: %d handlers are still running after their timeout; taking no "
-                        "jobs from this topic until some return", job.topic, count)
+                        "jobs from this topic until some return or are written off", job.topic,
+                        count)
 
     def leave(self, job: BaseJob) -> None:
         """The job's handler has returned, or will not start."""
@@ -161,7 +184,7 @@ class Scheduler:
         """The worker has settled the job, or has given up on that."""
         if (handler := self._live.of(job)) is not None and not handler.is_abandoned:
             self.leave(job)
-        self.jobs.remove(job)
+        self.jobs.discard(job)  # a write-off finishes a job before its handler returns
         self._held_back.discard(job)
         self._starting.discard(job)
         is_slot_lent = job in self._acking and len(self._acking) <= self.concurrency
@@ -271,9 +294,6 @@ class Scheduler:
         can_postpone = True
         while (blocker := self._live.blocker(job)) is not None:
             (handler, reason), now = blocker, self._clock()
-            if reason == live.BESIDE_ITSELF and now - handler.abandoned_at > _HUNG_SECONDS:
-                yield Send(job, job._nack(None, _HUNG))
-                return False
             if can_postpone and (handler.is_abandoned or reason == crashes.BESIDE_SUSPECT
                                  or now >= patient_until):
                 if now - handler.warned_at >= _WARNING_SECONDS:

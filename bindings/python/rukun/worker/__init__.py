@@ -64,12 +64,14 @@ class Worker:
     visibility: how long it takes until the jobs of a dead worker are redelivered. It does not
         limit the run time of a handler.
     shutdown_timeout: how long running jobs can continue after a stop. None: no limit.
+    hung_handlers_max: `run` stops and raises HungHandlers when this many handlers are still running
+        30 s after their timeout or the cancellation of their job. None: no limit.
 
     `client` and `aio` are the worker's blocking and asyncio clients, for use in handlers."""
 
     def __init__(self, client: Client | None = None, *, concurrency: int = 8,
                  order: Order = "round_robin", visibility: Duration = 30,
-                 shutdown_timeout: Duration | None = 25):
+                 shutdown_timeout: Duration | None = 25, hung_handlers_max: int | None = None):
         if client is not None and not isinstance(client, Client):
             raise TypeError(f"client: expected a blocking rukun.Client, got {client!r}")
         self.client = client or Client(connect=False)
@@ -78,6 +80,7 @@ class Worker:
         self.order = order
         self.visibility = visibility
         self.shutdown_timeout = shutdown_timeout
+        self.hung_handlers_max = hung_handlers_max
         self._handlers: dict[str, _Handler] = {}
         self._has_unfinished_jobs = False
 
@@ -153,7 +156,7 @@ class Worker:
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
                                 values.seconds(self.visibility, "visibility"), event,
                                 {name: self._handlers[name].limits for name in names}, grace=grace,
-                                fatal=FATAL)
+                                fatal=FATAL, hung_handlers_max=self.hung_handlers_max)
         declarations = Declarations(self.client, {
             name: Declaration(defaults | self._handlers[name].settings,
                               self._handlers[name].schedule) for name in names})

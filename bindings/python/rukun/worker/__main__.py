@@ -28,6 +28,9 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--shutdown-timeout", type=commands.seconds, metavar="SECONDS",
                         help="how long running jobs can continue after a signal "
                              "(default: the Worker's, or 25)")
+    parser.add_argument("--hung-handlers-max", type=int, metavar="N",
+                        help="exit when this many handlers are still running 30 s after their "
+                             "timeout or cancellation (default: the Worker's, or no limit)")
     return parser
 
 
@@ -48,6 +51,14 @@ def _load(parser: argparse.ArgumentParser, target: str) -> Worker:
     return worker
 
 
+def _exit_at_once(worker: Worker) -> None:
+    """A normal exit would wait for threads that the unfinished handlers have started."""
+    worker.client.close()
+    logging.shutdown()
+    sys.stdout.flush()
+    os._exit(1)
+
+
 def main() -> None:
     parser = _parser()
     arguments = parser.parse_args()
@@ -57,18 +68,19 @@ def main() -> None:
         worker.concurrency = arguments.concurrency
     if arguments.shutdown_timeout is not None:
         worker.shutdown_timeout = arguments.shutdown_timeout
+    if arguments.hung_handlers_max is not None:
+        worker.hung_handlers_max = arguments.hung_handlers_max
     try:
         worker.run(topics=arguments.topics, retries=arguments.retries, backoff=arguments.backoff)
     except KeyboardInterrupt:
         pass
+    except errors.HungHandlers as error:
+        print(f"rukun-worker: {error}", file=sys.stderr, flush=True)
+        _exit_at_once(worker)
     except (errors.Error, ValueError) as error:
         sys.exit(f"rukun-worker: {error}")
     if worker._has_unfinished_jobs:
-        # A normal exit would wait for threads that the unfinished handlers have started.
-        worker.client.close()
-        logging.shutdown()
-        sys.stdout.flush()
-        os._exit(1)
+        _exit_at_once(worker)
 
 
 if __name__ == "__main__":

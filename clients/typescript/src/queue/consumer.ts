@@ -36,6 +36,11 @@ export interface RunOptions<T = unknown> extends RouteOptions, CallOptions {
    */
   shutdownTimeoutMs?: number | undefined;
   /**
+   * Stops the worker when this many handlers are still running 30 s after their timeout or the
+   * cancellation of their job. `run` then rejects with a `HungHandlersError`. Default: Infinity.
+   */
+  hungHandlersMax?: number | undefined;
+  /**
    * Set this if no handler blocks the event loop. More acks then share a request, but a handler
    * that does block delays the acks of finished jobs. Default: false.
    */
@@ -64,7 +69,7 @@ const TAKE_OPTIONS = optionNames<TakeOptions>("max", "waitMs", "visibilityMs", "
 /** @internal */
 export const RUN_OPTIONS = optionNames<RunOptions>(
   "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError", "timeoutMs", "limiter",
-  "nonBlocking");
+  "nonBlocking", "hungHandlersMax");
 /** @internal */
 export const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
 
@@ -139,6 +144,7 @@ export class Consumer<T = unknown> {
       console.error("rukun: %s:", what, error);
     });
     requireFunction("onError", onError);
+    const hungMax = options.hungHandlersMax ?? Infinity;
     const runner = new Runner(this.source, {
       routeOf,
       declare,
@@ -146,6 +152,8 @@ export class Consumer<T = unknown> {
       concurrency: positiveInteger("concurrency", options.concurrency ?? 8),
       visibilityMs: visibilityOf(options),
       shutdownTimeoutMs: waitMs("shutdownTimeoutMs", options.shutdownTimeoutMs, Infinity),
+      hungHandlersMax:
+        hungMax === Infinity ? hungMax : positiveInteger("hungHandlersMax", hungMax),
       isNonBlocking: options.nonBlocking === true,
       signal: options.signal,
       deadlineMs: options.deadlineMs,

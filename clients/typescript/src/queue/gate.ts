@@ -12,22 +12,19 @@ const WAIT_MS = 2000;
 /** The range of the delay with which a blocked job is returned. */
 const POSTPONE_MIN_MS = 1000;
 const POSTPONE_MAX_MS = 10_000;
-/** The time after its timeout from which a handler fails the retries of its job. */
-const HUNG_AFTER_MS = 60_000;
 /** The time between two warnings about one blocking handler. */
 const LOG_INTERVAL_MS = 60_000;
 
 const SAME_JOB = "its previous handler is still running";
 const SAME_GROUP = "a handler of its ordering group is still running";
 const OTHER_SUSPECT = "another job that may crash the worker is running";
-const HUNG = "the handler of an earlier attempt exceeded its timeout and is still running";
 
 /** A handler that has not returned, even if its job has timed out or is lost. */
 interface LiveHandler<T> {
   readonly job: Job<T>;
   readonly startedAt: number;
-  /** Infinity until its timeout. */
-  abandonedAt: number;
+  /** It has exceeded its timeout. */
+  isAbandoned: boolean;
   loggedAt: number;
 }
 
@@ -56,6 +53,10 @@ export class Gate<T> {
     return this.abandonedByTopic.get(topic) ?? 0;
   }
 
+  has(job: Job<T>): boolean {
+    return this.handlerOf(job) !== undefined;
+  }
+
   /** Whether the job is a suspect whose turn has come. */
   mayIsolate(job: Job<T>): boolean {
     return job.mustRunAlone && !this.liveSuspect() && !this.blockage(job);
@@ -64,7 +65,7 @@ export class Gate<T> {
   /** Registers the job's handler unless it is blocked. The caller then has to call `leave`. */
   tryEnter(job: Job<T>): boolean {
     if (this.blockage(job)) return false;
-    const handler = { job, startedAt: now(), abandonedAt: Infinity, loggedAt: -Infinity };
+    const handler = { job, startedAt: now(), isAbandoned: false, loggedAt: -Infinity };
     this.byMessage.set(keyOf(job, job.messageId), handler);
     if (job.group) this.byGroup.set(keyOf(job, job.group), handler);
     if (job.mustRunAlone) this.suspects.add(handler);
@@ -81,14 +82,9 @@ export class Gate<T> {
     const blockage = this.blockage(job);
     if (!blockage) return this.tryEnter(job);
     const { by, why } = blockage;
-    const isBrief = why !== OTHER_SUSPECT && by.abandonedAt === Infinity && !job.isLastAttempt;
+    const isBrief = why !== OTHER_SUSPECT && !by.isAbandoned && !job.isLastAttempt;
     if (isBrief && await this.awaitEntry(job, now() + WAIT_MS)) return true;
     if (this.isOver(job)) return false;
-    if (why === SAME_JOB && now() - by.abandonedAt > HUNG_AFTER_MS) {
-      await job.nack({ reason: HUNG });
-      await report(new Error(HUNG));
-      return false;
-    }
     if (now() - by.loggedAt >= LOG_INTERVAL_MS) {
       by.loggedAt = now();
       console.warn(`rukun: ${job.topic}: postponing job ${job.messageId}: ${why}`);
@@ -100,13 +96,13 @@ export class Gate<T> {
     return await this.awaitEntry(job, Infinity);
   }
 
-  /** Records that the job's handler has returned, or will not start. */
+  /** Records that the job's handler has returned, will not start, or is written off. */
   leave(job: Job<T>): void {
     const handler = this.handlerOf(job);
     if (!handler) return;
     this.byMessage.delete(keyOf(job, job.messageId));
     this.suspects.delete(handler);
-    if (handler.abandonedAt < Infinity) {
+    if (handler.isAbandoned) {
       this.abandonedByTopic.set(job.topic, this.abandonedCount(job.topic) - 1);
     }
     this.freeGroup(handler);
@@ -115,14 +111,14 @@ export class Gate<T> {
   /** Lets the ordering group continue if a live handler has settled its job itself. */
   noteSettled(job: Job<T>): void {
     const handler = this.handlerOf(job);
-    if (handler?.abandonedAt === Infinity) this.freeGroup(handler);
+    if (handler?.isAbandoned === false) this.freeGroup(handler);
   }
 
   /** Records that the worker no longer waits for the handler. Returns whether that is live. */
   abandon(job: Job<T>): boolean {
     const handler = this.handlerOf(job);
     if (!handler) return false;
-    handler.abandonedAt = now();
+    handler.isAbandoned = true;
     this.suspects.delete(handler);
     this.abandonedByTopic.set(job.topic, this.abandonedCount(job.topic) + 1);
     // A handler that hangs forever must not stop its group. A cancelled one could overwrite the

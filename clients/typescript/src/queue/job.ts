@@ -379,6 +379,7 @@ export class Job<T = unknown> {
     this.stopKeepalive();
     this.progressSender?.stop();
     this.loss ??= reason;
+    if (this.loss.code === "gone") this.worker?.noteCancelled(this);
     this.controller?.abort(this.loss);
   }
 

@@ -15,7 +15,7 @@ export interface RouteOptions {
   /**
    * Limits the run time of a handler, up to 24 days. The worker then aborts `job.signal`, nacks the
    * job and frees the slot. It skips a topic while more than `concurrency` of its handlers continue
-   * after their timeout. Default: Infinity.
+   * after their timeout, for up to 30 s each. Default: Infinity.
    */
   timeoutMs?: number | undefined;
   /** Must grant one token before a job starts. Otherwise, the job is snoozed. */

@@ -9,6 +9,7 @@ import { recoveryOf } from "../core/unreceived";
 import { isRukunError, RukunError } from "../errors";
 import { AckBatcher } from "./acks";
 import { Gate } from "./gate";
+import { HungHandlers } from "./hung";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
 import { HandlerObserver, Route } from "./route";
@@ -43,6 +44,7 @@ export interface RunnerSettings<T> {
   concurrency: number;
   visibilityMs: number | undefined;
   shutdownTimeoutMs: number;
+  hungHandlersMax: number;
   isNonBlocking: boolean;
   signal: AbortSignal | undefined;
   deadlineMs: number | undefined;
@@ -56,6 +58,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   /** Those whose batched acks are in flight. Up to `concurrency` lend their slots to the poll. */
   private readonly acking = new Set<Job<T>>();
   private readonly acks: AckBatcher<Job<T>>;
+  private readonly hung: HungHandlers<T>;
   private readonly stopping = new AbortController();
   readonly stopSignal = this.stopping.signal;
   private readonly gate = new Gate<T>(this.heldBack, this.stopSignal);
@@ -75,6 +78,11 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     this.acks = new AckBatcher(source.core, settings.isNonBlocking, (job) => {
       if (!this.heldBack.has(job)) this.acking.add(job);
       this.wake();
+    });
+    this.hung = new HungHandlers(settings.hungHandlersMax, (job, failure) => {
+      if (failure) this.fail(failure);
+      this.gate.leave(job);
+      this.free(job);
     });
   }
 
@@ -134,16 +142,23 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     this.gate.noteSettled(job);
   }
 
+  noteCancelled(job: Job<T>): void {
+    if (this.gate.has(job)) this.hung.noteOverdue(job);
+  }
+
   onReturn(job: Job<T>): void {
+    this.hung.noteReturn(job);
     this.gate.leave(job);
     if (!this.running.has(job)) this.wake();
   }
 
   onTimeout(job: Job<T>): void {
     const count = this.settings.concurrency + 1;
-    if (this.gate.abandon(job) && this.gate.abandonedCount(job.topic) === count) {
+    if (!this.gate.abandon(job)) return;
+    this.hung.noteOverdue(job);
+    if (this.gate.abandonedCount(job.topic) === count) {
       console.warn(`rukun: ${job.topic}: ${count} handlers are still running after their ` +
-        "timeout; taking no jobs from this topic until some return");
+        "timeout; taking no jobs from this topic until some return or are written off");
     }
   }
 
@@ -153,7 +168,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
 
   /**
    * Leaves out the topics that have more than `concurrency` held-back acks and abandoned handlers.
-   * That limits a topic's live handlers to twice the concurrency.
+   * That limits a topic's live handlers to twice the concurrency, apart from written-off ones.
    */
   private unsaturated(source: Source<T>): Source<T> | undefined {
     const held = [...this.heldBack];
@@ -349,7 +364,12 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     } catch (error) {
       if (!this.isFinished && !job.isStopError(error)) await report(error);
     }
-    if (!hasStarted) this.gate.leave(job);
+    if (!hasStarted) this.onReturn(job);
+    this.free(job);
+  }
+
+  /** Frees the job's slot. After a write-off, this is called again when the handler returns. */
+  private free(job: Job<T>): void {
     job.detach();
     this.running.delete(job);
     this.acking.delete(job);

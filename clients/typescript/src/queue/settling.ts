@@ -25,6 +25,7 @@ export interface Settler {
   isWaitFutile(rejection: RukunError): boolean;
   noteProgress(): void;
   noteSettled(job: { readonly topic: string }): void;
+  noteCancelled(job: { readonly topic: string }): void;
 }
 
 /** Whether the error is `inner`, quotes it, or has it as a cause or a member of its aggregate. */
