@@ -91,20 +91,26 @@ static void one_batch(struct bench *bench, uint32_t entries, struct rk_slice dat
     check(rk_wal_tend(bench->wal, false, &is_more, &error), &error);
 }
 
+static double time_batch(struct bench *bench, uint32_t entries, struct rk_slice data)
+{
+    double start = now();
+    one_batch(bench, entries, data);
+    return now() - start;
+}
+
 static void bench_log(struct bench *bench, struct bench *control, uint32_t entries,
                       size_t size, double seconds)
 {
     uint8_t *data = rk_calloc(1, size);
     if (data == NULL) exit(1);
     uint64_t count = 0;
+    const struct rk_slice slice = rk_slice_of(data, size);
     double spent = 0, control_spent = 0;
     for (; spent < seconds; count++) {
-        double start = now();
-        one_batch(control, entries, rk_slice_of(data, size));
-        double middle = now();
-        one_batch(bench, entries, rk_slice_of(data, size));
-        control_spent += middle - start;
-        spent += now() - middle;
+        /* The order alternates, because the first sync of a pair can be the faster one. */
+        if (count % 2 == 0) control_spent += time_batch(control, entries, slice);
+        spent += time_batch(bench, entries, slice);
+        if (count % 2 == 1) control_spent += time_batch(control, entries, slice);
     }
     char name[64];
     (void)snprintf(name, sizeof(name), "log %u x %zu bytes", entries, size);
