@@ -13,6 +13,11 @@
  * From version 17 on, newer jobs do not displace that record. When the dead letter ends
  * without returning, its topic sends a notice to the source, which releases the record.
  *
+ * From version 18 on, the dead letter also carries what the record knows, so the record is
+ * the first thing to go when memory is short. The source then keeps one forwarding for each
+ * dead_topic, with the highest evicted number. The broker follows it for queue.job and
+ * queue.delete, and a returning dead letter gets the ID back by itself.
+ *
  * Before machine version 16, the record stays only for keep_ms, or for RK_LATE_ACK_MS after
  * a timeout, and the returning message gets a new ID.
  *
@@ -26,6 +31,8 @@
 enum {
     RK_LATE_ACK_MS = 3600000,
     RK_OVERDUE_CHECK_MS = 60000, /* the timer of an overdue message */
+    /* A topic's newest records are not spare, nor are those of letters in its outboxes. */
+    RK_DEAD_JOBS_KEPT = 128,
 };
 
 #define RK_DEAD_JOB_MS UINT64_C(2592000000) /* 30 days */
@@ -33,7 +40,9 @@ enum {
 /* The RK_HEADER_REASON of a dead letter whose last delivery timed out. */
 #define RK_REASON_TIMEOUT RK_SLICE_LITERAL("visibility timeout expired")
 
-/* "<failed_at> <unique key>". The key is the one that the message held, or empty. */
+/* "<failed_at><identity> <unique key>". The key is the one that the message held, or empty.
+ * In a dead_topic, the identity is ",<attempts>,<failures>,<published_at>" from version 18
+ * on. Otherwise it is empty. */
 #define RK_HEADER_LETTER RK_SLICE_LITERAL("\0letter")
 
 /* An outbox entry with this header is no message. It removes the dead letter whose hidden
@@ -53,23 +62,51 @@ enum {
  * delivery IDs continue from there, but `attempt` starts again at 1. */
 #define RK_HEADER_ATTEMPTS RK_SLICE_LITERAL("\0attempts")
 
-/* Marks a dead letter on the way back to its source, with its original ID. The source drops
- * it if it has accepted a late ack, and otherwise rejects later ones. The message is stored
- * without this header, and without its unique key if that is taken. */
+/* Marks a dead letter on the way back to its source, with its original ID and the
+ * identity of RK_HEADER_LETTER. The source drops it if it has accepted a late ack, and
+ * otherwise rejects later ones. The message is stored without this header, and without its
+ * unique key if that is taken. */
 #define RK_HEADER_RETURN RK_SLICE_LITERAL("\0return")
 
 struct rk_letter {
     uint64_t failed_at; /* ms since 1970 */
     struct rk_slice unique_key;
+    struct rk_slice identity; /* the text of the following, or empty */
+    uint32_t attempts, failures;
+    uint64_t published_at;
 };
+
+/* Splits "<text><identity>". It fills in the identity, and returns the text. */
+static inline struct rk_slice rk_identity_take(struct rk_letter *out, struct rk_slice value)
+{
+    uint64_t numbers[3] = {0};
+    size_t size = 0;
+    while (size < value.size && value.data[size] != ',')
+        size++;
+    if (size == value.size) return value;
+    for (size_t at = size + 1, i = 0; at < value.size && i < 3; at++) {
+        if (value.data[at] == ',')
+            i++;
+        else
+            numbers[i] = numbers[i] * 10 + (uint8_t)(value.data[at] - '0');
+    }
+    out->identity = rk_slice_of(value.data + size, value.size - size);
+    out->attempts = (uint32_t)numbers[0];
+    out->failures = (uint32_t)numbers[1];
+    out->published_at = numbers[2];
+    return rk_slice_of(value.data, size);
+}
 
 /* The result borrows from the value of RK_HEADER_LETTER. It is zeroed if that is empty. */
 static inline struct rk_letter rk_letter_parse(struct rk_slice value)
 {
-    struct rk_letter letter = {0, {NULL, 0}};
+    struct rk_letter letter = {0};
     size_t at = 0;
-    for (; at < value.size && value.data[at] != ' '; at++)
-        letter.failed_at = letter.failed_at * 10 + (uint8_t)(value.data[at] - '0');
+    while (at < value.size && value.data[at] != ' ')
+        at++;
+    const struct rk_slice digits = rk_identity_take(&letter, rk_slice_of(value.data, at));
+    for (size_t i = 0; i < digits.size; i++)
+        letter.failed_at = letter.failed_at * 10 + (uint8_t)(digits.data[i] - '0');
     if (at < value.size && value.size - at - 1 <= RK_NAME_MAX)
         letter.unique_key = rk_slice_of(value.data + at + 1, value.size - at - 1);
     return letter;

@@ -16,7 +16,7 @@ rk_library(rk_state
         definitions/definitions.c
         routes/backup_holds.c routes/last_backup.c routes/queries.c routes/routes.c routes/table.c
         schedules/corrections.c schedules/schedules.c schedules/schedules_table.c
-        outbox/entries.c outbox/sources.c outbox/watermarks.c
+        outbox/entries.c outbox/forwardings.c outbox/sources.c outbox/watermarks.c
         queues/cold_find.c queues/cold_runs.c queues/cold_segments.c queues/cold_slots.c
         queues/cold_lost.c queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c
         queues/outbox_queue.c queues/outbox_reads.c

@@ -92,6 +92,9 @@ bool rk_machine_evict_caches(struct rk_machine *machine, uint64_t keep, uint64_t
  * Watermarks and fences stay unless they take more than `keep` bytes. */
 bool rk_machine_evict_records(struct rk_machine *machine, uint64_t now, uint64_t keep,
                               uint64_t bytes, struct rk_buf *out);
+/* Records of jobs in a dead_topic that only repeat what their dead letters carry. */
+bool rk_machine_evict_spare_jobs(struct rk_machine *machine, uint64_t bytes,
+                                 struct rk_buf *out);
 /* The oldest job records of an eligible topic that has many. */
 bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
                            rk_name_filter *is_eligible, void *context, struct rk_buf *out);

@@ -116,6 +116,15 @@ def test_finished_jobs_make_way_for_cache_writes(topics, server):
     assert finished(topics)[-1] == large[-1][0] and len(finished(topics, "small")) == 20
 
 
+def test_a_brief_shortage_evicts_no_results(topics, server):
+    topics.settle("ack", "t", *deliveries(topics, 100), value=RESULT)
+    for share, is_evicted in (0.87, False), (0.8, False), (0.87, False), (0.87, True):
+        topics.at(topics.now + 1000)
+        set_maxmemory(topics, int(server.info("used_memory")) / share)
+        topics.run("numbers", "t")
+        assert (len(finished(topics)) < 100) == is_evicted
+
+
 def test_many_topics_do_not_each_keep_a_large_result(topics, server):
     names = [f"t{number}" for number in range(8)]
     for name in names:

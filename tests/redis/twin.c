@@ -232,6 +232,12 @@ static bool on_has_jobsets(void *context)
     return rk_machine_version(bench->machine) >= RK_JOBSETS_VERSION;
 }
 
+static bool on_has_identities(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_IDENTITY_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -270,7 +276,8 @@ static void twin_open(struct bench *bench)
                .can_pack = on_can_pack,
                .has_tables = on_has_tables,
                .has_lifecycle = on_has_lifecycle,
-               .has_jobsets = on_has_jobsets},
+               .has_jobsets = on_has_jobsets,
+               .has_identities = on_has_identities},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -372,12 +379,20 @@ static void returns_across(const struct bench *bench, struct rk_request *request
     for (uint32_t i = 0; i < request->message_count; i++) {
         messages[i] = request->messages[i];
         struct rk_headers *headers = &messages[i].headers;
-        struct rk_slice id = rk_headers_last(*headers, RK_HEADER_RETURN);
+        struct rk_letter letter = {0};
+        struct rk_slice id =
+            rk_identity_take(&letter, rk_headers_last(*headers, RK_HEADER_RETURN));
         if (headers->count == 0) continue;
         size_t size = headers->count * sizeof(*headers->items);
         headers->items = memcpy(rk_arena_alloc(&twin->arena, size), headers->items, size);
-        if (id.size != 0)
-            headers->items[headers->count - 1].value = id_across(bench, id, 0);
+        if (id.size != 0) {
+            struct rk_buf value = {0};
+            rk_buf_append_slice(&value, id_across(bench, id, 0));
+            if (letter.identity.size != 0) rk_buf_append_slice(&value, letter.identity);
+            headers->items[headers->count - 1].value =
+                rk_arena_copy(&twin->arena, rk_buf_slice(&value));
+            rk_buf_fini(&value);
+        }
         twin_tag_across(*headers, &twin->arena);
         if (rk_is_notice(&messages[i]))
             messages[i].data.bytes = notice_across(request->topic, messages[i].data.bytes);

@@ -56,6 +56,7 @@ enum rk_object_kind {
     RK_OBJECT_JOBSET = 52,     /* 52 to 54 exist since version 17 */
     RK_OBJECT_SET_PAGE = 53,
     RK_OBJECT_SET_VALUE = 54,
+    RK_OBJECT_FORWARDING = 55, /* since version 18 */
     RK_OBJECT_KIND_MAX = 64
 };
 

@@ -91,6 +91,15 @@ bool rk_machine_evict_records(struct rk_machine *machine, uint64_t now, uint64_t
     return true;
 }
 
+bool rk_machine_evict_spare_jobs(struct rk_machine *machine, uint64_t bytes,
+                                 struct rk_buf *out)
+{
+    struct rk_request request = {0};
+    if (bytes == 0 || !rk_jobs_spare_topic(machine, &request.topic)) return false;
+    RK_SET(&request, TOPIC);
+    return evict_request(&request, bytes, out);
+}
+
 bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
                            rk_name_filter *is_eligible, void *context, struct rk_buf *out)
 {

@@ -87,6 +87,7 @@ struct rk_watermark {
 struct rk_outboxes {
     struct rk_names sources;
     struct rk_names watermarks;
+    struct rk_names forwardings;
 
     /* Derived. */
     struct rk_list used_watermarks; /* about in the order of their last use */
@@ -176,9 +177,28 @@ uint32_t rk_watermarks_idle(const struct rk_machine *machine, uint64_t now,
 /* RK_OP_WATERMARK */
 enum rk_status rk_watermarks_raise(struct rk_machine *machine, struct rk_apply *apply);
 
+/* --- forwardings.c */
+
+/* The record of job `number`, which went from `topic` to the dead_topic `to`, is evicted.
+ */
+RK_MUST_CHECK enum rk_status rk_forwarding_add(struct rk_machine *machine,
+                                               struct rk_slice topic, struct rk_slice to,
+                                               uint64_t number);
+/* Whether that may have happened to this job. */
+bool rk_forwarding_covers(const struct rk_machine *machine, struct rk_slice topic,
+                          uint64_t number);
+/* Fills the response to RK_OP_FORWARDINGS for a job of any topic in the slot. */
+RK_MUST_CHECK enum rk_status rk_forwardings_list(const struct rk_machine *machine,
+                                                 uint32_t slot, uint64_t number,
+                                                 struct rk_arena *arena,
+                                                 struct rk_reply *reply);
+/* Removes those of a topic, or all if it is empty. */
+RK_MUST_CHECK enum rk_status rk_forwardings_drop(struct rk_machine *machine,
+                                                 struct rk_slice topic);
+
 /* --- for the machine */
 
 void rk_outboxes_init(struct rk_outboxes *outboxes);
 extern const struct rk_object_class rk_source_classes[], rk_outbox_entry_classes[],
-    rk_watermark_classes[];
+    rk_watermark_classes[], rk_forwarding_classes[];
 #endif

@@ -4,8 +4,10 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "api/delivery_id.h"
+#include "state/calendar.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
+#include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/letters.h"
 #include "state/queues/relocate.h"
@@ -32,6 +34,16 @@ static bool is_nacked(const struct rk_job *job)
 {
     const struct rk_slice route = rk_job_text(job, RK_JOB_ROUTE);
     return route.size != 0 && route.data[route.size - 1] == 0;
+}
+
+struct rk_job_route rk_job_route(const struct rk_job *job)
+{
+    struct rk_slice route = rk_job_text(job, RK_JOB_ROUTE);
+    route.size -= is_nacked(job);
+    size_t size = route.size != 0 ? strnlen((const char *)route.data, route.size) : 0;
+    if (size + 1 >= route.size) return (struct rk_job_route){0};
+    return (struct rk_job_route){rk_slice_of(route.data, size),
+                                 rk_slice_of(route.data + size + 1, route.size - size - 1)};
 }
 
 /* Whether it is in rk_queues.ended_jobs. */
@@ -145,7 +157,7 @@ static enum rk_status job_due(struct rk_machine *machine, struct rk_apply *apply
 
 enum rk_status rk_jobs_retire(struct rk_machine *machine)
 {
-    enum rk_status status = RK_OK;
+    enum rk_status status = rk_forwardings_drop(machine, RK_SLICE_EMPTY);
     rk_list_each_safe (link, &machine->objects) {
         struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
         if (status == RK_OK && object->kind == RK_OBJECT_JOB)
@@ -453,13 +465,10 @@ struct rk_late_job rk_job_find_late(const struct rk_machine *machine,
     if (job == NULL || !has_route(job) || job->state == RK_JOB_DONE ||
         job->state == RK_JOB_RETRACTED || rk_job_is_dropped(job))
         return none;
-    struct rk_slice route = rk_job_text(job, RK_JOB_ROUTE);
-    route.size -= is_nacked(job);
-    size_t size = strnlen((const char *)route.data, route.size);
-    struct rk_topic *topic = rk_topic_find(machine, rk_slice_of(route.data, size));
-    if (topic == NULL || topic->slot != id->slot || size + 1 >= route.size) return none;
-    const struct rk_slice to = rk_slice_of(route.data + size + 1, route.size - size - 1);
-    return (struct rk_late_job){job, topic, to, is_nacked(job)};
+    const struct rk_job_route route = rk_job_route(job);
+    struct rk_topic *topic = route.to.size != 0 ? rk_topic_find(machine, route.from) : NULL;
+    if (topic == NULL || topic->slot != id->slot) return none;
+    return (struct rk_late_job){job, topic, route.to, is_nacked(job)};
 }
 
 enum rk_status rk_job_returned(struct rk_machine *machine, struct rk_slice id,
@@ -495,15 +504,32 @@ enum rk_status rk_job_letter_ended(struct rk_machine *machine, struct rk_apply *
     return pool_join(machine, apply, job);
 }
 
+static bool was_evicted(const struct rk_machine *machine, const struct rk_topic *topic,
+                        const struct rk_delivery_id *id)
+{
+    return topic != NULL && id->history == machine->history && id->slot == topic->slot &&
+           rk_job_find(machine, id->message) == NULL &&
+           !rk_object_has(machine, id->message) &&
+           rk_forwarding_covers(machine, rk_topic_name(topic), id->message);
+}
+
 enum rk_status rk_job_resume(struct rk_job_identity *out, struct rk_machine *machine,
                              struct rk_apply *apply, const struct rk_topic *topic,
-                             struct rk_slice id)
+                             struct rk_slice returned)
 {
     struct rk_delivery_id parsed;
+    struct rk_letter letter = {0};
+    const struct rk_slice id = rk_identity_take(&letter, returned);
     *out = (struct rk_job_identity){0};
     if (machine->version < RK_LIFECYCLE_VERSION ||
         rk_delivery_id_parse(&parsed, id) != RK_OK)
         return RK_OK;
+    if (letter.identity.size != 0 && was_evicted(machine, topic, &parsed)) {
+        uint64_t published_ms = rk_calendar_group_time(machine, letter.published_at);
+        *out = (struct rk_job_identity){
+            parsed.message, published_ms <= apply->now ? published_ms : 0, letter.attempts};
+        return RK_OK;
+    }
     const struct rk_late_job late = rk_job_find_late(machine, &parsed);
     struct rk_job *job = late.job;
     if (job == NULL || job->state != RK_JOB_DEAD) return RK_OK;

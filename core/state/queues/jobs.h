@@ -66,6 +66,12 @@ static inline struct rk_slice rk_job_text(const struct rk_job *job, enum rk_job_
     return rk_slice_of(job->texts[which], job->text_sizes[which]);
 }
 
+/* The two topics of RK_JOB_ROUTE, which are empty if the job has none. */
+struct rk_job_route {
+    struct rk_slice from, to;
+};
+struct rk_job_route rk_job_route(const struct rk_job *job);
+
 /* The record of the message with that number, or NULL. */
 struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number);
 
@@ -197,10 +203,12 @@ struct rk_job_identity {
     uint32_t attempts;
 };
 /* That dead letter is about to be stored in `topic`, or copied to subscribers if it is
- * NULL. */
-RK_MUST_CHECK enum rk_status
-rk_job_resume(struct rk_job_identity *out, struct rk_machine *machine,
-              struct rk_apply *apply, const struct rk_topic *topic, struct rk_slice id);
+ * NULL. `returned` is the value of RK_HEADER_RETURN. */
+RK_MUST_CHECK enum rk_status rk_job_resume(struct rk_job_identity *out,
+                                           struct rk_machine *machine,
+                                           struct rk_apply *apply,
+                                           const struct rk_topic *topic,
+                                           struct rk_slice returned);
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message);
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
@@ -208,6 +216,13 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
 enum rk_status rk_queue_finished(struct rk_machine *machine,
                                  const struct rk_request *request, uint64_t now,
                                  struct rk_arena *arena, struct rk_reply *reply);
+/* RK_OP_FORWARDINGS and RK_OP_LETTER_FIND */
+enum rk_status rk_job_forwardings(struct rk_machine *machine,
+                                  const struct rk_request *request, uint64_t now,
+                                  struct rk_arena *arena, struct rk_reply *reply);
+enum rk_status rk_job_of_letter(struct rk_machine *machine,
+                                const struct rk_request *request, uint64_t now,
+                                struct rk_arena *arena, struct rk_reply *reply);
 /* The oldest ended ones go until the others take `room` bytes, at most *steps of them,
  * which is counted down. */
 RK_MUST_CHECK enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room,
@@ -239,9 +254,13 @@ void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
                         uint64_t bytes);
 uint64_t rk_job_topic_bytes(const struct rk_machine *machine, struct rk_slice name);
 /* Removes about `bytes` of a topic's oldest jobs, except those in flight and `spared`, the
- * job that needs the space. Pinned ones go only without `spared`, and if no other can. */
+ * job that needs the space. Pinned ones go only without `spared`: if the oldest is spare,
+ * then only spare ones go, and otherwise they go if no other can. A record is spare if it
+ * only repeats what its dead letter carries. */
 RK_MUST_CHECK enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
                                            uint64_t bytes, const struct rk_job *spared);
+/* A topic whose oldest pinned record is spare. False: there is none. */
+bool rk_jobs_spare_topic(const struct rk_machine *machine, struct rk_slice *out);
 /* One of the eligible topics with the most job bytes. False: there is none. */
 bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_eligible,
                            void *context, struct rk_slice *out);

@@ -1,7 +1,8 @@
 /* queue.job and queue.finished: the state of jobs, from their records and messages. */
 #include "base/slot.h"
+#include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
-#include "state/queues/jobs.h"
+#include "state/queues/letters.h"
 
 static struct rk_value value_of(const struct rk_job *job, enum rk_job_text which)
 {
@@ -113,6 +114,47 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     show_calendar_times(machine, out, reply);
     reply->job = out;
     return status;
+}
+
+/* A job that has a record needs no forwarding. Its dead letter may be about to go. */
+enum rk_status rk_job_forwardings(struct rk_machine *machine,
+                                  const struct rk_request *request, uint64_t now,
+                                  struct rk_arena *arena, struct rk_reply *reply)
+{
+    struct rk_delivery_id id;
+    (void)now;
+    if (rk_delivery_id_parse(&id, request->id) != RK_OK || id.history != machine->history)
+        return RK_OK;
+    bool has_record = rk_job_find(machine, id.message) != NULL;
+    return rk_forwardings_list(machine, id.slot, has_record ? UINT64_MAX : id.message,
+                               arena, reply);
+}
+
+enum rk_status rk_job_of_letter(struct rk_machine *machine,
+                                const struct rk_request *request, uint64_t now,
+                                struct rk_arena *arena, struct rk_reply *reply)
+{
+    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    const struct rk_ref ref = rk_letter_find(machine, topic, request->id);
+    const struct rk_message *message;
+    (void)now;
+    if (!rk_ref_exists(ref) || rk_ref_is_purged(ref)) return RK_OK;
+    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
+    if (status != RK_OK) return status;
+    struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
+    reply->id = rk_message_id_text(machine, topic, rk_ref_number(ref), 0, arena);
+    if (out == NULL || reply->id.size == 0) return RK_ENOMEM;
+    const struct rk_letter letter =
+        rk_letter_parse(rk_message_header(message, RK_HEADER_LETTER));
+    *out = (struct rk_job_out){.topic = rk_message_source(message),
+                               .state = RK_SLICE_LITERAL("dead"),
+                               .reason = rk_message_header(message, RK_HEADER_REASON),
+                               .attempts = letter.attempts,
+                               .failures = letter.failures,
+                               .published_at = letter.published_at,
+                               .ended_at = letter.failed_at};
+    reply->job = out;
+    return RK_OK;
 }
 
 /* The link of the job that `after` names. NULL: it is no ended job of the topic. */

@@ -2,6 +2,7 @@
  * so the lists are kept by name. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "state/outbox/outboxes.h"
 #include "state/queues/jobs.h"
 #include "state/queues/relocate.h"
 
@@ -18,7 +19,8 @@ struct rk_job_topic {
     struct rk_list jobs, pinned; /* each by id */
     struct rk_list ended;        /* its part of rk_queues.ended_jobs */
     uint64_t bytes;              /* logical, of the jobs */
-    struct rk_rank rank;         /* in rk_queues.by_job_bytes */
+    uint64_t pinned_count;
+    struct rk_rank rank; /* in rk_queues.by_job_bytes */
     bool is_dropping;
     uint8_t name[];
 };
@@ -98,6 +100,7 @@ enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
     job->topic = find_or_add(machine, name);
     if (job->topic == NULL) return RK_ENOMEM;
     rk_list_push_back(list_of(job), &job->topic_link);
+    job->topic->pinned_count += job->is_pinned;
     rk_job_topic_count(machine, job, job->object.bytes);
     return RK_OK;
 }
@@ -142,6 +145,8 @@ enum rk_status rk_job_pin(struct rk_machine *machine, struct rk_job *job, bool i
     RK_ASSERT(!rk_job_is_dropped(job));
     enum rk_status status = rk_object_renew(machine, &job->object);
     if (status != RK_OK) return status;
+    job->topic->pinned_count -= job->is_pinned;
+    job->topic->pinned_count += is_pinned;
     job->is_pinned = is_pinned;
     rk_list_remove(&job->topic_link);
     rk_list_push_back(list_of(job), &job->topic_link);
@@ -159,6 +164,7 @@ void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
 void rk_job_topic_leave(struct rk_machine *machine, struct rk_job *job)
 {
     rk_list_remove(&job->topic_link);
+    job->topic->pinned_count -= job->is_pinned;
     rk_job_topic_count(machine, job, -(uint64_t)job->object.bytes);
     free_if_unused(machine, job->topic);
 }
@@ -200,11 +206,57 @@ static bool has_evictable(const struct rk_machine *machine,
     return false;
 }
 
+/* The oldest pinned record if it is spare, or else NULL. A dead letter cannot be found
+ * while it is in an outbox, whose entries belong to the newest records. */
+static struct rk_job *first_spare(const struct rk_machine *machine,
+                                  const struct rk_job_topic *topic)
+{
+    if (machine->version < RK_IDENTITY_VERSION || topic->pinned_count <= RK_DEAD_JOBS_KEPT)
+        return NULL;
+    struct rk_job *job = RK_CONTAINER(topic->pinned.next, struct rk_job, topic_link);
+    const struct rk_job_route route = rk_job_route(job);
+    const struct rk_source *source = rk_source_find(machine, route.from);
+    const struct rk_outbox *outbox =
+        source != NULL ? rk_outbox_find(source, route.to) : NULL;
+    uint64_t unsent = outbox != NULL ? outbox->entry_count : 0;
+    bool is_spare = topic->pinned_count > RK_DEAD_JOBS_KEPT + unsent &&
+                    job->ended_ms + job->keep_ms <= machine->time_ms;
+    return is_spare ? job : NULL;
+}
+
+static enum rk_status evict(struct rk_machine *machine, struct rk_job *job)
+{
+    const struct rk_job_route route = rk_job_route(job);
+    enum rk_status status = RK_OK;
+    if (machine->version >= RK_IDENTITY_VERSION && job->is_pinned &&
+        !rk_job_is_dropped(job) && route.from.size != 0 && route.from.size <= RK_NAME_MAX &&
+        route.to.size <= RK_NAME_MAX)
+        status = rk_forwarding_add(machine, route.from, route.to, job->number);
+    return status == RK_OK ? rk_job_remove(machine, job) : status;
+}
+
+static enum rk_status evict_spare(struct rk_machine *machine, struct rk_job_topic *topic,
+                                  uint64_t bytes)
+{
+    enum rk_status status = RK_OK;
+    struct rk_job *job;
+    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+         status == RK_OK && left > 0 && bytes > 0 &&
+         (job = first_spare(machine, topic)) != NULL;
+         left--) {
+        bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
+        status = evict(machine, job);
+    }
+    return status;
+}
+
 enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
                              uint64_t bytes, const struct rk_job *spared)
 {
     struct rk_job_topic *topic = find(machine, name);
     if (topic == NULL) return RK_OK;
+    if (spared == NULL && first_spare(machine, topic) != NULL)
+        return evict_spare(machine, topic, bytes);
     struct rk_list *list =
         spared != NULL || has_evictable(machine, topic) ? &topic->jobs : &topic->pinned;
     struct rk_list *link = rk_list_first(list);
@@ -215,9 +267,23 @@ enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
         link = link->next != list ? link->next : NULL; /* the last frees the topic */
         if (job == spared || is_in_flight(machine, job)) continue;
         bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
-        status = rk_job_remove(machine, job);
+        status = evict(machine, job);
     }
     return status;
+}
+
+bool rk_jobs_spare_topic(const struct rk_machine *machine, struct rk_slice *out)
+{
+    const struct rk_ranks *ranks = &machine->queues->by_job_bytes;
+    const struct rk_rank *rank = NULL;
+    for (int looks = 0;
+         looks < LARGEST_LOOKS && (rank = rk_ranks_next(ranks, rank)) != NULL; looks++) {
+        const struct rk_job_topic *topic =
+            RK_CONTAINER_CONST(rank, struct rk_job_topic, rank);
+        *out = topic->node.key;
+        if (first_spare(machine, topic) != NULL) return true;
+    }
+    return false;
 }
 
 bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_eligible,

@@ -157,13 +157,37 @@ static struct rk_slice key_to_keep(const struct rk_machine *machine,
     return is_own ? rk_dedup_key(message->unique) : RK_SLICE_EMPTY;
 }
 
+enum { IDENTITY_SIZE = 48 };
+
+/* A dead letter of another topic keeps its job's identity for as long as its key. */
+static struct rk_slice identity_to_keep(char out[IDENTITY_SIZE],
+                                        const struct rk_machine *machine,
+                                        const struct rk_message *message, bool moves_on)
+{
+    if (machine->version < RK_IDENTITY_VERSION) return RK_SLICE_EMPTY;
+    if (!moves_on) {
+        const struct rk_slice kept =
+            rk_letter_parse(rk_message_header(message, RK_HEADER_LETTER)).identity;
+        return kept.size < IDENTITY_SIZE ? kept : RK_SLICE_EMPTY;
+    }
+    (void)snprintf(out, IDENTITY_SIZE, ",%" PRIu32 ",%" PRIu32 ",%" PRIu64,
+                   (uint32_t)message->attempt, (uint32_t)message->failures,
+                   rk_calendar_timestamp(machine, message->published_ms));
+    return rk_slice_of_string(out);
+}
+
 /* Records when and why the message failed. Only a nack has settled its last delivery. */
 static enum rk_status note_failure(struct rk_machine *machine, struct rk_apply *apply,
-                                   struct rk_message *message, struct rk_slice key)
+                                   struct rk_message *message, bool moves_on)
 {
-    char text[24 + RK_NAME_MAX];
-    size_t size = (size_t)snprintf(text, sizeof(text), "%" PRIu64 " ",
+    char text[24 + IDENTITY_SIZE + RK_NAME_MAX], digits[IDENTITY_SIZE];
+    const struct rk_slice key = key_to_keep(machine, message, moves_on);
+    const struct rk_slice identity = identity_to_keep(digits, machine, message, moves_on);
+    size_t size = (size_t)snprintf(text, sizeof(text), "%" PRIu64,
                                    rk_calendar_timestamp(machine, apply->now));
+    if (identity.size != 0) memcpy(text + size, identity.data, identity.size);
+    size += identity.size;
+    text[size++] = ' ';
     if (key.size != 0) memcpy(text + size, key.data, key.size);
     size += key.size;
     enum rk_status status = RK_OK;
@@ -181,8 +205,7 @@ enum rk_status rk_letter_bury(struct rk_machine *machine, struct rk_apply *apply
     const struct rk_source *source = rk_source_find(machine, rk_topic_name(message->topic));
     struct rk_slice to = source != NULL ? source->routes.dead_topic : RK_SLICE_EMPTY;
     if (machine->version >= RK_WORKERS_VERSION) {
-        enum rk_status status = note_failure(machine, apply, message,
-                                             key_to_keep(machine, message, to.size != 0));
+        enum rk_status status = note_failure(machine, apply, message, to.size != 0);
         if (status != RK_OK) return status;
     }
     return to.size != 0 ? send_to_dead_topic(machine, apply, message, to)
@@ -330,7 +353,9 @@ enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *ap
     const struct rk_slice returned = rk_headers_last(in->headers, RK_HEADER_RETURN);
     const struct rk_slice key = rk_headers_last(in->headers, RK_HEADER_RETRACT);
     *is_void = key.size != 0;
-    if (returned.size != 0) return rk_job_returned(machine, returned, is_void);
+    struct rk_letter unused;
+    if (returned.size != 0)
+        return rk_job_returned(machine, rk_identity_take(&unused, returned), is_void);
     if (key.size == 0 || key.size > RK_NAME_MAX) return RK_OK;
     const struct rk_ref ref = holder_of(machine, topic, key);
     if (!rk_ref_exists(ref)) return RK_OK;
@@ -372,6 +397,20 @@ enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_apply *app
                                  (struct rk_header){.name = RK_HEADER_LETTER});
 }
 
+/* The value of RK_HEADER_RETURN. RK_ENOMEM. */
+static enum rk_status return_value(struct rk_slice *out, const struct rk_message *message,
+                                   struct rk_slice identity, struct rk_arena *arena)
+{
+    const struct rk_slice id = *out = rk_message_header(message, RK_HEADER_SOURCE_ID);
+    if (id.size == 0 || identity.size == 0) return RK_OK;
+    uint8_t *bytes = rk_arena_alloc(arena, id.size + identity.size);
+    if (bytes == NULL) return RK_ENOMEM;
+    memcpy(bytes, id.data, id.size);
+    memcpy(bytes + id.size, identity.data, identity.size);
+    *out = rk_slice_of(bytes, id.size + identity.size);
+    return RK_OK;
+}
+
 enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_message *message, struct rk_topic *from,
                               struct rk_slice to)
@@ -384,8 +423,10 @@ enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply
     if (has_timed_out(message)) (void)rk_headers_take(&copy.headers, RK_HEADER_REASON);
     const struct rk_slice letter = rk_headers_take(&copy.headers, RK_HEADER_LETTER);
     if (letter.size != 0 && rk_slice_is_equal(to, rk_message_source(message))) {
-        put_last(&copy.headers, RK_HEADER_RETURN,
-                 rk_message_header(message, RK_HEADER_SOURCE_ID));
+        struct rk_slice value;
+        status =
+            return_value(&value, message, rk_letter_parse(letter).identity, apply->arena);
+        put_last(&copy.headers, RK_HEADER_RETURN, value);
         copy.unique_key = rk_letter_parse(letter).unique_key;
         if (copy.unique_key.size != 0) copy.unique_scope = RK_UNIQUE_ACKED;
     } else {

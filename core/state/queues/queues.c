@@ -379,6 +379,8 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_PROGRESS, rk_queue_progress, NULL},
     {RK_OP_QUEUE_JOB, NULL, rk_queue_job},
     {RK_OP_QUEUE_FINISHED, NULL, rk_queue_finished},
+    {RK_OP_FORWARDINGS, NULL, rk_job_forwardings},
+    {RK_OP_LETTER_FIND, NULL, rk_job_of_letter},
     {RK_OP_QUEUE_TOP, NULL, rk_queue_top},
     {RK_OP_QUEUE_TABLE, NULL, rk_queue_table},
     {RK_OP_QUEUE_TENANTS, NULL, rk_queue_tenants},

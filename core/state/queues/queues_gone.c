@@ -171,6 +171,8 @@ enum rk_status rk_queue_drop(struct rk_machine *machine, struct rk_apply *apply)
     if (status == RK_OK && topic != NULL) status = topic_drop(machine, apply, topic);
     if (status == RK_OK && machine->version >= RK_RESOURCES_VERSION)
         status = rk_watermarks_drop(machine, apply->request->topic);
+    if (status == RK_OK && apply->request->topic.size != 0)
+        status = rk_forwardings_drop(machine, apply->request->topic);
     if (status != RK_OK || machine->version < 6) return status;
     return rk_jobs_drop(machine, apply, apply->request->topic);
 }

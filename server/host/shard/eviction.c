@@ -1,8 +1,9 @@
 /* eviction.c - frees memory before writes are rejected for lack of it.
  *
- * Cache entries go first, because they can be computed again. Then go records that have not
- * been used for ten minutes, and last the job records of owners that have many. Every node
- * finds the same evictions, and proposes those of the groups that it leads. */
+ * The spare records of jobs in a dead_topic go first, because their dead letters replace
+ * them. Then go cache entries, which can be computed again, then records that have not been
+ * used for ten minutes, and last the job records of owners that have many. Every node finds
+ * the same evictions, and proposes those of the groups that it leads. */
 #include "host/shard/shard_internal.h"
 
 enum {
@@ -16,6 +17,11 @@ enum {
 static uint64_t group_share(const struct rk_group *group, uint64_t divisor)
 {
     return group->shard->account.outlook.limit_bytes / divisor / group->loop->group_count;
+}
+
+static bool evict_spare_jobs(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+{
+    return rk_machine_evict_spare_jobs(group->machine, bytes, out);
 }
 
 static bool evict_caches(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
@@ -116,6 +122,10 @@ void rk_shard_evict(struct rk_shard *shard)
     account->wanted_bytes = 0;
     if (records != 0 && rk_shard_relieve(shard, evict_records, records))
         account->expiring_ms = now;
+    if (bytes != 0 && rk_shard_relieve(shard, evict_spare_jobs, bytes)) {
+        account->evicting_ms = now;
+        return;
+    }
     if (bytes != 0 && rk_shard_relieve(shard, evict_caches, bytes))
         account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */

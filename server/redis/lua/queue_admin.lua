@@ -102,6 +102,7 @@ end
 
 -- The topic is dropped, and all its jobs with it.
 local function jobs_drop(home)
+    call('UNLINK', home.base .. ':forwardings')
     if home.jobs == 0 then return end
     for _, list in ipairs({home.base .. ':jobs', home.base .. ':ended', home.base .. ':pinned'}) do
         for first = 0, call('ZCARD', list) - 1, JOBS_DROP_BATCH do

@@ -57,9 +57,10 @@ local function enter(topic, input)
     elseif m.expires_at ~= 0 then
         timer_set(topic, m, m.expires_at)
     end
+    m.job_digest = input.source and input.scope ~= '0' and letters().digest_for(topic, input.unique)
     if input.scope == SCOPE_WINDOW then
         window_keep(topic, 'window', input.unique, m.id)
-    elseif input.scope ~= '0' then
+    elseif input.scope ~= '0' and not m.job_digest then
         m.scope, m.unique = input.scope, input.unique
         call('HSET', topic.base .. ':unique', m.unique, m.id)
     end

@@ -9,6 +9,7 @@ function letters()
     local LATE_ACK_MS, OVERDUE_CHECK_MS, ACKED = 3600000, 60000, '2'
     local RECALL, ATTEMPTS, DEAD_JOB_MS = '\0recall', '\0attempts', 30 * 86400000
     local NOTICE, has_notices = '\0notice', ARGV[RK_ARG_PREFIX]:find('s', 1, true)
+    local has_identities = ARGV[RK_ARG_PREFIX]:find('i', 1, true)
     local REASON_TIMEOUT = 'visibility timeout expired'
 
     local function values_of(body)
@@ -18,6 +19,15 @@ function letters()
     end
 
     local function kept_key(values) return (values[LETTER] or ''):match(' (.*)') or '' end
+
+    local function kept_identity(values) return (values[LETTER] or ''):match('^%d+(,%S*)') or '' end
+
+    -- The fields of a job that an identity has. They are 0 if it is empty.
+    local function identity_read(identity)
+        local attempts, failures, published = identity:match('^,(%d+),(%d+),(%d+)')
+        return {attempts = tonumber(attempts) or 0, failures = tonumber(failures) or 0,
+            published = tonumber(published) or 0}
+    end
 
     local function copy_of(m, body)
         local input = {
@@ -55,6 +65,7 @@ function letters()
         if is_late then job.reason = REASON_TIMEOUT else job.nacked = '1' end
         job.attempts, job.source, job.to = text(m.attempt), topic.base, topic.dead_topic
         job.pinned, job.tag = has_notices and '1', topic.jobsets and topic.jobsets.tag_of(body)
+        job.carried = has_identities and '1'
         if has_lifecycle then
             job.failures = text(m.failures)
             job.published = job.published or text(published_ms(home, m))
@@ -111,12 +122,22 @@ function letters()
         return moves_on and '' or kept_key(values_of(body))
     end
 
+    local function identity_to_keep(topic, m, body, moves_on)
+        if not has_identities then return '' end
+        if not moves_on then
+            return (m.source or '') ~= '' and kept_identity(values_of(body)) or ''
+        end
+        return format(',%s,%s,%s', text(m.attempt), text(m.failures),
+            text(published_ms(job_home(topic, m), m)))
+    end
+
     function letter.bury(topic, m, at)
         local body, headers, note = body_load(topic, m), {}, nil
         local moves_on = topic.is_extended and topic.dead_topic ~= ''
         if has_worker_forms then
             if m.settled ~= 's' then headers[1] = {REASON, REASON_TIMEOUT} end
-            note = {LETTER, text(at) .. ' ' .. key_to_keep(m, body, moves_on)}
+            note = {LETTER, text(at) .. identity_to_keep(topic, m, body, moves_on) .. ' ' ..
+                key_to_keep(m, body, moves_on)}
         end
         if m.settled ~= 's' then m.outcome = REASON_TIMEOUT end
         if moves_on then return send_to_dead_topic(topic, m, at, body, headers, note) end
@@ -174,10 +195,31 @@ function letters()
 
     function letter.is_notice(input) return values_of(input.body)[NOTICE] end
 
+    -- From format 5 on, a hidden key needs no entry in `:unique`. Its digest is the member of
+    -- `:letters`, whose score leads to the message through `:order`.
+    local function digest_of(key)
+        local hex = redis.sha1hex(key)
+        return struct.pack('>I4I4I4', tonumber(hex:sub(1, 8), 16), tonumber(hex:sub(9, 16), 16),
+            tonumber(hex:sub(17, 24), 16))
+    end
+
+    -- The member for a new dead letter, or nil if that has to be its ID.
+    function letter.digest_for(topic, key)
+        local digest = has_identities and digest_of(key)
+        return digest and not call('ZSCORE', topic.base .. ':letters', digest) and digest or nil
+    end
+
+    -- The message for a score of `:letters`.
+    function letter.at(topic, order)
+        return message_load(topic, call('ZRANGEBYSCORE', topic.base .. ':order', order, order)[1])
+    end
+
     -- The dead letter with this hidden key, if it is in this dead_topic.
     function letter.find(topic, key)
         local id = call('HGET', topic.base .. ':unique', key)
-        return id and message_load(topic, id)
+        if id then return message_load(topic, id) end
+        local order = call('ZSCORE', topic.base .. ':letters', digest_of(key))
+        return order and letter.at(topic, order)
     end
 
     -- The caller flushes the outboxes of late.topic.
@@ -191,6 +233,82 @@ function letters()
         late.job.retracted = '1'
         retract(late, 'removed')
         outboxes().flush(late.topic)
+    end
+
+    -- --- evicted records
+
+    -- Evicts up to `count` of the oldest pinned records, while they pass the optional test, and
+    -- leaves forwardings for them. True: more may follow.
+    function letter.evict(home, count, is_spare)
+        if count < 1 then return false end
+        local key, last, evicted = home.base .. ':forwardings', {}, 0
+        local most = math.min(math.floor(count), JOBS_EVICT_MAX)
+        for _, line in ipairs(call('ZRANGE', home.base .. ':pinned', 0, most - 1)) do
+            local id = line:match(' (%S+) ')
+            local job = job_load(home, id)
+            if job.to and is_spare and not is_spare(job) then break end
+            begin()
+            if job.to then last[job.to] = math.max(last[job.to] or 0, id_number(id)) end
+            job_forget(home, line)
+            evicted = evicted + 1
+        end
+        for to, number in pairs(has_identities and last or {}) do
+            call('HSET', key, to, text(math.max(number, (call('HGET', key, to) or 0) + 0)))
+            call('PEXPIRE', key, keep_ms(DEAD_JOB_MS))
+        end
+        return evicted == JOBS_EVICT_MAX
+    end
+
+    -- A record is spare if it only repeats what its dead letter carries. Another topic's check can
+    -- evict results before this topic is checked, so such records stay few even with free space.
+    function letter.evict_spare(home)
+        local KEPT, SHORT_SHARE = 128, 0.75 -- RK_DEAD_JOBS_KEPT; results are evicted from 0.85
+        if not (has_identities and is_limited(ARGV)) then return false end
+        -- A dead letter cannot be found while it is in an outbox.
+        local count = call('ZCARD', home.base .. ':pinned') - home.outbox
+        if count <= KEPT then return false end
+        local used, limit = memory_read()
+        if not used or limit == 0 then return false end
+        local is_short = used > SHORT_SHARE * limit
+        local kept = is_short and KEPT or math.max(limit / 256 / JOB_BYTES, KEPT)
+        return letter.evict(home, count - kept, function(job)
+            local age_ms = now - job.ended
+            return age_ms >= tonumber(job.keep_ms or 0) and
+                (is_short or job.carried and (job.nacked or age_ms >= LATE_ACK_MS))
+        end)
+    end
+
+    -- The dead_topics that may have the dead letter of an evicted job, and whether any job has one.
+    function letter.forwardings(home, id)
+        local names, fields = {}, call('HGETALL', home.base .. ':forwardings')
+        for i = 1, #fields, 2 do
+            if id_number(id) <= fields[i + 1] + 0 then names[#names + 1] = fields[i] end
+        end
+        return names, fields[1]
+    end
+
+    -- What a dead letter in a dead_topic carries of its job.
+    function letter.job_of(topic, m)
+        local values = values_of(body_load(topic, m))
+        local job = identity_read(kept_identity(values))
+        job.reason = values[REASON] or ''
+        job.ended = tonumber((values[LETTER] or ''):match('^%d+')) or 0
+        return job
+    end
+
+    -- Like find_late, for a returning dead letter whose record was evicted. It also needs the ID
+    -- to be one of `home`, which is not so after a restore or a loss of data.
+    local function find_evicted(topic, home, id, identity)
+        if identity == '' or not letter.forwardings(home, id)[1] or
+            id_number(id) <= tonumber(home.dropped or 0) or message_load(topic, id) or
+            id ~= id_format(ARGV[RK_ENTER_ID_HEAD], ARGV[RK_ENTER_ID_CRC] + 0,
+                ARGV[RK_ENTER_ID_BITS] + 0, ARGV[RK_ENTER_ID_BIT_COUNT] + 0, home.number,
+                id_number(id)) then
+            return nil
+        end
+        local job = identity_read(identity)
+        return {id = id, home = home, attempt = job.attempts,
+            job = {attempts = text(job.attempts), published = job.published}}
     end
 
     -- --- notices
@@ -264,7 +382,7 @@ function letters()
             end
             return true
         end
-        local id = values[RETURN]
+        local id, identity = values[RETURN]:match('^([^,]*)(.*)')
         local home = home_of(topic, id)
         local job = job_load(home, id)
         if job.state == 'dead' and has_lifecycle and not topic.routed then
@@ -272,6 +390,8 @@ function letters()
         elseif job.state == 'dead' then
             job.state = 'removed'
             job_save(home, id, job)
+        elseif not job.topic and not topic.routed then
+            input.late = find_evicted(topic, home, id, identity)
         end
         if job.pinned and not input.late then release(topic, id) end
         input.body = with_headers(input.body, {{RETURN}})
@@ -293,10 +413,10 @@ function letters()
         end
         input.body = with_headers(input.body, {{ATTEMPTS, job.attempts}})
         m.cost = cost_of(input, input.body)
-        job_forget(home, job.line)
+        if job.line then job_forget(home, job.line) end
         if not job.keep_ms then return end
         for _, field in ipairs({'state', 'ended', 'line', 'expires_at', 'nacked', 'source', 'to',
-            'pinned', 'tag'}) do
+            'pinned', 'carried', 'tag'}) do
             job[field] = nil
         end
         call('ZADD', home.base .. ':jobs', now_text, id)
@@ -353,7 +473,10 @@ function letters()
         local headers, returns = obsolete_headers(values), values[LETTER] and to == m.source
         table.insert(headers, {ATTEMPTS})
         if (m.source or '') ~= '' then table.insert(headers, {ORIGIN}) end
-        if returns then table.insert(headers, {RETURN, values[SOURCE_ID]}) end
+        if returns then
+            local id = values[SOURCE_ID]
+            table.insert(headers, {RETURN, id and id .. kept_identity(values)})
+        end
         local copy = copy_of(m, with_headers(body, headers))
         if returns and kept_key(values) ~= '' then
             copy.scope, copy.unique = ACKED, kept_key(values)

@@ -12,7 +12,10 @@ end
 local function attach(topic, m, is_newest)
     if m.tenant then
         extend(topic)
-        if m.source ~= '' then call('ZADD', topic.base .. ':letters', text(m.order), m.id) end
+        if m.source ~= '' then
+            call('ZADD', topic.base .. ':letters', text(m.order), m.job_digest or m.id)
+        end
+        m.job_digest = nil
         if m.tenant ~= '' then fairness().enable(topic) end
     end
     if topic.tenants then topic.tenants.count(topic, m, 1) end
@@ -34,7 +37,9 @@ local function detach(topic, m)
     ready_remove(topic, m)
     call('HDEL', topic.base .. ':state', m.id)
     call('ZREM', topic.base .. ':order', m.id)
-    if m.tenant and m.source ~= '' then call('ZREM', topic.base .. ':letters', m.id) end
+    if m.tenant and m.source ~= '' then
+        call('ZREMRANGEBYSCORE', topic.base .. ':letters', text(m.order), text(m.order))
+    end
     timer_stop(topic, m)
     add(topic, 'count', -1)
     add(topic, 'bytes', -m.cost)

@@ -252,6 +252,28 @@ local function job_show(home, id)
     return answer
 end
 
+-- A job that has a record needs no forwarding. Its dead letter may be about to go.
+local function forwardings_show(home, id)
+    local names, has_any = letters().forwardings(home, id)
+    local answer = answer_with({[RK_FORWARDS_HAS_ANY] = has_any and 1 or 0})
+    if not names[1] or job_load(home, id).topic then return answer end
+    for i, to in ipairs(names) do answer[RK_FORWARDS_END + i] = to end
+    return answer
+end
+
+local function letter_show(topic, id)
+    local m = not topic.is_absent and letters().find(topic, '\0' .. id)
+    if not m then return answer_of() end
+    local job = letters().job_of(topic, m)
+    return answer_with({
+        [RK_JOB_OUT_TOPIC] = m.source, [RK_JOB_OUT_STATE] = 'dead',
+        [RK_JOB_OUT_ATTEMPTS] = job.attempts, [RK_JOB_OUT_FAILURES] = job.failures,
+        [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
+        [RK_JOB_OUT_CONSUMER] = '', [RK_JOB_OUT_TAKEN] = 0, [RK_JOB_OUT_ENDED] = job.ended,
+        [RK_JOB_OUT_PROGRESS] = '', [RK_JOB_OUT_RESULT] = '', [RK_LETTER_OUT_ID] = m.id,
+    })
+end
+
 -- The response has the cursor, which is a line of `:ended` or '', and then the jobs.
 local function finished(home)
     local key, after, first = home.base .. ':ended', ARGV[RK_ENDED_AFTER], 0
@@ -319,6 +341,8 @@ end
 local function main()
     local topic, operation = topic_begin(), ARGV[RK_ARG_OP]
     if operation == 'job' then return job_show(topic, ARGV[RK_READ_ID]) end
+    if operation == 'forwardings' then return forwardings_show(topic, ARGV[RK_READ_ID]) end
+    if operation == 'letter_find' then return letter_show(topic, ARGV[RK_READ_ID]) end
     if operation == 'finished' then return finished(topic) end
     if operation == 'usage' then return usage(topic, ARGV[RK_READ_PREFIX]) end
     if operation == 'message_usage' then return message_usage(topic, ARGV[RK_READ_ID]) end

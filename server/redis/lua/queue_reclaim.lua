@@ -1,6 +1,17 @@
 -- Part of the admin and read scripts: frees memory in steps, when a topic is checked. Each function
 -- returns whether another step should follow soon.
 
+-- Whether an earlier check has found the shortage too. A batch that the relay moves takes memory in
+-- both topics for a moment, which is no reason to lose results.
+local function has_lasted(home, is_short)
+    local LASTING_MS, since = 500, home.short_at or 0
+    if is_short ~= (since ~= 0) then
+        begin()
+        set(home, 'short_at', is_short and now or 0)
+    end
+    return is_short and since ~= 0 and now - since >= LASTING_MS
+end
+
 -- Finished jobs beyond the topic's allowance give way to other writes.
 local function jobs_reclaim(home)
     local JOBS_SHARE = 0.85 -- of maxmemory; cache writes are rejected from 0.9
@@ -14,22 +25,24 @@ local function jobs_reclaim(home)
     local allowance = jobs_allowance(home, ARGV[RK_READ_ALLOWANCE], limit)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     local before, excess = home.jobs_bytes, used - JOBS_SHARE * limit
+    local is_short = excess > 0 and before > allowance
+    if not has_lasted(home, is_short) and used < 0.9 * limit then return is_short end
     if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
     excess = used - JOBS_LAST_SHARE * limit - (before - home.jobs_bytes)
     return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
 end
 
--- The records of jobs in a dead_topic end with their time. They give way only to a full Redis, and
--- only where they alone exceed the reserve of finished jobs.
+-- The records of jobs in a dead_topic end with their time. Unless they are spare, they give way only
+-- to a full Redis, and only where they alone exceed the reserve of finished jobs.
 local function pinned_reclaim(home)
     local pinned = home.base .. ':pinned'
     local count = home.is_extended and call('ZCARD', pinned) or 0
     if count == 0 then return false end
+    if letters().evict_spare(home) then return true end
     local lines = call('ZRANGEBYSCORE', pinned, '-inf', now_text, 'LIMIT', 0, JOBS_EVICT_MAX)
     if not lines[1] and is_limited(ARGV) and is_above(1) then
         local kept = select(2, memory_read()) / RK_JOBS_DIVISOR / JOB_BYTES
-        local excess = math.min(count - math.ceil(kept), JOBS_EVICT_MAX)
-        if excess > 0 then lines = call('ZRANGE', pinned, 0, excess - 1) end
+        return letters().evict(home, call('ZCARD', pinned) - math.ceil(kept))
     end
     for _, line in ipairs(lines) do
         begin()

@@ -37,11 +37,12 @@ end
 local function redrive(from, index, last, limit, move_one)
     local count, after = 0, 0
     while count < limit do
-        local ids = call('ZRANGEBYSCORE', from.base .. index, '(' .. text(after), last,
-            'LIMIT', 0, 100)
-        if #ids == 0 then break end
-        for _, id in ipairs(ids) do
-            local m = message_load(from, id)
+        local found = call('ZRANGEBYSCORE', from.base .. index, '(' .. text(after), last,
+            'WITHSCORES', 'LIMIT', 0, 100)
+        if #found == 0 then break end
+        for i = 1, #found, 2 do
+            local m = index == ':letters' and letters().at(from, found[i + 1]) or
+                message_load(from, found[i])
             after = m.order
             if count >= limit then break end
             if m.state ~= 'F' then

@@ -63,6 +63,7 @@ function relay.outbox_trim(topic)
     for _ = 1, TRIM_BATCHES_MAX do
         has_more = has_more and outbox.trim(topic, ARGV[RK_LANE_TO], ARGV[RK_LANE_SEQ])
     end
+    if (topic.dead_topic or '') == ARGV[RK_LANE_TO] then letters().evict_spare(topic) end
     answer[RK_TRIMMED_LEFT] = call('ZCARD', outbox.key(topic, ARGV[RK_LANE_TO]))
     answer[RK_TRIMMED_MORE] = has_more and 1 or 0
     return answer

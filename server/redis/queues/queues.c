@@ -402,6 +402,8 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_JOBSET_RESULTS] = rk_jobset_results_start,
         [RK_OP_JOBSET_LIST] = rk_jobset_list_start,
         [RK_OP_MESSAGE_USAGE] = rk_job_start,
+        [RK_OP_FORWARDINGS] = rk_job_start,
+        [RK_OP_LETTER_FIND] = rk_letter_find_start,
     };
     enum rk_on_redis support = rk_op_info(op)->redis;
     if (support == RK_ON_REDIS_TOPIC_SCRIPT) return rule;

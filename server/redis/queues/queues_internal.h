@@ -320,7 +320,9 @@ void rk_ids_start(struct rk_ask *call);
 /* --- queues_jobs.c */
 
 void rk_finished_start(struct rk_ask *call);
-void rk_job_start(struct rk_ask *call); /* queue.job, internal.message_usage */
+/* queue.job, internal.message_usage and internal.forwardings */
+void rk_job_start(struct rk_ask *call);
+void rk_letter_find_start(struct rk_ask *call);
 /* False: this message on the wake channel is not about ended jobs. */
 bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload);
 

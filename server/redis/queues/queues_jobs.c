@@ -1,5 +1,5 @@
-/* queue.finished, queue.job and internal.message_usage. The last two ask the topic that
- * created the message, whose number is in its ID. */
+/* The reads of jobs. One that has only an ID asks the topic that created the message, whose
+ * number is in the ID. */
 #include "redis/queues/queues_internal.h"
 
 enum { FINISHED_PAGE_SIZE = 4 << 20 }; /* a page ends after this many bytes of records */
@@ -76,12 +76,56 @@ static void usage_read(struct rk_ask *call, const struct redisReply *reply)
     rk_ask_answer(call, &out);
 }
 
+static void forwardings_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
+    out.found = rk_answer_number(reply, RK_FORWARDS_HAS_ANY) != 0;
+    out.ids.count = (uint32_t)rk_answer_rest(reply, RK_FORWARDS_END);
+    out.ids.items =
+        rk_arena_calloc(&call->store->replies, out.ids.count + 1, sizeof(*out.ids.items));
+    if (out.ids.items == NULL) {
+        rk_ask_unreadable(call, RK_ENOMEM);
+        return;
+    }
+    for (uint32_t i = 0; i < out.ids.count; i++)
+        out.ids.items[i] = rk_answer_text_at(reply, RK_FORWARDS_END + i);
+    rk_ask_answer(call, &out);
+}
+
+static void letter_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_job_out job;
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
+    if (reply->elements >= RK_LETTER_OUT_END) {
+        job_read(reply, &job);
+        out.job = &job;
+        out.id = rk_answer_text_at(reply, RK_LETTER_OUT_ID);
+    }
+    rk_ask_answer(call, &out);
+}
+
+void rk_letter_find_start(struct rk_ask *call)
+{
+    struct rk_delivery_id id;
+    struct rk_args args;
+    if (rk_delivery_id_parse(&id, call->request.id) != RK_OK) {
+        rk_ask_answer(call, &(struct rk_reply){.status = RK_OK});
+        return;
+    }
+    id.attempt = 0;
+    rk_args_begin(&args, call, "letter_find", RK_READ_END, 0);
+    rk_args_id(&args, RK_READ_ID, &id);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, letter_read);
+}
+
 static void ask_topic(struct rk_ask *call, struct rk_slice name)
 {
     struct rk_delivery_id id;
     struct rk_args args;
-    bool is_usage = call->request.op == RK_OP_MESSAGE_USAGE;
-    if (name.size == 0 && is_usage) {
+    enum rk_op op = call->request.op;
+    if (name.size == 0 && op != RK_OP_QUEUE_JOB) {
         rk_ask_answer(call, &(struct rk_reply){.found = false});
         return;
     }
@@ -100,7 +144,10 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
     rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, RK_LOOKUP_END, 0);
     rk_args_id(&args, RK_READ_ID, &id);
     rk_args_number(&args, RK_LOOKUP_IS_WAIT, call->request.wait_ms != 0);
-    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, is_usage ? usage_read : answered);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL,
+                 op == RK_OP_MESSAGE_USAGE ? usage_read
+                 : op == RK_OP_FORWARDINGS ? forwardings_read
+                                           : answered);
 }
 
 /* The formats are in lua/queue_base.lua. */

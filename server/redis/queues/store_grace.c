@@ -167,6 +167,7 @@ struct rk_slice rk_grace_argument(struct rk_store *store, struct rk_slice key)
     }
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master = rk_redis_server_of(store->redis, key);
+        if (store->format >= RK_STORE_FORMAT_IDENTITIES) text[size++] = 'i';
         if (store->format >= RK_STORE_FORMAT_JOBSETS) text[size++] = 's';
         if (store->io.has_lifecycle != NULL && store->io.has_lifecycle(store->io.context))
             text[size++] = 'j';

@@ -86,6 +86,18 @@ static bool contains(struct rk_slice bytes, struct rk_slice name)
     return bytes.size != 0 && memmem(bytes.data, bytes.size, name.data, name.size) != NULL;
 }
 
+/* Whether encoded headers have an RK_HEADER_LETTER with an identity. */
+static bool has_identity(struct rk_slice bytes)
+{
+    const struct rk_slice name = RK_HEADER_LETTER;
+    if (!contains(bytes, name)) return false;
+    const uint8_t *at = memmem(bytes.data, bytes.size, name.data, name.size);
+    struct rk_reader reader;
+    at += name.size;
+    rk_reader_init(&reader, rk_slice_of(at, (size_t)(bytes.data + bytes.size - at)));
+    return rk_letter_parse(rk_read_blob(&reader)).identity.size != 0;
+}
+
 static uint32_t version_needed(const struct rk_content *content)
 {
     if (content->kind == RK_CONTENT_TOPIC && content->topic.settings.retry_jitter_ms != 0)
@@ -94,6 +106,7 @@ static uint32_t version_needed(const struct rk_content *content)
                                        ? content->message.headers
                                    : content->kind == RK_CONTENT_OUTBOX ? content->value
                                                                         : RK_SLICE_EMPTY;
+    if (has_identity(tagged)) return RK_IDENTITY_VERSION;
     if (content->kind == RK_CONTENT_JOBSET || contains(tagged, RK_HEADER_JOBSET))
         return RK_JOBSETS_VERSION;
     if (content->kind != RK_CONTENT_MESSAGE) return RK_MACHINE_VERSION_FIRST;

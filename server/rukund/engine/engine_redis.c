@@ -354,6 +354,11 @@ static bool has_jobsets(void *context)
     return has_version(context, RK_JOBSETS_VERSION);
 }
 
+static bool has_identities(void *context)
+{
+    return has_version(context, RK_IDENTITY_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -470,10 +475,11 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
-        .io = {engine,        on_reply,       on_log,           cluster_of, is_led_here,
-               on_ready,      group_of_slot,  on_outbox,        has_relay,  can_refill,
-               has_quorum,    ranks_by_clock, has_worker_forms, can_pack,   has_tables,
-               has_lifecycle, has_jobsets,    on_job_ended,     on_emptied, has_tokens},
+        .io = {engine,        on_reply,       on_log,           cluster_of,   is_led_here,
+               on_ready,      group_of_slot,  on_outbox,        has_relay,    can_refill,
+               has_quorum,    ranks_by_clock, has_worker_forms, can_pack,     has_tables,
+               has_lifecycle, has_jobsets,    has_identities,   on_job_ended, on_emptied,
+               has_tokens},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -361,10 +361,68 @@ static void test_finished_jobs_keep_their_order_after_a_restore(void **state)
     free(ids);
 }
 
+/* False: no record is spare. */
+static bool evict_spare(struct bench *bench)
+{
+    struct rk_buf encoded = {0};
+    struct rk_arena arena;
+    struct rk_request request;
+    rk_arena_init(&arena);
+    bool is_found = rk_machine_evict_spare_jobs(bench->machine, 1 << 20, &encoded);
+    if (is_found) {
+        assert_int_equal(rk_request_decode(&request, rk_buf_slice(&encoded), &arena),
+                         RK_OK);
+        assert_int_equal(bench_call(bench, &request)->status, RK_OK);
+    }
+    rk_arena_fini(&arena);
+    rk_buf_fini(&encoded);
+    return is_found;
+}
+
+static uint32_t forwarding_count(struct bench *bench, const char *id)
+{
+    struct rk_request request = {.op = RK_OP_FORWARDINGS, .id = text_slice(id)};
+    RK_SET(&request, ID);
+    return bench_query(bench, &request)->ids.count;
+}
+
+static id_text *bury_many(struct bench *bench, uint32_t count)
+{
+    id_text *ids = deliver_many(bench, count, (struct rk_message_in){0});
+    for (uint32_t i = 0; i < count; i++)
+        assert_true(q_json(bench, RK_OP_QUEUE_NACK, "{'id':'%s','dead':true}", ids[i])->ok);
+    return ids;
+}
+
+static void test_a_record_is_spare_once_its_dead_letter_replaces_it(void **state)
+{
+    enum { SPARE = 5, UNSENT = 3, COUNT = RK_DEAD_JOBS_KEPT + SPARE };
+    struct bench *bench = *state;
+    if (bench_twin() != NULL) return; /* Redis evicts by its own measure */
+    bench_raise(bench, RK_MACHINE_VERSION);
+    q_set_dead_topic(bench, "failed");
+    id_text *ids = bury_many(bench, COUNT);
+    while (q_relay(bench, "t", "failed"))
+        continue;
+    assert_false(evict_spare(bench)); /* the topic's keep_ms has not passed */
+    bench_pass(bench, KEEP_MS);
+    free(bury_many(bench, UNSENT));
+    assert_true(evict_spare(bench));
+    assert_false(evict_spare(bench));
+    bench_restore(bench);
+    assert_int_equal(bench->machine->queues->jobs.count, RK_DEAD_JOBS_KEPT + UNSENT);
+    assert_int_equal(forwarding_count(bench, ids[SPARE - 1]), 1);
+    assert_int_equal(forwarding_count(bench, ids[SPARE]), 0);
+    bench_pass(bench, RK_DEAD_JOB_MS);
+    assert_int_equal(forwarding_count(bench, ids[0]), 0);
+    free(ids);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         JOB_TEST(test_a_life),
+        JOB_TEST(test_a_record_is_spare_once_its_dead_letter_replaces_it),
         JOB_TEST(test_one_result_for_many_jobs_is_stored_once),
         JOB_TEST(test_jobs_share_their_values_after_a_restore),
         JOB_TEST(test_responses_share_a_deleted_message_after_a_restore),
