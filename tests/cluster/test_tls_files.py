@@ -150,6 +150,24 @@ def test_a_revocation_does_not_wait_for_a_broken_certificate(secured):
 
 
 @pytest.mark.full
+def test_a_list_that_revokes_every_node_still_applies_to_clients(secured):
+    tablet = secured.authority.client("tablet")
+    for certificate in tablet, *(node.shown for node in secured.cluster):
+        secured.authority.revoke(certificate)
+    for node in secured.cluster:
+        secured.install_lists(node)
+    for node in secured.cluster:
+        wait_until(lambda: not secured.accepts(node, tablet), what="the revocation")
+        assert problem(node).startswith("tls-cert") and "revoked" in problem(node)
+    assert secured.cli("queue", "publish", "jobs", "1")[0] == 0
+    for node in secured.cluster:
+        node.shown.replace_by(secured.authority.node(node.name))
+    for node in secured.cluster:
+        await_problem(node, "")
+    secured.cluster.wait_ready()
+
+
+@pytest.mark.full
 def test_lists_that_would_lock_out_another_ca_are_not_loaded(alone, tmp_path):
     node, other = alone.cluster["n1"], Authority(tmp_path / "other", "the clients' CA")
     both = tmp_path / "both.pem"
@@ -180,12 +198,15 @@ def test_a_revoked_intermediate_ca_is_rejected(alone, tmp_path):
 
 
 @pytest.mark.full
-def test_a_root_needs_no_list(tmp_path):
+@pytest.mark.parametrize("has_expired_list", [False, True])
+def test_a_root_needs_no_list(tmp_path, has_expired_list):
     root = Authority(tmp_path / "root", "a root")
     team = root.intermediate(tmp_path / "team", "a team")
     with Cluster(1, start=False) as cluster:
         node, secured = cluster["n1"], Secured(cluster, team)
         node.shown.with_issuer()
+        root.list_revoked(end=-60)
+        secured.install_lists(node, *[root] * has_expired_list)
         node.extra[node.extra.index("--tls-ca") + 1] = str(root.ca)
         node.context.load_verify_locations(cafile=str(root.ca))
         cluster.start()

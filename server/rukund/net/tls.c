@@ -211,6 +211,11 @@ static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *file
         note_life(life, ca_file, X509_get0_notBefore(last), X509_get0_notAfter(last));
 }
 
+static bool is_same_file(const struct rk_pem_seen *one, const struct rk_pem_seen *other)
+{
+    return memcmp(one, other, sizeof(*one)) == 0;
+}
+
 static bool is_trust_file(int file)
 {
     return file == RK_TLS_CA || file == RK_TLS_PEER_CA || file == RK_TLS_CRL;
@@ -221,7 +226,7 @@ static bool has_new_files(const struct rk_tls *tls, bool is_trust_only)
 {
     for (int i = 0; i < RK_TLS_FILES; i++)
         if ((!is_trust_only || is_trust_file(i)) &&
-            memcmp(&tls->seen[i], &tls->loaded[i], sizeof(tls->seen[i])) != 0)
+            !is_same_file(&tls->seen[i], &tls->loaded[i]))
             return true;
     return false;
 }
@@ -231,13 +236,27 @@ static void retry_by(struct rk_tls *tls, int64_t time_s)
     if (time_s < tls->retry_s) tls->retry_s = time_s;
 }
 
-/* Loads all files, or only the CAs and lists. Files that fail the check are loaded only if
- * there is nothing better to keep, so error can be set with RK_OK too. */
+/* How many of the new contexts to use, starting with that for clients. Files that fail the
+ * check are used only if there is nothing better to keep. */
+static int usable_count(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls,
+                        bool is_trust_only, char error[RK_TLS_ERROR_MAX])
+{
+    _Static_assert(RK_TLS_TAKES_CLIENT == 0, "the context for clients comes first");
+    char ignored[RK_TLS_ERROR_MAX];
+    if (tls->roles[0] == NULL || rk_tls_check(roles, tls, error) ||
+        !rk_tls_check(tls->roles, tls, ignored))
+        return RK_TLS_ROLES;
+    /* A list that revokes this node would stop a cluster whose nodes share a certificate.
+     * The clients that it revokes must be rejected all the same. */
+    return is_trust_only && !is_same_file(&tls->seen[RK_TLS_CRL], &tls->client_lists) &&
+           rk_tls_is_own_revoked(roles, tls);
+}
+
+/* Loads all files, or only the CAs and lists. error can be set with RK_OK too. */
 static enum rk_status load(struct rk_tls *tls, bool is_trust_only,
                            char error[RK_TLS_ERROR_MAX])
 {
     SSL_CTX *roles[RK_TLS_ROLES] = {NULL};
-    char ignored[RK_TLS_ERROR_MAX];
     enum rk_status status = RK_OK;
     (void)snprintf(error, RK_TLS_ERROR_MAX, "out of memory");
     ERR_clear_error();
@@ -245,16 +264,14 @@ static enum rk_status load(struct rk_tls *tls, bool is_trust_only,
         status = role_new(&roles[i], (enum rk_tls_role)i, &tls->files,
                           is_trust_only ? tls->roles[i] : NULL, error);
     if (status == RK_OK) retry_by(tls, rk_tls_next_begin(roles));
-    if (status == RK_OK && tls->roles[0] != NULL && !rk_tls_check(roles, tls, error) &&
-        rk_tls_check(tls->roles, tls, ignored))
-        status = RK_EINVAL;
+    int count = status == RK_OK ? usable_count(roles, tls, is_trust_only, error) : 0;
     for (int i = 0; i < RK_TLS_ROLES; i++) {
-        SSL_CTX *old = status == RK_OK ? tls->roles[i] : roles[i];
-        if (status == RK_OK) tls->roles[i] = roles[i];
-        SSL_CTX_free(old);
+        SSL_CTX_free(i < count ? tls->roles[i] : roles[i]);
+        if (i < count) tls->roles[i] = roles[i];
     }
-    if (status != RK_OK) return status;
-    for (int i = 0; i < RK_TLS_FILES; i++)
+    if (count == 0) return status != RK_OK ? status : RK_EINVAL;
+    tls->client_lists = tls->seen[RK_TLS_CRL];
+    for (int i = 0; count == RK_TLS_ROLES && i < RK_TLS_FILES; i++)
         if (!is_trust_only || is_trust_file(i)) tls->loaded[i] = tls->seen[i];
     tls->life = (struct rk_tls_life){0, INT64_MAX, ""};
     for (int i = 0; i < RK_TLS_ROLES; i++)

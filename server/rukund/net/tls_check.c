@@ -40,7 +40,7 @@ bool rk_tls_has_name(X509 *cert, const char *node)
     return is_found;
 }
 
-/* Clients have their own CAs and revocation lists, which the node need not know. */
+/* Clients have their own CAs, which the node need not know. */
 static int accept_unknown_issuer(int is_ok, X509_STORE_CTX *store)
 {
     switch (X509_STORE_CTX_get_error(store)) {
@@ -48,16 +48,14 @@ static int accept_unknown_issuer(int is_ok, X509_STORE_CTX *store)
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-    case X509_V_ERR_UNABLE_TO_GET_CRL: return 1;
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN: return 1;
     default: return is_ok;
     }
 }
 
 /* Verifies the certificate of `own` with the CAs of `other`. purpose is "ssl_client" or
  * "ssl_server". Returns an X509_V code. */
-static int verify_own(SSL_CTX *own, SSL_CTX *other, const char *purpose,
-                      X509_STORE_CTX_verify_cb callback)
+static int verify_own(SSL_CTX *own, SSL_CTX *other, const char *purpose, bool is_peer)
 {
     STACK_OF(X509) *chain = NULL;
     X509_STORE_CTX *store = X509_STORE_CTX_new();
@@ -69,7 +67,12 @@ static int verify_own(SSL_CTX *own, SSL_CTX *other, const char *purpose,
         X509_STORE_CTX_set_default(store, purpose) == 1) {
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
                                          SSL_CTX_get_security_level(other));
-        if (callback != NULL) X509_STORE_CTX_set_verify_cb(store, callback);
+        if (!is_peer) { /* a client has no revocation lists */
+            X509_STORE_CTX_set_verify_cb(store, accept_unknown_issuer);
+            (void)X509_VERIFY_PARAM_clear_flags(X509_STORE_CTX_get0_param(store),
+                                                X509_V_FLAG_CRL_CHECK |
+                                                    X509_V_FLAG_CRL_CHECK_ALL);
+        }
         bool is_valid = X509_verify_cert(store) == 1;
         code = X509_STORE_CTX_get_error(store);
         if (is_valid)
@@ -84,7 +87,7 @@ static int verify_own(SSL_CTX *own, SSL_CTX *other, const char *purpose,
 static bool is_about_lists(int code)
 {
     return code == X509_V_ERR_UNABLE_TO_GET_CRL || code == X509_V_ERR_CRL_HAS_EXPIRED ||
-           code == X509_V_ERR_CRL_SIGNATURE_FAILURE || code == X509_V_ERR_CERT_REVOKED;
+           code == X509_V_ERR_CRL_SIGNATURE_FAILURE;
 }
 
 static bool check_as_peer(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls,
@@ -94,8 +97,8 @@ static bool check_as_peer(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tl
     enum rk_tls_file file =
         rk_tls_file_for(&tls->files, true, RK_TLS_PEER_CERT, RK_TLS_CERT);
     char why[RK_PEM_WHY_MAX];
-    int code = verify_own(accepting, dialing, "ssl_server", NULL);
-    if (code == X509_V_OK) code = verify_own(dialing, accepting, "ssl_client", NULL);
+    int code = verify_own(accepting, dialing, "ssl_server", true);
+    if (code == X509_V_OK) code = verify_own(dialing, accepting, "ssl_client", true);
     if (code != X509_V_OK)
         (void)snprintf(why, sizeof(why),
                        "other nodes would reject this node's certificate: %s",
@@ -116,14 +119,13 @@ static bool check_as_client(SSL_CTX *own, const struct rk_tls *tls,
                             char error[RK_TLS_ERROR_MAX])
 {
     char why[RK_PEM_WHY_MAX];
-    int code = verify_own(own, own, "ssl_server", accept_unknown_issuer);
+    int code = verify_own(own, own, "ssl_server", false);
     if (code == X509_V_OK) return true;
     (void)snprintf(why, sizeof(why), "clients would reject this node's certificate: %s",
                    code == X509_V_ERR_INVALID_PURPOSE
                        ? "its key usage must allow serverAuth"
                        : X509_verify_cert_error_string(code));
-    (void)rk_tls_blame(error, &tls->files, is_about_lists(code) ? RK_TLS_CRL : RK_TLS_CERT,
-                       why);
+    (void)rk_tls_blame(error, &tls->files, RK_TLS_CERT, why);
     return false;
 }
 
@@ -180,6 +182,17 @@ bool rk_tls_check(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls,
                      check_as_client(roles[CLIENT], tls, error);
     ERR_clear_error();
     return is_usable;
+}
+
+bool rk_tls_is_own_revoked(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls)
+{
+    enum { CLIENT = RK_TLS_TAKES_CLIENT, PEER = RK_TLS_TAKES_PEER };
+    char ignored[RK_TLS_ERROR_MAX];
+    bool is_revoked =
+        check_lists(roles[CLIENT], tls->roles[CLIENT], tls, ignored) &&
+        verify_own(roles[PEER], roles[PEER], "ssl_server", true) == X509_V_ERR_CERT_REVOKED;
+    ERR_clear_error();
+    return is_revoked;
 }
 
 static void note_begin(int64_t *next, const ASN1_TIME *begin)

@@ -13,9 +13,10 @@ struct rk_tls {
     char *own[RK_TLS_FILES];
     struct rk_pem_seen seen[RK_TLS_FILES];   /* the files that were last tried */
     struct rk_pem_seen loaded[RK_TLS_FILES]; /* the files in use */
-    const char *node;               /* the name to prove to peers; NULL without peers */
-    char problem[RK_TLS_ERROR_MAX]; /* of `seen` */
-    int64_t retry_s;                /* Unix time at which the same files are tried again */
+    struct rk_pem_seen client_lists; /* the RK_TLS_CRL that clients are checked with */
+    const char *node;                /* the name to prove to peers; NULL without peers */
+    char problem[RK_TLS_ERROR_MAX];  /* of `seen` */
+    int64_t retry_s;                 /* Unix time at which the same files are tried again */
     SSL_CTX *roles[RK_TLS_ROLES];
     struct rk_tls_life life;
     struct rk_list links;  /* struct rk_tls_link */
@@ -59,6 +60,8 @@ enum rk_status rk_tls_blame(char error[RK_TLS_ERROR_MAX], const struct rk_tls_fi
  * use, or replace them. error is "" if they would. */
 bool rk_tls_check(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls,
                   char error[RK_TLS_ERROR_MAX]);
+/* Whether the lists are valid, and revoke the certificate that the node shows to peers. */
+bool rk_tls_is_own_revoked(SSL_CTX *const roles[RK_TLS_ROLES], const struct rk_tls *tls);
 /* The next Unix time at which one of their certificates or lists becomes valid, or
  * INT64_MAX. */
 int64_t rk_tls_next_begin(SSL_CTX *const roles[RK_TLS_ROLES]);
