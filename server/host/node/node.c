@@ -109,9 +109,11 @@ void rk_node_second(struct rk_node *node)
             rk_node_table_send(node, member);
         rk_node_forward_again(member);
         /* One that started again may be heard before the link to it is up. */
-        if (member->down_ms != 0 && now - member->down_ms >= RK_HOST_HOME_LOST_MS &&
-            now - member->heard_ms >= RK_HOST_HOME_LOST_MS)
+        if (now - member->heard_ms < RK_HOST_HOME_LOST_MS) continue;
+        if (member->down_ms != 0 && now - member->down_ms >= RK_HOST_HOME_LOST_MS)
             rk_node_home_lost(node, member);
+        else
+            rk_node_home_silent(node, member);
     }
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         rk_node_birth_propose(&node->groups[id]);

@@ -285,6 +285,9 @@ void rk_node_orphan(struct rk_node *node, struct rk_call *call); /* its origin i
 void rk_node_forward_again(struct rk_member *member);
 void rk_node_link_lost(struct rk_node *node, struct rk_member *member);
 void rk_node_home_lost(struct rk_node *node, struct rk_member *member);
+/* Drops the member's waiting consumes and fills, whose clients may have left or lost their
+ * permissions. If the member was only frozen, it resends those that still wait. */
+void rk_node_home_silent(struct rk_node *node, struct rk_member *member);
 /* All that is left of it, now. */
 void rk_node_review_finish(struct rk_node *node, struct rk_member *member);
 
