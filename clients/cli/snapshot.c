@@ -484,8 +484,8 @@ static int send_stream(struct save *save, struct backup_stream *stream)
                 save->target, save->reason);
         return EXIT_ERROR;
     }
-    if (stream->is_null)
-        (void)complain(save->target, "the backup was discarded, and is not recorded");
+    if (stream->doubt != NULL)
+        (void)complain(save->target, stream->doubt);
     else
         confirm(save->cli, save->address);
     return EXIT_DONE;

@@ -101,6 +101,16 @@ def test_an_incomplete_stream_fails_and_is_not_recorded(node, shell, tmp_path):
     assert not recorded(node)
 
 
+@pytest.mark.full
+def test_a_backup_that_stays_in_a_pipe_is_not_recorded(node, shell, tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    reader = os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK)
+    done = shell("rukun snapshot save pipe")
+    os.close(reader)
+    assert done.returncode == 0 and "not recorded" in done.stderr
+    assert not recorded(node)
+
+
 def test_a_broken_download_fails_the_stream(node, shell):
     fill(node, 40)
     with subprocess.Popen([RUKUN, "--endpoints", node.rpc, "snapshot", "save", "-"],

@@ -15,7 +15,7 @@
 enum {
     LINKS_MAX = 40,
     MEMORY_COPY_MAX = 256 << 20,
-    DRAIN_MS = 5000, /* a reader may also wait for this process to exit */
+    DRAIN_MS = 10000, /* a reader may also wait for this process to exit */
     DRAIN_STEP_MS = 5,
 };
 
@@ -100,9 +100,10 @@ const char *backup_stream_open(struct backup_stream *out, const char *path)
     if (out->fd < 0 || fstat(out->fd, &state) != 0) return strerror(errno);
     if (isatty(out->fd))
         return "cannot write a backup to a terminal; name a file, or use a pipe";
-    out->is_null = S_ISCHR(state.st_mode) && stat("/dev/null", &null) == 0 &&
+    bool is_null = S_ISCHR(state.st_mode) && stat("/dev/null", &null) == 0 &&
                    state.st_rdev == null.st_rdev;
-    if (!out->is_null && !divert_messages(&state)) return strerror(errno);
+    if (is_null) out->doubt = "the backup was discarded, and is not recorded";
+    if (!is_null && !divert_messages(&state)) return strerror(errno);
     open_copy(out);
     return NULL;
 }
@@ -141,27 +142,30 @@ bool backup_stream_write(void *context, struct rk_slice bytes)
     return stream->error == 0;
 }
 
-/* The last bytes fit into a pipe's buffer even if its reader then exits without them. */
-static bool is_abandoned(int fd)
+/* The last bytes fit into a pipe's buffer even if its reader then exits without them.
+ * Returns 0 once they are read, EPIPE if they never will be, or ETIMEDOUT. */
+static int await_reader(int fd)
 {
     struct stat state;
-    if (fstat(fd, &state) != 0 || !S_ISFIFO(state.st_mode)) return false;
+    if (fstat(fd, &state) != 0 || !S_ISFIFO(state.st_mode)) return 0;
     bool is_closed = false;
     for (int waited_ms = 0; waited_ms < DRAIN_MS; waited_ms += DRAIN_STEP_MS) {
         int unread = 0;
-        if (ioctl(fd, FIONREAD, &unread) != 0 || unread == 0) return false;
-        if (is_closed) return true;
+        if (ioctl(fd, FIONREAD, &unread) != 0 || unread == 0) return 0;
+        if (is_closed) return EPIPE;
         is_closed = poll(&(struct pollfd){.fd = fd}, 1, DRAIN_STEP_MS) > 0;
     }
-    return false;
+    return ETIMEDOUT;
 }
 
 const char *backup_stream_close(struct backup_stream *stream)
 {
-    int error = 0;
-    if (is_abandoned(stream->fd))
-        error = EPIPE;
-    else if (fsync(stream->fd) != 0 && errno != EINVAL && errno != EROFS)
+    int error = await_reader(stream->fd);
+    if (error == ETIMEDOUT) {
+        stream->doubt = "the reader has not taken the whole backup, so it is not recorded";
+        error = 0;
+    }
+    if (error == 0 && fsync(stream->fd) != 0 && errno != EINVAL && errno != EROFS)
         error = errno; /* those two mean that it cannot be synced */
     if (close(stream->fd) != 0 && error == 0) error = errno;
     stream->fd = -1;

@@ -7,8 +7,8 @@
 
 struct backup_stream {
     int fd;
-    bool is_null; /* it is /dev/null, so the backup is lost */
-    int error;    /* the errno of the first failed write, or 0 */
+    const char *doubt; /* why the backup must not be recorded, or NULL */
+    int error;         /* the errno of the first failed write, or 0 */
     /* Verification needs random access, so it reads an unnamed copy. */
     int copy_fd; /* -1: there is none, for the reason below */
     const char *no_copy_reason;
