@@ -283,7 +283,8 @@ static void check_exposure(struct rk_diagnosis *diagnosis, const json_t *health)
     if (document_is_true(health, "public_metrics"))
         rk_diagnosis_add(
             diagnosis, "exposure", RK_FINDING_NOTE, name,
-            "Give Prometheus a token with the role metrics, and remove --public-metrics. "
+            "Give Prometheus a token that allows cluster.metrics, and remove "
+            "--public-metrics. "
             "With the Helm chart, set serviceMonitor.tokenSecret.",
             "node %s serves /metrics without a token, which makes the names of topics, "
             "caches and tokens public",

@@ -130,8 +130,8 @@ restore:
 # A ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
-  # A secret with a token of the role `metrics` under the key `token`. Empty: the nodes serve
-  # /metrics to anyone, with the names of all topics, caches and tokens.
+  # A secret with a token that allows cluster.metrics, under the key `token`. Empty: the nodes
+  # serve /metrics to anyone, with the names of all topics, caches and tokens.
   tokenSecret: ""
   interval: 15s
   labels: {}
