@@ -15,7 +15,7 @@ def test_a_frozen_member_takes_no_job_until_it_returns():
         follower = next(node for node in cluster if node is not leader)
         waiting = pool.submit(follower.post, "/queue/consume", {"topic": "t", "wait_ms": 60000},
                               timeout=90)
-        wait_until(lambda: follower.metric("rukun_forwarded_requests_total") > 0, what="the forward")
+        wait_until(lambda: follower.metric("rukun_forwarded_requests_total") > 0)
         follower.pause()
         time.sleep(5 * SLOW)  # after which a revoked token must not change anything
         assert leader.post("/queue/publish", {"topic": "t", "data": 1}).status == 200
