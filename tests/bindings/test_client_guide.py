@@ -31,6 +31,7 @@ def run(command, cluster, environment, text=None):
     return done.stdout
 
 
+@pytest.mark.full
 def test_python(cluster):
     environment = dict(os.environ, PYTHONPATH=str(BUILD / "bindings/python"))
     out = run([sys.executable, "-B", "-"], cluster, environment, blocks("python"))

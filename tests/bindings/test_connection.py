@@ -34,6 +34,7 @@ def disconnect(node):
     node.streams.clear()
 
 
+@pytest.mark.full
 def test_a_client_starts_while_the_cluster_is_down_and_reports_each_state():
     changes, locks = queue.Queue(), queue.Queue()
     with Cluster(1, start=False) as cluster:
@@ -116,6 +117,7 @@ def test_a_client_stays_while_a_member_responds(node):
             assert len(restored.streams) > 1 and client.connection.switches == 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("protocol", ["rpc", "http"])
 def test_a_single_node_is_left_for_a_larger_cluster(protocol):
     with Cluster(1) as empty, Cluster(3, start=False) as real:

@@ -98,6 +98,7 @@ def test_every_address_of_a_name_is_tried(node, page, names):
         assert done.returncode == 0, f"{typed}: {done.stderr}"
 
 
+@pytest.mark.full
 def test_a_slow_name_server_holds_nothing_up(node, names):
     node.answers["lock.info"] = {"resource": "a", "holders": [], "waiters": []}
     done = run(

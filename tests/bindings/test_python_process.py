@@ -199,6 +199,7 @@ def test_the_end_of_the_process_ends_the_session(node):
     assert node.asked("session.close")
 
 
+@pytest.mark.full
 def test_renewals_go_on_while_the_interpreter_is_busy(node):
     """The client has its own process, because the fake node needs this one's GIL to respond."""
     node.answers["session.open"] = {"session": "s1", "ttl_ms": 2000}

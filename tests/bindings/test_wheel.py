@@ -33,6 +33,7 @@ def python(tmp_path_factory):
     return str(folder / "bin/python")
 
 
+@pytest.mark.full
 def test_imports_from_the_environment(python, tmp_path):
     path, version = run(python, "-c", "import rukun, rukun.aio; print(rukun.__file__); "
                                       "print(rukun.__version__)", cwd=tmp_path).split()

@@ -43,6 +43,7 @@ def all_options():
         return re.findall(r'^CLI_OPTION\(\w+, "(\S+)"', file.read(), re.MULTILINE)
 
 
+@pytest.mark.full
 def test_each_verb_has_help():
     for area, verb, *_ in commands():
         text = run("rukun", area, verb, "--help")
@@ -157,6 +158,7 @@ def complete(*words, **options):
     return run("bash", "-c", BASH, "bash", "rukun", *words, **options).split()
 
 
+@pytest.mark.full
 def test_bash_completes(tmp_path):
     assert complete("l") == ["lock", "limit"]
     assert complete("queue", "peek", "t", "--state", "") == ["ready", "delayed", "in_flight"]

@@ -114,6 +114,7 @@ def run_observations(runner):
         runner.done.add(operation)
 
 
+@pytest.mark.full
 @pytest.mark.embedded("the examples show responses of the embedded engine")
 def test_every_example_returns_the_documented_response(api):
     runner = Runner(api)

@@ -87,6 +87,7 @@ def test_a_backlog_larger_than_memory_survives_kills_and_a_replacement(fresh, li
     report("drained")
 
 
+@pytest.mark.full
 def test_consumers_that_keep_up_create_no_segment(fresh):
     """The topic carries several times the bytes at which a node starts to spill."""
     node, backlog = leader(fresh(size=1, flags=SMALL)), Backlog("jobs", size=10_000, batch=25)
@@ -148,6 +149,7 @@ def common_segments(cluster):
                                      for node in cluster)))
 
 
+@pytest.mark.full
 def test_a_consumer_never_receives_a_corrupt_message(fresh):
     """Each node has a different corrupt segment, and no scrub finds it before the consumer."""
     cluster = fresh(flags=[*SMALL, "--verify-seconds", "0"])

@@ -89,6 +89,7 @@ def queue(node, request):
         made.call("drop")
 
 
+@pytest.mark.full
 def test_peek_lookup_and_delete(queue):
     ids = queue.fill(lambda number: {"headers": {"number": str(number)}})
     seen = queue.peek()
@@ -106,6 +107,7 @@ def test_peek_lookup_and_delete(queue):
         (ids[number], {"number": str(number)}) for number in range(1, COUNT, 2)]
 
 
+@pytest.mark.full
 def test_priorities_and_ordering_groups(queue):
     queue.fill(lambda number: {"priority": number % 3, "group": f"g{number % 6}"})
     heads = queue.call("consume", max=20)["messages"]
@@ -158,6 +160,7 @@ def test_delays_and_expiry(queue):
     assert numbers(queue.drain()) == waiting
 
 
+@pytest.mark.full
 def test_dead_letters_and_redrive(queue):
     queue.fill()
     queue.drain("nack", dead=True, reason="broken")
@@ -190,6 +193,7 @@ def test_retries_keep_their_attempts_and_accept_a_late_ack(queue):
     assert queue.call("info")["bytes"] == 0
 
 
+@pytest.mark.full
 def test_limits_count_cold_messages_and_a_purge_removes_them(queue):
     queue.fill()
     assert queue.call("info")["bytes"] > COUNT * SIZE

@@ -132,6 +132,7 @@ class Writer(threading.Thread):
         self.join()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [
     pytest.param(3, marks=pytest.mark.sanitize), 5, 1])
 def test_restored_cluster_has_all_that_was_saved(fresh, tmp_path, size):

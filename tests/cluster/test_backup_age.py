@@ -41,6 +41,7 @@ def test_only_a_complete_backup_is_recorded(cluster, tmp_path):
     wait_until(lambda: last_backup(node) > first)
 
 
+@pytest.mark.full
 def test_doctor_warns_of_an_old_backup_until_the_timer_runs(tmp_path):
     def run_timer(**more):
         environment = {"PATH": f"{RUKUN.parent}:{RUKUND.parent}:{os.environ['PATH']}",

@@ -71,6 +71,7 @@ def largest_segment(data):
     return max((data / "backlog").glob("*.seg"), key=lambda path: path.stat().st_size)
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_a_backup_has_the_messages_on_disk(fresh, old):
     done = rukund("verify", old.backup, "--json")
@@ -100,6 +101,7 @@ def test_inspect_verifies_the_segments_of_a_directory(old, tmp_path):
     assert len(faults) == 2 and first in faults[0] and second in faults[1]
 
 
+@pytest.mark.full
 def test_recover_recreates_segments_from_the_log(fresh, old, tmp_path):
     before = tree(old.early)
     rukund("recover", old.early, "--to", tmp_path / "backup")
@@ -118,6 +120,7 @@ def test_recover_takes_each_page_from_a_valid_copy(fresh, old, tmp_path):
     check_restored(fresh, old, tmp_path / "backup")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("harm", ["flip", pytest.param("remove", marks=pytest.mark.slow)])
 def test_recover_drops_unreadable_messages_only_on_request(fresh, old, tmp_path, harm):
     data = shutil.copytree(old.late, tmp_path / "data")

@@ -14,6 +14,7 @@ from harness.slow_disk import HANGS_MS, SlowDisks
 DROPS = "rukun_log_dropped_lines_total"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("resumes", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_a_blocked_log_delays_no_request(
         fresh: Callable[..., Cluster], tmp_path: pathlib.Path, resumes: bool) -> None:

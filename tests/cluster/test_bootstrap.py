@@ -46,6 +46,7 @@ def test_a_client_skips_the_address_of_a_node_that_has_not_joined(tmp_path):
                        check=True)
 
 
+@pytest.mark.full
 def test_the_first_node_of_a_grown_cluster_loses_its_data():
     with Cluster(size=1) as cluster:
         first = cluster.wait_ready()["n1"]

@@ -97,6 +97,7 @@ def leave(node, socks):
     wait_until(lambda: node.metric("rukun_connection_buffers_bytes") == 0, what="nothing held")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("door", DOORS)
 def test_uploads_that_stand_still_cost_only_their_own(node, door):
     data = request(door, "queue.publish", topic="t", messages=[{"data": LARGE}] * 3)[:-100]
@@ -108,6 +109,7 @@ def test_uploads_that_stand_still_cost_only_their_own(node, door):
     leave(node, socks)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("door", DOORS)
 def test_readers_that_sleep_cost_only_their_own(node, door):
     call(node, door, "queue.publish", topic="t", data=LARGE)

@@ -62,6 +62,7 @@ def ready_count(node, topic):
     return ok(node, "/queue/stats", topic=topic)["ready"]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size, change", [
     pytest.param(1, reboot, marks=pytest.mark.full), (3, step)])
 def test_cron_follows_the_corrected_clock(clock, size, change):
@@ -109,6 +110,7 @@ def test_schedules_go_on_after_a_step_back_and_repeat_no_time(clock):
             assert name == "interval" or len(set(times)) == len(times)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("correct", [pytest.param(step, marks=pytest.mark.full), reboot])
 def test_a_start_with_a_slow_clock_misses_nothing_and_expires_nothing(clock, correct):
     with start(clock) as cluster:
@@ -135,6 +137,7 @@ def test_a_schedule_changes_between_cron_and_an_interval_after_a_correction(cloc
             wait_until(lambda: str(timing) in [one["message"] for one in drain(node, "t")])
 
 
+@pytest.mark.full
 @embedded
 def test_deliver_at_moves_with_the_calendar_and_a_delay_does_not(clock, tmp_path):
     with start(clock) as cluster:

@@ -42,6 +42,7 @@ def test_a_setting_is_capped_while_it_does_not_fit(start):
     cgroup.resize(cgroup.unlimited, 400 * MIB)
 
 
+@pytest.mark.full
 @pytest.mark.embedded("the entries must be in the node's memory")
 def test_writes_are_rejected_until_the_limit_is_raised(start):
     node, cgroup = start(V1)

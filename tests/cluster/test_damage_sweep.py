@@ -168,6 +168,7 @@ def check_messages(cluster, node, said):
     assert intact > 0, said
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size, when, kind, harm", cases())
 def test_the_logged_remedy_works(prepared, size, when, kind, harm):
     cluster = prepared(size)

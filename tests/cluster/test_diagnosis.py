@@ -177,6 +177,7 @@ def test_a_leadership_transfer_is_no_loss_of_tolerance(fresh: Fresh) -> None:
     wait_until(lambda: not any(reasons(diagnose(node)) for node in cluster))
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_callers_share_a_scan_and_may_leave(fresh: Fresh, flags: list[str]) -> None:  # noqa: F811
     """Each rule takes a request, so the rate limit keeps a scan running to its time limit."""
@@ -211,6 +212,7 @@ def test_callers_share_a_scan_and_may_leave(fresh: Fresh, flags: list[str]) -> N
         assert node.stop() == 0
 
 
+@pytest.mark.full
 def test_without_a_quorum(fresh: Fresh) -> None:
     n1, n2 = fresh(size=2, flags=["--groups", "1"]).wait_ready()
     n2.pause()

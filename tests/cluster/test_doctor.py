@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 
+import pytest
 from harness import mounts
 from harness.clocks import Clock
 from harness.rukun_cluster import BUILD, SLOW, wait_until
@@ -29,6 +30,7 @@ def says(nodes, *parts):
     return code == 1 and all(part in " ".join(text.split()) for part in parts)
 
 
+@pytest.mark.full
 def test_each_thing_has_words(fresh, tmp_path):
     nodes = fresh().wait_ready()
     well = (0, "Checked 3 nodes: no errors found.\n")

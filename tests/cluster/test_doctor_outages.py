@@ -55,6 +55,7 @@ def test_during_bootstrap(fresh):
     doctor(n1.rpc, 1, f"cannot connect to node n3 at {peer}", absent=["is missing", "is down"])
 
 
+@pytest.mark.full
 def test_without_a_majority(fresh):
     n1, n2, n3 = fresh().wait_ready()
     n3.kill()

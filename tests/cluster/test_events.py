@@ -115,6 +115,7 @@ def hold(client, number):
     return client.lock(name, wait=30, **options).acquire()
 
 
+@pytest.mark.full
 def test_losses_are_known_while_leaders_die(fresh):
     """Locks are broken while one leader after the other is killed. Each loss is known soon;
     of the locks that nobody took none ever looks lost, nor of those that come and go."""

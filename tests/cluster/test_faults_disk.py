@@ -39,6 +39,7 @@ def test_full_disk(disks):
         run.repeat(6, mounts.full_disk).finish(faults=1)
 
 
+@pytest.mark.full
 @pytest.mark.embedded("requests write to Redis instead of the log")
 def test_full_by_use(disks):
     """Messages until every disk is full. What was taken is there, can be consumed, and makes room
@@ -95,6 +96,7 @@ def test_reserve_that_can_not_be_kept():
         assert node.log_text().count("disk reserve ") == 2
 
 
+@pytest.mark.full
 def test_full_disk_then_kill(disks):
     """The disks of all nodes are full, the nodes are killed; they come back where they can, at the
     latest when there is space, with all that was acknowledged."""
@@ -143,6 +145,7 @@ def test_a_disk_ends_with_its_umount(tmp_path):
             disk.remove()
 
 
+@pytest.mark.full
 @pytest.mark.embedded("requests write to Redis instead of the log")
 def test_dead_disk_ends_the_node(disks):
     """EIO on the log ends the process at once; the others go on; it comes back with its disk."""

@@ -31,6 +31,7 @@ def node(fresh: Callable[..., Cluster]) -> Node:
     return started
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", SURVIVORS)
 def test_survivors_do_not_pin_freed_pages(node: Node, kind: str) -> None:
     """They are in the size class of the values that are dropped."""
@@ -50,6 +51,7 @@ def test_survivors_do_not_pin_freed_pages(node: Node, kind: str) -> None:
         assert node.get("/health").data["memory"]["fragmented"] > 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [pytest.param(4096, marks=pytest.mark.slow), 16384])
 def test_values_of_whole_pages_are_not_rounded_up(node: Node, size: int) -> None:
     count = 64 * MIB // size

@@ -13,6 +13,7 @@ if not hasattr(rukun, "Client"):
     pytest.skip("the Python binding is not built", allow_module_level=True)
 
 
+@pytest.mark.full
 def test_calls_leave_a_frozen_leader(fresh):
     """Calls under way, new ones, and waits; locks stay held."""
     cluster = fresh().wait_ready()
@@ -45,6 +46,7 @@ def test_a_client_begins_beside_a_frozen_node(fresh):
             must_return(client.cache().put, f"k{n}", n)
 
 
+@pytest.mark.full
 @pytest.mark.embedded("a node without a quorum can still use Redis")
 def test_what_nobody_can_do_is_refused_soon(fresh):
     """Also where the caller would wait for long: it can ask again, or elsewhere."""

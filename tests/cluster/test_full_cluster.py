@@ -35,6 +35,7 @@ def drain(rpc, topic, count):
     assert count == 0
 
 
+@pytest.mark.full
 def test_follow_ups_for_a_full_topic_move_to_disk(node):
     count, size = 1500, 100_000
     with node.connect() as rpc:
@@ -88,6 +89,7 @@ def work_with_keys(node, jobs, batch):
             post("ack", f"a{number}", ids=[message["id"] for message in messages])
 
 
+@pytest.mark.full
 def test_a_keyed_worker_retains_no_messages(node):
     work_with_keys(node, 14_000, batch=80)
 

@@ -53,6 +53,7 @@ def check_space_returns(cluster, node):
     assert node.is_running
 
 
+@pytest.mark.full
 def test_a_purge_frees_space_with_the_help_of_the_preallocated_log(cluster):
     node = leader(cluster)
     with node.connect() as rpc:
@@ -92,6 +93,7 @@ def test_the_log_waits_for_space_that_returns(cluster):
     assert node.post("/cache/get", {"key": "kept"})["value"] == 1
 
 
+@pytest.mark.full
 def test_a_node_says_how_much_space_it_needs(cluster):
     node = leader(cluster)
     assert node.post("/cache/put", {"key": "kept", "value": 1}).status == 200

@@ -110,6 +110,7 @@ def test_large_body_is_refused_before_it_comes(small):
         assert sock.recv(1 << 16).startswith(b"HTTP/1.1 413 ")
 
 
+@pytest.mark.full
 def test_unread_bodies_end(small):
     """Who is refused and sends on for ever keeps no descriptor of the node."""
 

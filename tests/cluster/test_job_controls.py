@@ -145,6 +145,7 @@ def test_watches_leave_room_for_the_ack(fresh):
             worker.wait(watches[2])
 
 
+@pytest.mark.full
 def test_10000_waiters_do_not_delay_a_result(cluster, rpc):
     """The delay is counted in writes. With this many waiters, each polls every 20 seconds."""
     busy, ids = new_topic(rpc, *range(10_000))

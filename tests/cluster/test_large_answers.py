@@ -44,6 +44,7 @@ def resident(node):
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmRSS"))
 
 
+@pytest.mark.full
 @pytest.mark.embedded("Redis hands its values out as copies")
 def test_sleeping_readers_cost_little_and_get_what_they_asked_for(filled):
     """Ten ask for 27 MB each and read nothing. Others are served, and change what was asked for."""

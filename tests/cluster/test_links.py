@@ -117,6 +117,7 @@ def test_one_broken_link(net, ways):
         watch(cluster, 0.5, before)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("way", some(1, "both", "deaf", "mute", "reset"))
 def test_a_third_node_passes_calls_on(net, way):
     """What is asked at a node that does not reach the leader is done by way of the one that does."""

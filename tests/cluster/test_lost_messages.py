@@ -138,6 +138,7 @@ def test_a_backup_that_finds_the_loss_can_be_repeated(fresh):
     run("rukun snapshot save saved.backup", cluster)
 
 
+@pytest.mark.full
 @embedded
 def test_a_replay_continues_without_the_page(fresh):
     """The log has deliveries from the page, and later writes to other topics."""

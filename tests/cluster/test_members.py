@@ -82,6 +82,7 @@ def test_three_to_five_and_back(fresh):
         run.finish(faults=1)
 
 
+@pytest.mark.full
 def test_a_wiped_node_is_replaced(fresh):
     cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
@@ -180,6 +181,7 @@ def test_info_and_transfer(fresh):
     assert "is not a voter" in rukun(cluster, "cluster", "transfer", "4", "--to", "n9", code=1)
 
 
+@pytest.mark.full
 def test_leaders_spread_over_the_new_ones(fresh):
     cluster = fresh(flags=SPREAD).wait_ready()
     add(cluster, "n4")

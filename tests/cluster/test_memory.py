@@ -192,6 +192,7 @@ def test_short_lived_clients_leave_nothing():
         assert late < early * 1.1
 
 
+@pytest.mark.full
 def test_caches_give_way_before_anybody_is_refused():
     """Three caches of the usual size, 64 MiB in each group, on a node that has less than one."""
     value, count = "v" * 120000, 600

@@ -86,6 +86,7 @@ def work(client, name, rounds):
         assert cache.get(f"{name}-{number}") == number
 
 
+@pytest.mark.full
 def test_the_client_goes_straight_to_leaders(fresh):
     cluster = fresh(flags=SPREAD).wait_ready()
     with rukun.Client(endpoints(cluster), deadline=20) as client:

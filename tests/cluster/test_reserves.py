@@ -46,6 +46,7 @@ def full():
         yield node, url
 
 
+@pytest.mark.full
 def test_an_sqs_queue_can_be_changed_and_purged(full):
     node, url = full
     with Client(node.sqs) as sqs:

@@ -14,6 +14,7 @@ from harness.rukun_cluster import Cluster, RpcError, wait_until
 pytestmark = pytest.mark.embedded("the data is in Redis")
 
 
+@pytest.mark.full
 def test_cache_values_that_grow():
     """Small messages that stay are allocated between the values that are evicted."""
     def traffic(size):

@@ -116,6 +116,7 @@ def test_a_follower_frees_its_old_state_before_it_loads_a_snapshot():
         assert peak(follower) < LIMIT
 
 
+@pytest.mark.full
 def test_a_follower_with_a_full_disk_falls_behind_alone():
     mounts.need_mounts()
     with mounts.DiskCluster(flags=["--groups", "1"]) as cluster:

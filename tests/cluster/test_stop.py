@@ -4,6 +4,7 @@ import os
 import threading
 import time
 
+import pytest
 from harness.rukun_cluster import SLOW, SPREAD, RpcError, wait_until
 
 ROUNDS = 2
@@ -77,6 +78,7 @@ def stop_one(cluster, node):
     return usual, around
 
 
+@pytest.mark.full
 def test_a_graceful_stop_costs_nothing(fresh):
     cluster = fresh(flags=SPREAD).wait_ready()
     worst = []

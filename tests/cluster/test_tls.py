@@ -154,6 +154,7 @@ def test_clients_check_who_answers(node, authority, stranger):
     wait_until(lambda: call(node, authority) == "", what="the good one is back")
 
 
+@pytest.mark.full
 def test_certificates_of_clients_are_checked(node, authority, stranger):
     good, revoked = authority.client("ada"), authority.client("bob")
     assert get(node, context_of(authority, good), "/readyz")[0] == 200
@@ -202,6 +203,7 @@ def test_only_named_clients(authority, stranger):
         assert get(node, context_of(authority), "/readyz")[0] == 0
 
 
+@pytest.mark.full
 def test_new_files_are_read_and_nothing_is_lost(node, authority):
     """Calls go on over connections old and new, while certificates come and go."""
     def serial():

@@ -165,6 +165,7 @@ class Load:
         assert self.failures == [] and self.count > 0
 
 
+@pytest.mark.full
 def test_the_authority_changes_under_load(tmp_path):
     """With the files of `rukun certs`, which nodes and clients read as they change."""
     def certs(*words):

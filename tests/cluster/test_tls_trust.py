@@ -85,6 +85,7 @@ def test_sessions_end_with_their_ca(fresh, tmp_path):
     assert {caller.call() for caller in removed} == {"rejected"}
 
 
+@pytest.mark.full
 def test_an_intermediate_ca_is_a_trust_anchor(tmp_path):
     root = Authority(tmp_path / "root")
     issuer = root.intermediate(tmp_path / "issuer", "issuer")

@@ -57,6 +57,7 @@ def test_an_entry_is_a_hash_that_can_be_read(cluster, store):
     assert store("HGET", "cache:named%3A1:{plain}", "value") == "1"
 
 
+@pytest.mark.full
 def test_the_local_cache_stays_within_a_quarter_of_the_memory_limit():
     limit = 64 << 20
     with Redis() as redis, Cluster(1, engine(redis, "--memory-bytes", str(limit))) as nodes:
@@ -166,6 +167,7 @@ def counts(fast):
 both = pytest.mark.parametrize("after", [session, linearizable])
 
 
+@pytest.mark.full
 @counts(1000)
 @both
 def test_no_old_value_is_read(cluster, count, after):

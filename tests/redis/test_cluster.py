@@ -96,6 +96,7 @@ def test_asked_elsewhere(cluster):
         assert probe.stats()["redirects"] == redirects
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_slots_move_under_load(cluster):
     with Probe(cluster.url()) as probe:
@@ -132,6 +133,7 @@ def test_resharded_by_redis_cli():
         assert_counts(cluster, load)
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_a_master_dies():
     with Cluster() as cluster, Probe(cluster.url()) as probe:

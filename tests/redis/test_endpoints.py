@@ -42,6 +42,7 @@ def test_a_single_endpoint_that_enforces_slots_works() -> None:
                 assert rpc.call("queue.ack", id=rpc.wait(call)["id"])["ack"]
 
 
+@pytest.mark.full
 def test_wait_confirms_a_write_in_a_slot_that_is_moving() -> None:
     with Cluster(node_timeout_ms=30_000) as redis, \
             start(1, redis.url("wait=1&wait-ms=5000")) as nodes:

@@ -56,6 +56,7 @@ def evicted(request):
         yield node, rpc, jobs
 
 
+@pytest.mark.full
 def test_its_status_stays_the_same(evicted):
     _, rpc, jobs = evicted
     id, _, before = jobs[0]

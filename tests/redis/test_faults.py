@@ -192,6 +192,7 @@ def full_memory(run):
     run.await_done(20)
 
 
+@pytest.mark.full
 def test_redis_dies_and_comes_back(over):
     with Run(*over()) as run:
         run.repeat(8, kill_redis, cut_connections).finish(faults=2)

@@ -156,6 +156,7 @@ def survive(nodes, outage, visibility_ms=1500):
     assert waiting.result(GRACE_MS / 1000 + 3)["attempt"] == 2
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("fault", [redis_killed, redis_paused, nodes_killed, quorum_lost])
 def test_a_delivery_survives_an_outage(tmp_path, fault):
     with Redis(aof=True) as redis, start(redis.url(), tmp_path) as nodes:
@@ -163,6 +164,7 @@ def test_a_delivery_survives_an_outage(tmp_path, fault):
         survive(nodes, fault(redis, nodes), 5500 if fault is quorum_lost else 1500)
 
 
+@pytest.mark.full
 def test_a_delivery_survives_an_outage_of_one_master(tmp_path):
     layout = redis_server.Cluster.layout_apart(["t"])
     with redis_server.Cluster(replicas=0, node_timeout_ms=30_000, layout=layout) as masters, \

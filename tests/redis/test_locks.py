@@ -190,6 +190,7 @@ def test_a_hold_outlives_its_leader(cluster, store):
     assert regresses(cluster) == 0, "the last leader saw no loss"
 
 
+@pytest.mark.full
 def test_claims_that_are_done_late_hide_no_loss(cluster, store):
     """Redis stalls while the next leader asks for it, so that its claims come in a row."""
     fence = fence_of(acquire(cluster["n1"], "lost", "alice", lease_ms=600000))
@@ -237,6 +238,7 @@ def test_a_stale_replica_takes_over(cluster, store):
         assert holds(other, "old", "alice")
 
 
+@pytest.mark.full
 def test_scripts_and_stalls(cluster, store):
     fence = fence_of(acquire(cluster["n1"], "a", "alice"))
     store("SCRIPT", "FLUSH")
@@ -395,6 +397,7 @@ def test_foreign_data_is_refused(store):
             assert store("EXISTS", "two/{lock}:theirs") == 1
 
 
+@pytest.mark.full
 def test_sessions_expire_and_free_their_locks(cluster, store):
     session = cluster["n1"].post("/session/open", {"ttl_ms": 1500})["session"]
     fence = fence_of(acquire(cluster["n1"], "tied", "alice", session=session))

@@ -250,6 +250,7 @@ def test_redis_goes_to_a_backup(redis, tmp_path):
     check_back(redis, tmp_path)
 
 
+@pytest.mark.full
 def test_a_redis_cluster_goes_to_a_backup(tmp_path):
     with RedisCluster(replicas=0) as redis:
         check_back(redis, tmp_path)

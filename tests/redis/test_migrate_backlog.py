@@ -3,9 +3,11 @@ import json
 
 from test_migrate import Cluster, on_redis, rukun, url_of, wait_until
 
+import pytest
 from harness.cold_data import FLAGS, ColdData, segment_files  # isort: skip
 
 
+@pytest.mark.full
 def test_messages_on_disk_go_to_redis_and_back(redis, tmp_path):
     saved, back = tmp_path / "saved", tmp_path / "back"
     with Cluster(1, flags=FLAGS, folder=tmp_path / "old") as old:

@@ -123,6 +123,7 @@ def saved(tmp_path_factory):
         return folder / "backup", shown(old["n1"])
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", [Redis, pytest.param(RedisCluster, marks=pytest.mark.slow)])
 def test_there_and_back_with_definitions(saved, tmp_path, kind):
     backup, before = saved

@@ -1,6 +1,7 @@
 """Running schedules move to Redis and back without losing or repeating a firing."""
 import subprocess
 
+import pytest
 from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import RUKUND
 from test_migrate import ok, rukun, url_of
@@ -32,6 +33,7 @@ def times_in(node, topic):
             for message in ok(node, "/queue/consume", topic=topic, max=1000)["messages"]]
 
 
+@pytest.mark.full
 def test_each_time_fires_once_across_migrations(tmp_path):
     backup, definitions, stale, back = (tmp_path / name for name in ("a", "b", "c", "d"))
     firsts = {}

@@ -116,6 +116,7 @@ def test_a_cache_keeps_its_default_ttl(outage: Outage) -> None:
     assert 0 < outage.default_ttl() <= TTL_MS
 
 
+@pytest.mark.full
 def test_health_and_doctor_name_the_shard(outage: Outage) -> None:
     [shard] = outage.node.get("/health")["missing_shards"]
     assert (shard["address"], shard["locks"]) == (outage.lost.address, True)
@@ -137,6 +138,7 @@ def test_the_web_ui_names_the_shard(outage: Outage) -> None:
         assert f"Redis shard {outage.lost.address}" in page.text()
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_the_global_keys_are_rebuilt_on_an_empty_master() -> None:
     with start_outage() as outage:

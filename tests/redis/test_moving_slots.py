@@ -102,6 +102,7 @@ CALLS = {
 }
 
 
+@pytest.mark.full
 def test_scripts_of_topics_wait_until_their_slot_is_moved(move):
     """Redis runs none of them in between, so that none fails after its first write: whichever
     keys are where, and whatever is due."""
@@ -304,6 +305,7 @@ def test_nothing_is_lost_while_a_slot_moves(cluster, move, tmp_path):
                    for topic in topics) == len(load.dead)
 
 
+@pytest.mark.full
 def test_invalidate_finds_what_moves(cluster, tmp_path):
     """Entries that go to a master that was searched before are removed, too."""
     keys = [f"moves {i}" for i in range(6)]

@@ -2,6 +2,7 @@
 
 import threading
 
+import pytest
 from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import Cluster
 
@@ -24,6 +25,7 @@ def assert_unknown(answer, text):
     assert text in answer["detail"]
 
 
+@pytest.mark.full
 def test_a_master_that_dies_before_its_replica_has_the_write():
     """It took the write and said so: that is worth nothing to who waits for a replica."""
     for path, done in [("/cache/put", lambda master: master("EXISTS", "cache:{k}")),

@@ -149,6 +149,7 @@ def test_who_waits_is_woken(topics, server):
     listener.close()
 
 
+@pytest.mark.full
 def test_removal_deep_inside_a_list(topics):
     """Far from the ends an entry stays behind, stale: it is passed over, shed when there are
     many, and a message that comes back stands elsewhere."""

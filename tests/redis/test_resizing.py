@@ -164,6 +164,7 @@ def stack():
         yield made
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 def test_replace_a_master_under_load(stack, tmp_path):
     """The first master has only the slots that are in use, so that few have to move."""

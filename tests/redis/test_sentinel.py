@@ -49,6 +49,7 @@ def test_failover_under_load(group):
         assert new("GET", "k") == "after"
 
 
+@pytest.mark.full
 def test_a_planned_failover(group):
     """The old master lives on: +switch-master and READONLY say that it is none."""
     with Probe(group.url()) as probe:

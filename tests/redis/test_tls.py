@@ -210,6 +210,7 @@ def test_restarted_under_load(certificates):
                 assert acked <= int(redis("GET", key)) <= acked + unknown, key
 
 
+@pytest.mark.full
 def test_sentinels_by_tls(certificates):
     with Sentinels(tls=certificates) as group:
         url = group.url(query=f"ca={certificates.ca}")
