@@ -100,7 +100,7 @@ static inline struct rk_slice rk_identity_take(struct rk_letter *out, struct rk_
 /* The result borrows from the value of RK_HEADER_LETTER. It is zeroed if that is empty. */
 static inline struct rk_letter rk_letter_parse(struct rk_slice value)
 {
-    struct rk_letter letter = {0};
+    struct rk_letter letter = {0, {NULL, 0}, {NULL, 0}, 0, 0, 0};
     size_t at = 0;
     while (at < value.size && value.data[at] != ' ')
         at++;
