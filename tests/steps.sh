@@ -36,7 +36,6 @@ cli            600  default front build
 sqs            600  default front build
 redis          900  default front build
 engines        900  default front drivers
-build-bench    900  full    back  build
 build-clang    2400 full    back
 build-tsan     1800 full    back
 build-releases 1800 full    back
@@ -44,6 +43,7 @@ check          1800 full    back
 inventory      1800 full    back  build
 simulationfull 1800 full    back  build
 rules          600  full    front
+build-bench    900  full    front build
 conformancefull 900 full    front drivers
 extended       2400 full    front drivers build-bench
 sdks           1200 full    front build
