@@ -115,7 +115,9 @@ def test_unread_bodies_end(small):
     """Who is refused and sends on for ever keeps no descriptor of the node."""
 
     def descriptors():
-        return len(list(pathlib.Path(f"/proc/{small.process.pid}/fd").iterdir()))
+        """Only sockets, because a new node is still opening its files."""
+        return sum(path.is_socket()
+                   for path in pathlib.Path(f"/proc/{small.process.pid}/fd").iterdir())
 
     before, socks = descriptors(), []
     host, port = small.http.rsplit(":", 1)
