@@ -23,7 +23,7 @@ set(client_sources
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c
     src/jobs/schedule.c src/jobs/topic.c
     src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c
-    src/lock/leases.c src/lock/lock.c src/lock/lost.c src/lock/told.c
+    src/lock/leases.c src/lock/lock.c src/lock/lost.c src/lock/reissue.c src/lock/told.c
     src/operation/named.c
     src/async/async.c src/async/completions.c src/async/jobs.c
     src/client.c src/layers.c src/thread.c)

@@ -287,6 +287,7 @@ func (l *Lock) release(ctx context.Context) error {
 		return nil
 	}
 	if err.cause == nil && !isUnanswered(err) && err.Code != ErrClosed {
+		l.table.noteNotOwner(l, k.change, err)
 		k.finish()
 		return err
 	}
@@ -308,7 +309,7 @@ func (l *Lock) beginRelease(ctx context.Context) (*call, *Error) {
 
 func (l *Lock) finishRelease(ctx context.Context, k *call) {
 	defer k.finish()
-	_ = l.persist(ctx, k, nil)
+	l.table.noteNotOwner(l, k.change, l.persist(ctx, k, nil))
 }
 
 func (l *Lock) releaseInBackground() {
@@ -419,14 +420,21 @@ func (l *Lock) requestUpgrade(ctx context.Context, waitMs int64) *Error {
 		defer k.finish()
 		err = k.run(ctx, &grant)
 	}
+	if err == nil {
+		t.noteGranted(l, k.change, grant.Fence)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {
-		l.fence, l.fenceUnsure = grant.Fence, false
-		t.watch(l)
+		l.fenceUnsure = false
 		return nil
 	}
-	l.fenceUnsure = wasUnsure || err.Outcome == OutcomeUnknown
+	l.fenceUnsure = wasUnsure
+	for _, other := range t.locksOf(grantKey{l.owner, l.names[0]}) {
+		if other.fence == request.Fence && err.Outcome == OutcomeUnknown {
+			other.fenceUnsure = true
+		}
+	}
 	if err.Code == ErrNotOwner && !wasUnsure {
 		t.lose(l, reasonRevoked)
 	}

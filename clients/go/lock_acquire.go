@@ -98,7 +98,7 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (_
 	values := c.chooseOwner(ctx, request, names[0])
 	budget := c.newWaitBudget(o.wait)
 	defer c.reportCall(ctx, request.Method(), budget.started, &err)
-	for overtaken, restarts := 0, 0; ; {
+	for overtaken, restarts, rejectedFence := 0, 0, int64(0); ; {
 		session, sessionErr := c.locks.prepare(ctx, request.LeaseMs == 0, &budget)
 		if sessionErr != nil {
 			return nil, sessionErr
@@ -108,6 +108,7 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (_
 			isMulti: request.Resources != nil, hasEvents: hasEvents, lease: fromMillis(request.LeaseMs),
 		}
 		request.Session, request.WaitMs = l.sessionID(), budget.next()
+		request.Fence = c.locks.fenceToName(l, rejectedFence)
 		unavailable := c.cluster.Unavailable()
 		err := l.request(ctx, request, &budget, overtaken < maxOvertaken)
 		isGranted := err == nil
@@ -121,6 +122,8 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (_
 			overtaken++
 		case ctx.Err() != nil:
 			return nil, err
+		case codeOf(err) == ErrNotOwner && request.Fence != 0 && l.fence == 0:
+			rejectedFence = request.Fence
 		case codeOf(err) == ErrWaitTimeout && !budget.isLast:
 		case l.mayStartAgain(err, isGranted, isClosed(unavailable)) && budget.left() > 0:
 			if err := c.sleep(ctx, cluster.Backoff(restarts, firstRetryDelay, maxRetryDelay)); err != nil {
@@ -193,6 +196,7 @@ func (l *Lock) request(ctx context.Context, request *api.LockAcquireRequest, bud
 		return l.requestFailed(k, request.Reentrant, err)
 	}
 	defer k.finish()
+	t.noteGranted(l, k.change, grant.Fence)
 	if !t.add(l, k.change, grant.Fence, request.Reentrant, mayRepeat) {
 		return errOvertaken
 	}
@@ -228,6 +232,7 @@ func (l *Lock) requestFailed(k *call, reentrant bool, err *Error) *Error {
 	if err.Code == ErrSessionExpired && l.session != nil {
 		l.table.sessionEnded(l.session.id)
 	}
+	l.table.noteNotOwner(l, k.change, err)
 	if err.cause == context.DeadlineExceeded && k.inFlight && k.wait > 0 {
 		err = err.withCode(ErrWaitTimeout)
 		err.Detail = "lock " + l.names[0] + " was not granted before the context's deadline"
@@ -256,6 +261,7 @@ func (l *Lock) undoRequest(ctx context.Context, acquisition *call, reentrant boo
 	if l.persist(ctx, k, &cancelled) != nil || !cancelled.Granted {
 		return
 	}
+	l.table.noteGranted(l, acquisition.change, cancelled.Fence)
 	// Repeating a grant that another Lock uses added nothing to it, unless it was counted.
 	if !reentrant && l.table.isInUse(l, cancelled.Fence) {
 		return

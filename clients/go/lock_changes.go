@@ -20,6 +20,9 @@ type grantChange struct {
 	// The same two, over all other requests that may be applied after this one.
 	rivalLease time.Duration
 	rivalFence int64
+
+	isAcquire bool
+	reissue   *reissue // nil unless an acquisition names the same fencing token
 }
 
 // grantFields are the fields of the requests that can change a grant.
@@ -51,7 +54,7 @@ func (t *lockTable) announce(k *call) *grantChange {
 		t.sessionEnded(fields.Session)
 		return nil
 	}
-	change := &grantChange{lease: forever, rivalLease: forever}
+	change := &grantChange{lease: forever, rivalLease: forever, isAcquire: isAcquire}
 	if fields.Resource != "" {
 		change.keys = append(change.keys, grantKey{fields.Owner, fields.Resource})
 	}
@@ -73,6 +76,11 @@ func (t *lockTable) announce(k *call) *grantChange {
 		}
 	}
 	t.dropUnresolved()
+	if fields.Fence != 0 && fields.Resource != "" && (isAcquire || k.options.counted) {
+		if change.reissue, _ = t.findReissue(change.keys[0], fields.Fence); change.reissue == nil && isAcquire {
+			change.reissue = &reissue{key: change.keys[0], fence: fields.Fence}
+		}
+	}
 	for _, key := range change.keys {
 		t.shorten(key, change)
 		g := t.grantOf(key)

@@ -171,7 +171,7 @@ func (t *lockTable) add(l *Lock, change *grantChange, fence int64, reentrant, ma
 	}
 	key := grantKey{l.owner, l.names[0]}
 	l.fence, l.holdUntil, l.holdUntilMax = fence, forever, forever
-	l.counted = t.findHeld(key, l.sessionID(), func(*Lock) bool { return true }) == nil
+	l.counted = change.reissue == nil && t.findHeld(key, l.sessionID(), func(*Lock) bool { return true }) == nil
 	for _, other := range t.locksOf(key) {
 		if other.fence == fence { // a repeated acquisition does not restart max_hold
 			l.counted = false

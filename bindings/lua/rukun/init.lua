@@ -36,8 +36,13 @@ local rukun = {
 --- with each write that the lock protects, and let the receiver refuse any fence below the
 --- highest it has seen. `local guard <close> = lock` releases it at the end of the block.
 local Lock = {}
-Lock.__index = Lock
 Lock.__name = "rukun.Lock"
+
+-- The fence is not stored, because an upgrade through another handle changes it too.
+function Lock:__index(key)
+    if key == "fence" then return core.lock_fence(self.handle) end
+    return Lock[key]
+end
 
 local states = {
     [core.LOCK_SAFE] = "safe", [core.LOCK_JEOPARDY] = "jeopardy",
@@ -82,9 +87,7 @@ end
 --- Makes a shared lock exclusive, under a new fence, when its other holders are gone; nobody
 --- else has it in between. wait: seconds; nil: for ever. true, or nil, message, code.
 function Lock:upgrade(wait)
-    local ok, message, code, details = core.lock_upgrade(self.handle, values.wait(wait, "wait"))
-    self.fence = core.lock_fence(self.handle)
-    return ok, message, code, details
+    return core.lock_upgrade(self.handle, values.wait(wait, "wait"))
 end
 
 --- Gives up a leadership that election:campaign gave. to: the value of the candidate that is to
@@ -158,7 +161,6 @@ local function new_lock(client, name, options, handle, ...)
         handle = handle,
         name = name,
         owner = core.lock_owner(handle),
-        fence = core.lock_fence(handle),
     }, Lock)
     held.keep(lock, client, options)
     if options.on_lost then

@@ -6,7 +6,7 @@
 #include "cache/cache.h"
 #include "cache/near.h"
 #include "call/drive.h"
-#include "lock/locks.h"
+#include "lock/reissue.h"
 #include "pem/trust.h"
 #include "queue/acks.h"
 #include "queue/keepalive.h"
@@ -99,13 +99,16 @@ static void call_created(const struct rk_call *call, const struct rk_request *re
 
 static bool call_prepare(struct rk_call *call)
 {
-    return call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
+    bool is_ready =
+        call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
+    return is_ready && rk_acquire_prepare(call);
 }
 
 static enum rk_status call_responded(struct rk_call *call)
 {
     enum rk_status status = rk_keepalive_start(call);
     rk_acks_responded(call);
+    rk_reissue_responded(call);
     return status;
 }
 
@@ -139,6 +142,7 @@ static void call_freed(struct rk_call *call)
         rk_lease_call_end(call);
         pthread_mutex_unlock(&call->client->lock);
     }
+    rk_reissue_forget(call);
     rk_keepalive_call_end(call);
 }
 
@@ -250,6 +254,7 @@ struct rukun_client *rk_client_new(void)
     rk_list_init(&all->near.all);
     rk_holds_init(&all->locks.holds);
     rk_leases_init(&all->locks.leases);
+    rk_list_init(&all->locks.reissues);
     rk_buf_init(&all->locks.told.after);
     return client;
 }

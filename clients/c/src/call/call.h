@@ -66,15 +66,17 @@ struct rk_call {
     char *session;
     uint64_t *session_number;
     struct rk_lease_change *change; /* (lock) its effect on a grant, or NULL */
+    struct rk_reissue *reissue;     /* NULL, or see lock/reissue.h */
     struct rk_call_keepalives keepalives;
     struct rk_call_consume consume;
     enum rk_op op;
     bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
     bool is_wait;      /* its answer may take as long as it asks for */
-    bool is_batched;   /* an ack that can share a request */
-    uint16_t slot;     /* of a batched ack */
-    uint32_t group;    /* UINT32_MAX: any node */
+    bool may_name_grant;  /* an acquire of a handle whose owner may hold the lock */
+    bool is_batched;      /* an ack that can share a request */
+    uint16_t slot;        /* of a batched ack */
+    uint32_t group;       /* UINT32_MAX: any node */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;
     /* A boolean field that the first attempt adds if the cluster has RK_JOBS_VERSION. */

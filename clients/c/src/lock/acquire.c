@@ -3,13 +3,18 @@
  * first are the I/O thread's. */
 #include "lock/locks.h"
 #include "call/drive.h"
+#include "lock/reissue.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "api/encoding/pack.h"
 #include "base/alloc.h"
 
-enum { REPEATS_MAX = 3 };
+enum {
+    REPEATS_MAX = 3,
+    FENCE_VERSION = 3, /* of the state machine: lock.acquire has the field `fence` */
+};
 
 struct rk_acquire {
     struct rukun_lock *lock;
@@ -21,6 +26,10 @@ struct rk_acquire {
     struct rk_call *at;   /* (lock) what a cancellation ends */
     rk_acquire_done done;
     void *context;
+    /* The token of the owner's grant, which the call names as its last field, or 0. */
+    uint64_t fence;
+    size_t fence_offset;
+    uint64_t rejected_fence;
 };
 
 static void acquire_free(struct rk_acquire *acquire)
@@ -57,6 +66,7 @@ static void undo_done(struct rk_call *call, void *context)
     struct rk_reply reply;
     if (rk_call_decode(call, &arena, &reply) == RK_OK && reply.status == RK_OK &&
         reply.granted) {
+        rk_reissue_granted(undo->call, reply.fence);
         struct rk_request request = rk_lock_release_request(undo->resource, undo->owner,
                                                             undo->session, reply.fence);
         struct rk_call *release = NULL;
@@ -275,6 +285,9 @@ static void answered(struct rk_call *call, void *context)
         rk_call_again(call);
     } else if (status == RK_OK) {
         granted(acquire, &reply);
+    } else if (status == RK_ENOTOWNER && acquire->fence != 0) {
+        acquire->rejected_fence = acquire->fence;
+        rk_call_again(call);
     } else if (status == RK_ETIMEOUT && rk_call_has_wait_left(call)) {
         rk_call_again(call);
     } else {
@@ -287,6 +300,33 @@ static void answered(struct rk_call *call, void *context)
         end(acquire, status, &err);
     }
     rk_arena_fini(&arena);
+}
+
+/* All attempts under one ID must have the same fields. */
+bool rk_acquire_prepare(struct rk_call *call)
+{
+    if (!call->may_name_grant || call->attempts > 0) return true;
+    struct rk_acquire *acquire = call->done_context;
+    if (acquire->fence != 0) {
+        call->fields.size = acquire->fence_offset;
+        call->field_count--;
+        acquire->fence = 0;
+        rk_reissue_forget(call);
+    }
+    uint64_t fence = rk_lease_held_fence(acquire->lock);
+    if (fence <= acquire->rejected_fence ||
+        !rk_nodes_have_version(call->client, FENCE_VERSION))
+        return true;
+    acquire->fence = fence;
+    acquire->fence_offset = call->fields.size;
+    rk_pack_string(&call->fields, "fence");
+    rk_pack_uint(&call->fields, fence);
+    call->field_count++;
+    if (rk_buf_check(&call->fields) == RK_OK &&
+        rk_reissue_expect(call, acquire->lock, fence) == RK_OK)
+        return true;
+    rk_io_finish(call, RK_ENOMEM, "out of memory");
+    return false;
 }
 
 enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
@@ -315,6 +355,7 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
         rk_free(acquire);
         return status;
     }
+    call->may_name_grant = !is_new_owner && lock->items == NULL;
     call->done = answered;
     call->done_context = acquire;
     call->has_caller = true;

@@ -2,6 +2,7 @@
 #include "lock/extend.h"
 
 #include "base/alloc.h"
+#include "lock/reissue.h"
 
 static void note_not_held(struct rukun_lock *lock)
 {
@@ -61,7 +62,11 @@ enum rk_status rk_extend_call(struct rk_call **out, struct rk_extend *extend,
     enum rk_status status =
         rk_lease_call_new(out, lock->client, &request, request.wait_ms, 0, err);
     if (status != RK_OK && extend->is_upgraded) rk_error_set_unknown(err);
-    return status;
+    if (status != RK_OK || !extend->is_upgrading) return status;
+    if (rk_reissue_expect(*out, lock, request.fence) == RK_OK) return RK_OK;
+    rk_call_free(*out);
+    *out = NULL;
+    return rk_error_set(err, RK_ENOMEM, "out of memory");
 }
 
 enum rk_status rk_extend_finish(struct rk_extend *extend, enum rk_status status,
@@ -77,14 +82,13 @@ enum rk_status rk_extend_finish(struct rk_extend *extend, enum rk_status status,
         else if (extend->is_upgraded)
             rk_error_set_unknown(err); /* the upgrade itself was done */
     } else if (status == RK_OK) {
-        rk_lock_renamed(lock, reply->fence);
         extend->is_upgrading = false;
         extend->is_upgraded = true;
         /* A lease restarted with the grant, at an unknown time. A renewal gives it a known
          * start. */
         extend->is_done = lock->session[0] != '\0';
     } else {
-        if (err->outcome == RUKUN_OUTCOME_UNKNOWN) atomic_store(&lock->is_unsure, true);
+        if (err->outcome == RUKUN_OUTCOME_UNKNOWN) rk_lease_doubt(lock);
         extend->is_done = status != RK_ETIMEOUT || !extend->is_partial;
     }
     if (status != RK_OK || !extend->is_upgraded || !extend->is_done) return status;

@@ -180,9 +180,9 @@ void rk_lease_granted(struct rukun_lock *lock, const struct rk_call *call,
     pthread_mutex_lock(&client->lock);
     const struct rukun_lock *same = find_same_grant(lock);
     /* An upgrade repeats a grant too, under a new fence. */
-    bool is_repeated =
-        same != NULL || find_held(client, lock->links[0].key,
-                                  rk_slice_of_string(lock->session), false) != NULL;
+    bool is_repeated = same != NULL || call->reissue != NULL ||
+                       find_held(client, lock->links[0].key,
+                                 rk_slice_of_string(lock->session), false) != NULL;
     lock->is_counted = is_reentrant || !is_repeated;
     /* A repeated acquire does not restart max_hold. */
     lock->hold.end_ms = same != NULL ? same->hold.end_ms : UINT64_MAX;
@@ -222,6 +222,69 @@ bool rk_lease_is_in_use(struct rukun_client *client, const struct rk_request *re
     bool is_in_use = lock != NULL && lock->fence == release->fence;
     pthread_mutex_unlock(&client->lock);
     return is_in_use;
+}
+
+uint64_t rk_lease_held_fence(const struct rukun_lock *lock)
+{
+    uint64_t key = lock->links[0].key, fence = 0;
+    pthread_mutex_lock(&lock->client->lock);
+    rk_list_each (at, bucket_of(lock->client, key)) {
+        const struct rukun_lock *other = link_at(at)->lock;
+        if (link_at(at)->key == key && other != NULL && other->fence > fence &&
+            is_held(other, rk_slice_of_string(lock->session)))
+            fence = other->fence;
+    }
+    pthread_mutex_unlock(&lock->client->lock);
+    return fence;
+}
+
+/* The handle at this place in a bucket, if it belongs to the grant. */
+static struct rukun_lock *handle_at(struct rk_list *at, uint64_t key, uint64_t fence)
+{
+    struct rukun_lock *lock = link_at(at)->lock;
+    return link_at(at)->key == key && lock != NULL && lock->fence == fence ? lock : NULL;
+}
+
+void rk_lease_rename(struct rukun_client *client, const struct rk_request *release,
+                     uint64_t fence)
+{
+    struct rk_holds *holds = &client->locks->holds;
+    uint64_t key = key_of(release->owner, release->resource);
+    pthread_mutex_lock(&client->lock);
+    rk_list_each (at, bucket_of(client, key)) {
+        struct rukun_lock *lock = handle_at(at, key, release->fence);
+        if (lock == NULL) continue;
+        lock->fence = lock->hold.fence = fence;
+        if (!rk_list_is_linked(&lock->hold.link)) continue;
+        rk_holds_remove(&lock->hold);
+        rk_holds_add(holds, &lock->hold, rk_now_ms() + client->session_ttl_ms / 3);
+        if (atomic_load(&lock->hold.is_lost)) rk_holds_drop(holds, &lock->hold);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+void rk_lease_revoke(struct rukun_client *client, const struct rk_request *release)
+{
+    uint64_t key = key_of(release->owner, release->resource);
+    pthread_mutex_lock(&client->lock);
+    rk_list_each (at, bucket_of(client, key)) {
+        struct rukun_lock *lock = handle_at(at, key, release->fence);
+        if (lock != NULL && !atomic_load(&lock->is_unsure))
+            rk_holds_drop(&client->locks->holds, &lock->hold);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+void rk_lease_doubt(struct rukun_lock *lock)
+{
+    uint64_t key = lock->links[0].key;
+    pthread_mutex_lock(&lock->client->lock);
+    atomic_store(&lock->is_unsure, true);
+    rk_list_each (at, bucket_of(lock->client, key)) {
+        struct rukun_lock *other = handle_at(at, key, lock->fence);
+        if (other != NULL) atomic_store(&other->is_unsure, true);
+    }
+    pthread_mutex_unlock(&lock->client->lock);
 }
 
 /* --- requests */

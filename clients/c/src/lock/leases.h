@@ -64,4 +64,14 @@ void rk_lease_confirmed(struct rukun_lock *lock, const struct rk_call *call,
 void rk_lease_forget(struct rukun_lock *lock);
 /* Whether a handle holds the grant that this release request names. */
 bool rk_lease_is_in_use(struct rukun_client *client, const struct rk_request *release);
+
+/* The highest token among the held handles of this owner and resource, or 0. */
+uint64_t rk_lease_held_fence(const struct rukun_lock *lock);
+/* The grant that this release request names has a new token. A lost handle stays lost. */
+void rk_lease_rename(struct rukun_client *client, const struct rk_request *release,
+                     uint64_t fence);
+/* The cluster has no grant with the token that this release request names. */
+void rk_lease_revoke(struct rukun_client *client, const struct rk_request *release);
+/* The grant of this handle may have a token that the client does not know. */
+void rk_lease_doubt(struct rukun_lock *lock);
 #endif

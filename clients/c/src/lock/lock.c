@@ -1,5 +1,6 @@
 /* lock.c - locks: handles with an owner of their own, known to be held by this clock. */
 #include "lock/locks.h"
+#include "lock/reissue.h"
 #include "shared/options.h"
 
 #include <stdio.h>
@@ -109,27 +110,14 @@ void rk_lock_hold(struct rukun_lock *lock, const rukun_lock_opts *opts, uint64_t
     lock->hold.resource = lock->resource;
     lock->hold.owner = lock->owner;
     lock->hold.session = lock->session;
-    lock->hold.fence = lock->fence;
     lock->hold.is_told = lock->session[0] != '\0' || opts->owner == NULL;
     pthread_mutex_lock(&client->lock);
+    lock->hold.fence = lock->fence;
     if (opts->max_hold_ms != 0 && end_ms < lock->hold.end_ms) lock->hold.end_ms = end_ms;
     if (opts->max_hold_ms != 0 && end_max_ms < lock->hold.end_max_ms)
         lock->hold.end_max_ms = end_max_ms;
     if (!atomic_load(&lock->hold.is_lost))
         rk_holds_add(&client->locks->holds, &lock->hold, now + client->session_ttl_ms / 3);
-    pthread_mutex_unlock(&client->lock);
-}
-
-void rk_lock_renamed(struct rukun_lock *lock, uint64_t fence)
-{
-    struct rukun_client *client = lock->client;
-    pthread_mutex_lock(&client->lock);
-    rk_holds_remove(&lock->hold);
-    lock->fence = fence;
-    lock->hold.fence = fence;
-    if (!atomic_load(&lock->hold.is_lost))
-        rk_holds_add(&client->locks->holds, &lock->hold,
-                     rk_now_ms() + client->session_ttl_ms / 3);
     pthread_mutex_unlock(&client->lock);
 }
 
@@ -368,8 +356,10 @@ static struct rk_request give_back(const struct rukun_lock *lock)
 static enum rk_status release_call_new(struct rk_call **out, const struct rukun_lock *lock,
                                        struct rk_request *request, rukun_error *err)
 {
-    return rk_lease_call_new(out, lock->client, request, 0,
-                             lock->is_counted ? RK_LEASE_COUNTED : 0, err);
+    enum rk_status status = rk_lease_call_new(out, lock->client, request, 0,
+                                              lock->is_counted ? RK_LEASE_COUNTED : 0, err);
+    if (status == RK_OK && lock->is_counted) rk_reissue_follow(*out, lock, request->fence);
+    return status;
 }
 
 /* Returns RK_OK to the first caller only. */

@@ -23,6 +23,7 @@ struct rk_locks {
     /* (lock) */
     struct rk_holds holds;
     struct rk_leases leases;
+    struct rk_list reissues; /* see reissue.h */
     uint64_t owner_count;
     bool is_locking; /* the client asks for locks, or is about to */
 
@@ -81,8 +82,6 @@ struct rk_request rk_lock_release_request(const char *resource, const char *owne
  * not_done leaves it held; after any other error it is lost. */
 enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
                                  rukun_error *err);
-/* Its grant has another fence now. */
-void rk_lock_renamed(struct rukun_lock *lock, uint64_t fence);
 /* The end of a release in the background. */
 void rk_lock_released(struct rk_call *call, void *context);
 
@@ -134,6 +133,8 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
                               const rukun_lock_opts *opts, rk_acquire_done done,
                               void *context, rukun_error *err);
 void rk_acquire_start(struct rk_acquire *acquire);
+/* (io) Runs before each attempt of any call. False: the call has ended. */
+bool rk_acquire_prepare(struct rk_call *call);
 /* (lock) Before the end, which then comes at once; wake the client. */
 void rk_acquire_cancel(struct rk_acquire *acquire);
 /* The last step of a successful acquire, in the thread that receives the lock. If the lock

@@ -16,11 +16,14 @@ import {
   acquireRequest, LOCK_OPTIONS, LockOptions, LockTarget, readWaitMs, resourcesOf,
 } from "./options";
 import type { Claim } from "./owners";
+import type { Reissue } from "./reissue";
 import { driftMs, safeMs, Session } from "./session";
 import { nextTurn } from "./turns";
 
 /** How often an acquisition is repeated because the same owner is releasing its grant. */
 const REPEATS_MAX = 3;
+/** The machine version from which `lock.acquire` has the field `fence`. */
+const FENCE_VERSION = 3;
 
 export class Acquisition {
   readonly claim: Claim;
@@ -34,6 +37,7 @@ export class Acquisition {
   private until = 0;
   private attempts = 0;
   private repeats = 0;
+  private rejectedFence = 0;
   private session: Session | undefined = undefined;
   /** How much of the wait was counted against `maxHoldMs`, because a renewal was forbidden. */
   private unmeasuredMs = 0;
@@ -86,6 +90,7 @@ export class Acquisition {
         }
         const leftMs = this.waitMs && Math.max(Math.round(this.until - time), 1);
         request.wait_ms = Math.min(leftMs, WAIT_MAX_MS) || undefined;
+        request.fence = claim.isNewOwner ? undefined : this.fenceToName();
         const call = dispatcher.prepare("lock.acquire", request, this.callOptions);
         call.deadlineAt = Math.min(call.deadlineAt, deadlineAt);
         call.keepsSeq = true;
@@ -93,13 +98,20 @@ export class Acquisition {
         const isNewOwner = this.attempts++ === 0 && claim.isNewOwner;
         const isSent = !this.options.signal?.aborted;
         const change = isSent && !isNewOwner ? locks.beginChange(call, request) : undefined;
+        const { owner, session, fence } = request;
+        const reissue = fence === undefined ?
+          undefined : locks.reissues.begin({ resource: this.resources[0], owner, session, fence });
         const { outages } = health;
         let hold: Hold;
         this.session?.acquires.add(call as Call);
         try {
-          hold = this.granted(call, await dispatcher.submit(call), change);
+          hold = this.granted(call, await dispatcher.submit(call), change, reissue);
         } catch (error) {
-          const cleanup = this.cleanUp(call, error);
+          const cleanup = this.cleanUp(call, error, reissue);
+          if (fence !== undefined && isRukunError(error, "not_owner")) {
+            this.rejectedFence = fence;
+            continue;
+          }
           if (isRukunError(error, "wait_timeout") && leftMs > WAIT_MAX_MS) continue;
           if (!this.canWaitAfter(error) || !await this.isCleanedUp(cleanup)) throw error;
           if (isLateToken(error)) await this.pauseOrThrow(error);
@@ -130,6 +142,15 @@ export class Acquisition {
     }
   }
 
+  /** The token of the grant that the request would repeat. See reissue.ts. */
+  private fenceToName(): number | undefined {
+    const { locks: { dispatcher, ledger }, request } = this;
+    if (request.resource === undefined) return undefined;
+    const holds = ledger.findHeld(grantKey(request.owner, request.resource), request.session);
+    const fence = Math.max(0, ...holds.map((hold) => hold.fence));
+    return fence > this.rejectedFence && dispatcher.hasVersion(FENCE_VERSION) ? fence : undefined;
+  }
+
   private get isWaiting(): boolean {
     return now() < this.until;
   }
@@ -149,14 +170,19 @@ export class Acquisition {
   /** Returns an inactive hold if the request's start says too little about the grant's time. */
   private granted(
     call: Call<LockAcquireResponse>, response: LockAcquireResponse, change: Change | undefined,
+    reissue: Reissue | undefined,
   ): Hold {
-    const { dispatcher, ledger, monitor } = this.locks;
+    const { dispatcher, ledger, monitor, reissues } = this.locks;
     const { request, session } = this;
     const time = now();
     dispatcher.forget(call);
+    if (reissue) {
+      reissues.granted(reissue, response.fence);
+      reissues.end(reissue);
+    }
     const hold = new Hold(this.resources, request.owner, session, response.fence);
     hold.isReported = session !== undefined || request.owner.startsWith(this.locks.owners.prefix);
-    ledger.add(hold, change, request.reentrant === true);
+    ledger.add(hold, change, request.reentrant === true, reissue !== undefined);
     ledger.confirm(hold, response.lease_ms, call, change);
     monitor.watch(hold, time);
     const hasWaited = time - call.startedAt > driftMs(response.lease_ms) / 2;
@@ -218,11 +244,21 @@ export class Acquisition {
   }
 
   /** Resolves with true once the failed request has certainly left no grant. Never rejects. */
-  private async cleanUp(call: Call<LockAcquireResponse>, error: unknown): Promise<boolean> {
+  private async cleanUp(
+    call: Call<LockAcquireResponse>, error: unknown, reissue: Reissue | undefined,
+  ): Promise<boolean> {
+    const { dispatcher, reissues } = this.locks;
     if (isRukunError(error, "session_expired")) this.endSession();
-    if (!call.isResolved) return this.undo(call).then(() => true, () => this.hasLostSession);
-    this.locks.dispatcher.forget(call);
-    return true;
+    if (reissue && isRukunError(error, "not_owner")) reissues.rejected(reissue);
+    try {
+      if (call.isResolved) dispatcher.forget(call);
+      else await this.undo(call, reissue);
+      return true;
+    } catch {
+      return this.hasLostSession;
+    } finally {
+      if (reissue) reissues.end(reissue);
+    }
   }
 
   /** The end of a session removes its grants and waits. */
@@ -252,7 +288,7 @@ export class Acquisition {
   }
 
   /** Cancels a request with an unknown outcome, and releases what it was granted. */
-  private async undo(call: Call<LockAcquireResponse>): Promise<void> {
+  private async undo(call: Call<LockAcquireResponse>, reissue: Reissue | undefined): Promise<void> {
     const { locks, request: { owner, session, reentrant } } = this;
     const { dispatcher } = locks;
     const target = { client: dispatcher.settings.id, seq: call.seq };
@@ -260,6 +296,7 @@ export class Acquisition {
       .persist((options) => dispatcher.request("lock.cancel", target, options))
       .finally(() => dispatcher.forget(call));
     if (!granted) return;
+    if (reissue && fence !== undefined) locks.reissues.granted(reissue, fence);
     const [resource] = this.resources;
     // A repeated acquire that is not reentrant added nothing to the grant of another hold.
     const isInUse = !reentrant && locks.ledger.findHeld(grantKey(owner, resource), session)

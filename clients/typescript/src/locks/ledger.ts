@@ -93,8 +93,13 @@ export class Ledger {
       hold.isOpen && hold.session?.id === session && hold.safeUntil > time);
   }
 
-  /** Records a grant. `change` is its request, unless the owner is new. */
-  add(hold: Hold, change: Change | undefined, isReentrant: boolean): void {
+  /**
+   * Records a grant.
+   *
+   * @param change Its request, unless the owner is new.
+   * @param isNamed Whether the request named an existing grant by its fencing token.
+   */
+  add(hold: Hold, change: Change | undefined, isReentrant: boolean, isNamed: boolean): void {
     const same = change && this.find(hold.keys[0]).find(({ fence }) => fence === hold.fence);
     if (same) {
       // A repeated acquire does not restart the maximum hold time.
@@ -103,7 +108,7 @@ export class Ledger {
     }
     // An upgrade repeats a grant too, under a new fencing token.
     hold.isCounted = isReentrant || !change ||
-      (!same && this.findHeld(hold.keys[0], hold.session?.id).length === 0);
+      (!same && !isNamed && this.findHeld(hold.keys[0], hold.session?.id).length === 0);
     this.holds.add(hold);
     this.holdIndex.add(hold);
     if (change && !isReentrant && hold.fence <= change.rivalFence) {

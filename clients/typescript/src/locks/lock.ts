@@ -142,26 +142,28 @@ export class Lock {
 
   private async requestUpgrade(waitMs: number, options: CallOptions): Promise<void> {
     const { hold, locks } = this;
-    const { dispatcher, ledger } = locks;
+    const { dispatcher, ledger, reissues } = locks;
     const fields = {
       ...grantOf(hold), wait_ms: waitMs, lease_ms: hold.session ? undefined : hold.leaseMs,
     };
     const call = dispatcher.prepare("lock.acquire", fields, options);
     const change = locks.beginChange(call, fields);
+    const reissue = reissues.begin(grantOf(hold));
     // A release can overtake the response, and must then free the lock under either token.
     const wasUncertain = hold.isFenceUncertain;
     hold.isFenceUncertain = true;
     try {
-      hold.fence = (await dispatcher.submit(call)).fence;
+      reissues.granted(reissue, (await dispatcher.submit(call)).fence);
       hold.isFenceUncertain = false;
-      locks.monitor.watch(hold, now());
     } catch (error) {
       if (call.isResolved) hold.isFenceUncertain = wasUncertain;
+      else for (const other of reissues.holdsOf(reissue)) other.isFenceUncertain = true;
       if (isRukunError(error, "not_owner") && hold.fence === fields.fence) {
         ledger.lose(hold, REVOKED);
       }
       throw error;
     } finally {
+      reissues.end(reissue);
       ledger.end(change);
     }
   }

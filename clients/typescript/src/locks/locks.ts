@@ -12,6 +12,7 @@ import { Change, Ledger } from "./ledger";
 import { Monitor, REVOKED } from "./monitor";
 import { resourcesOf } from "./options";
 import { Owners } from "./owners";
+import { Reissue, Reissues } from "./reissue";
 import { Sessions } from "./session";
 
 /** The lease of `lock.acquire` without `session` and `lease_ms`. */
@@ -34,6 +35,7 @@ export class Locks extends Opaque {
   readonly owners: Owners;
   readonly sessions: Sessions;
   readonly monitor: Monitor;
+  readonly reissues: Reissues;
   /** How long cleanup is retried. An outage that lasts longer ends the session anyway. */
   readonly cleanupMs: number;
 
@@ -48,6 +50,9 @@ export class Locks extends Opaque {
     });
     this.monitor = new Monitor(dispatcher, this.ledger, this.owners.prefix,
       (session) => this.sessions.end(session, "its session ended"));
+    this.reissues = new Reissues(this.ledger, this.monitor, (grant) => {
+      this.sendRelease(grant, true, { background: true, deadlineMs: this.cleanupMs }).catch(ignore);
+    });
     dispatcher.cluster.events = {
       onEvent: (event, from) => this.monitor.onEvent(event, from),
       onChange: () => this.monitor.onChange(),
@@ -149,7 +154,9 @@ export class Locks extends Opaque {
     call.lingerMs = this.cleanupMs;
     hold.isReleased = true;
     this.ledger.remove(hold);
-    return this.submitRelease(call, this.beginChange(call, fields, hold.isCounted, hold.keys));
+    const reissue = hold.isCounted ? this.reissues.find(hold.keys[0], fields.fence) : undefined;
+    const change = this.beginChange(call, fields, hold.isCounted, hold.keys);
+    return this.submitRelease(call, change, reissue);
   }
 
   releaseInBackground(hold: Hold): void {
@@ -171,9 +178,12 @@ export class Locks extends Opaque {
     this.ledger.close();
   }
 
-  private async submitRelease<R>(call: Call<R>, change: Change): Promise<void> {
+  private async submitRelease<R>(call: Call<R>, change: Change, reissue?: Reissue): Promise<void> {
     try {
       await this.dispatcher.submit(call);
+    } catch (error) {
+      if (reissue && isRukunError(error, "not_owner")) this.reissues.missed(reissue);
+      throw error;
     } finally {
       this.ledger.end(change);
     }

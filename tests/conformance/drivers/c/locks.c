@@ -83,6 +83,7 @@ static rukun_status lock_upgrade(struct command *command)
 static rukun_status lock_state(struct command *command)
 {
     bool is_held = rukun_lock_check(command->lock, NULL) == RUKUN_OK;
+    result_set(command, "fence", json_integer(rukun_lock_fence(command->lock)));
     result_set(command, "held", json_boolean(is_held));
     result_set(command, "left_ms", json_integer(rukun_lock_left_ms(command->lock)));
     return RUKUN_OK;

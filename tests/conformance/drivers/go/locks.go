@@ -46,7 +46,7 @@ var lockHandlers = map[string]handler{
 		return fields{"fence": c.lock().Fence()}, err
 	},
 	"lock.state": func(_ context.Context, c *command) (fields, error) {
-		return fields{"held": c.lock().Err() == nil, "left_ms": c.lock().Remaining().Milliseconds()}, nil
+		return fields{"fence": c.lock().Fence(), "held": c.lock().Err() == nil, "left_ms": c.lock().Remaining().Milliseconds()}, nil
 	},
 	"lock.wait_lost": func(ctx context.Context, c *command) (fields, error) {
 		select {

@@ -39,7 +39,8 @@ end
 
 operations["lock.state"] = function(command)
     local lock = locks[command.lock]
-    return { held = lock:check() == true, left_ms = math.floor(lock:left() * 1000) }
+    return { held = lock:check() == true, left_ms = math.floor(lock:left() * 1000),
+             fence = lock.fence }
 end
 
 -- queues ---------------------------------------------------------------------------------

@@ -189,11 +189,11 @@ class Commands:
         return {"fence": lock.fence}
 
     async def lock_state(self, command: Fields) -> Fields:
-        lock, is_held = self.locks[command["lock"]], False
+        lock, state = self.locks[command["lock"]], {"held": False}
         with contextlib.suppress(rukun.Error):
             lock.check()
-            is_held = True
-        return {"held": is_held, "left_ms": int(lock.left * 1000)}
+            state = {"held": True, "fence": lock.fence}
+        return {**state, "left_ms": int(lock.left * 1000)}
 
     async def lock_wait_lost(self, command: Fields) -> None:
         await done(self.losses[command["lock"]].wait())

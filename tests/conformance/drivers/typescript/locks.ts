@@ -53,7 +53,7 @@ export const lockHandlers: Handlers = {
 
   async "lock.state"(c) {
     const lock = lookUp(locks, c.lock);
-    return { held: isHeld(lock), left_ms: lock.leftMs };
+    return { fence: lock.fence, held: isHeld(lock), left_ms: lock.leftMs };
   },
 
   async "lock.wait_lost"(c, task) {
