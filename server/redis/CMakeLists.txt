@@ -63,7 +63,7 @@ endforeach()
 rk_library(rk_redis_caches
     SOURCES
         caches/caches.c caches/caches_bus.c caches/caches_clear.c caches/caches_count.c caches/caches_figures.c caches/caches_find.c caches/caches_read.c
-        caches/caches_scan.c caches/caches_script.c caches/caches_usage.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
+        caches/caches_rules.c caches/caches_scan.c caches/caches_script.c caches/caches_usage.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
     DEPENDS rk_redis rk_api)
 
 # Data of the embedded engine come and go, without a cluster.

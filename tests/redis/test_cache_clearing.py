@@ -2,6 +2,7 @@
 first put under a quota."""
 import contextlib
 import pathlib
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -98,17 +99,39 @@ def test_a_clear_takes_effect_at_once_and_survives_a_restart(kind: str) -> None:
             assert found(rpc, KEYS, "cc") == KEYS
 
 
-@pytest.mark.parametrize("key_count, tasks", [
-    (40_000, [0]), pytest.param(260_000, range(1, 9), marks=pytest.mark.slow)])
-def test_concurrent_clears_on_a_cluster_write_few_rules(key_count: int, tasks: Any) -> None:
-    """Each set of rules takes 16,384 scripts."""
+def script_count(redis: Large) -> int:
+    stats = "".join(master("INFO", "commandstats") for master in redis.masters)
+    return sum(int(calls) for calls in re.findall(r"cmdstat_evalsha:calls=(\d+)", stats))
+
+
+def test_concurrent_clears_on_a_small_cluster_write_no_rules() -> None:
     store = Cluster(replicas=0, layout=Cluster.even_layout(2))
-    with large(store, key_count=key_count) as redis, redis.nodes["n1"].connect(timeout=120) as rpc:
+    with large(store, key_count=40_000) as redis, redis.nodes["n1"].connect(timeout=120) as rpc:
         redis.masters[0]("CLIENT", "PAUSE", 1100)
         for number in [rpc.send("cache.invalidate", cache="c", prefix=f"user/{user}/",
                                 deadline_ms=120_000) for user in range(10)]:
             assert rpc.wait(number)["count"] == 0
-        assert redis.owners(TASKS)[0]("HLEN", TASKS) in tasks
+        assert not redis.keys(TASKS)
+
+
+def test_concurrent_clears_share_their_scripts() -> None:
+    """One request gives up while it sends the rules of the others. Two exceed the limit of tasks."""
+    store = Cluster(replicas=0, layout=Cluster.even_layout(2))
+    with (large(store, key_count=260_000) as redis, redis.nodes["n1"].connect(timeout=120) as rpc):
+        keys = [f"user/{user}/{number}" for user in range(11) for number in range(30)]
+        for number in [rpc.send("cache.put", cache="c", key=key, value=1) for key in keys]:
+            rpc.wait(number)
+        before = script_count(redis)
+        redis.masters[0]("CLIENT", "PAUSE", 1100)
+        with redis.nodes["n1"].connect() as leaver:
+            leaver.send("cache.invalidate", cache="c", prefix="none/", deadline_ms=120_000)
+            numbers = [rpc.send("cache.invalidate", cache="c", prefix=f"user/{user}/",
+                                deadline_ms=120_000) for user in range(9)]
+            wait_until(lambda: redis.owners(TASKS)[0]("HLEN", TASKS) == 8, 60)
+        for number in numbers:
+            rpc.wait(number)
+        assert 16384 <= script_count(redis) - before < 2 * 16384
+        assert found(rpc, keys) == keys[9 * 30:]
 
 
 def test_the_task_of_a_failed_clear_is_swept_soon() -> None:

@@ -104,6 +104,7 @@ static void call_end(struct rk_cache_call *call)
     rk_free(call->batch);
     rk_free(call->removals.items);
     if (call->number != 0) rk_map_remove(&caches->calls, &call->node);
+    rk_cache_rules_leave(call);
     rk_heap_remove(&caches->timers, &call->timer);
     rk_list_remove(&call->link);
     call_put(call);
@@ -480,6 +481,8 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
         rk_heap_remove(&caches->timers, top);
         if (call->is_filling) {
             rk_cache_read_wake(call);
+        } else if (call->clear.is_waiting) {
+            rk_cache_rules_wake(call);
         } else {
             rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
                                rk_redis_is_up(caches->redis)

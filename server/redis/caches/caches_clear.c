@@ -3,7 +3,7 @@
  * Redis can find a cache's entries only by scanning all keys. If that takes too long, the
  * request stores a rule instead: "entries with this prefix and a version up to now are
  * gone". Every script on an entry applies the rules first. A script sees only one slot, so
- * on a Cluster the rule is stored in each slot, and moves with it.
+ * on a Cluster the rule is stored in each slot (caches_rules.c), and moves with it.
  *
  * The request also stores a task. One node then runs a sweep for it, which is the same scan
  * without a deadline. It deletes the entries, then the rules, and last the task. If a sweep
@@ -14,13 +14,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { RULES_PER_ROUND = 1024, POLL_MS = 1000, BEGIN_AGAIN_MS = 1000 };
+enum { POLL_MS = 1000, BEGIN_AGAIN_MS = 1000 };
 
 extern const char rk_lua_cache_sweep[], rk_lua_cache_rule[], rk_lua_cache_tasks[];
 
 enum rk_status rk_cache_clears_open(struct rk_redis_caches *caches)
 {
     struct rk_cache_clears *clears = &caches->clears;
+    rk_list_init(&clears->writers);
+    rk_arena_init(&clears->args);
     clears->sweep = RK_REDIS_SCRIPT(cache_sweep);
     clears->rule = RK_REDIS_SCRIPT(cache_rule);
     clears->tasks = RK_REDIS_SCRIPT(cache_tasks);
@@ -35,65 +37,21 @@ enum rk_status rk_cache_clears_open(struct rk_redis_caches *caches)
 void rk_cache_clears_close(struct rk_redis_caches *caches)
 {
     rk_redis_forget(caches->redis, caches->clears.poll_id);
-}
-
-static uint32_t rule_count(const struct rk_redis_caches *caches)
-{
-    return rk_redis_has_slots(caches->redis) ? RK_REDIS_SLOTS : 1;
-}
-
-static struct rk_slice rules_of_slot(char out[RK_REDIS_OWN_KEY_SIZE],
-                                     const struct rk_redis_caches *caches, uint32_t slot)
-{
-    return rk_redis_slot_key(out, caches->redis,
-                             rule_count(caches) > 1 ? slot : RK_REDIS_SLOTS, "cleared");
-}
-
-struct rk_slice rk_cache_rules_key(char out[RK_REDIS_OWN_KEY_SIZE],
-                                   const struct rk_redis_caches *caches,
-                                   struct rk_slice key)
-{
-    return rules_of_slot(out, caches, rule_count(caches) > 1 ? rk_redis_slot(key) : 0);
+    rk_arena_fini(&caches->clears.args);
 }
 
 /* --- the steps of a request or a sweep -------------------------------------------------
  */
 
-static bool clear_eval(struct rk_cache_part *part, struct rk_redis_script *script,
-                       struct rk_slice key, const char *operation, rk_redis_done *done)
+struct rk_slice rk_cache_clear_start(struct rk_cache_call *call)
 {
-    struct rk_cache_call *call = part->call;
-    struct rk_slice cache = rk_cache_call_cache(call);
-    struct rk_slice start = rk_caches_key(call->caches, 0, cache, call->request.prefix, "");
-    char id[24], left_ms[24];
-    if (call->caches->keys[0].is_failed) {
-        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
-        return false;
-    }
-    (void)snprintf(id, sizeof(id), "%" PRIu64, call->clear.task_id);
-    uint64_t now = rk_redis_caches_now();
-    (void)snprintf(left_ms, sizeof(left_ms), "%" PRIu64,
-                   call->deadline_ms > now ? call->deadline_ms - now : 0);
-    /* Every request on an entry reads all rules. On a Cluster, the rules of one task also
-     * take about 200 KB, and as long to write as a scan of half a million keys. */
-    bool is_costly = rule_count(call->caches) > 1;
-    const struct rk_slice args[RK_CLEAR_END] = {
-        [RK_CLEAR_LEFT_MS] = rk_slice_of_string(left_ms),
-        [RK_CLEAR_TASKS_MAX] = rk_slice_of_string(is_costly ? "8" : "64"),
-        [RK_CLEAR_WRITERS_MAX] = rk_slice_of_string(is_costly ? "1" : "64"),
-        [RK_INDEX_OP] = rk_slice_of_string(operation),
-        [RK_CLEAR_START] = rk_slice_of(start.data, start.size - 1), /* without the brace */
-        [RK_CLEAR_ID] = rk_slice_of_string(id),
-        [RK_CLEAR_CACHE] = cache,
-        [RK_CLEAR_PREFIX] = call->request.prefix,
-    };
-    bool is_rule = script == &call->caches->clears.rule; /* which reads no more */
-    return rk_cache_script_eval(part, script, &key, 1, args,
-                                is_rule ? RK_CLEAR_ID + 1 : RK_CLEAR_END, done);
+    struct rk_slice key =
+        rk_caches_key(call->caches, 0, rk_cache_call_cache(call), call->request.prefix, "");
+    if (call->caches->keys[0].is_failed) return RK_SLICE_EMPTY;
+    return rk_slice_of(key.data, key.size - 1); /* without the brace */
 }
 
-/* The parts of the last round are over, and new ones take their place. */
-static bool parts_renew(struct rk_cache_call *call, uint32_t count)
+bool rk_cache_parts_renew(struct rk_cache_call *call, uint32_t count)
 {
     rk_free(call->batch);
     call->parts = call->batch = rk_calloc(count, sizeof(*call->batch));
@@ -113,6 +71,8 @@ static void on_task(void *context, const struct rk_redis_result *result)
         if (call->clear.task_id == 0) { /* there are too many tasks, so it scans on */
             call->clear.step = RK_CLEAR_SCANNING;
             call->clear.scan_until_ms = rk_redis_caches_now() + BEGIN_AGAIN_MS;
+        } else if (call->clear.step == RK_CLEAR_RULES) {
+            rk_cache_rules_join(call);
         }
     }
     rk_cache_call_check(call);
@@ -120,38 +80,32 @@ static void on_task(void *context, const struct rk_redis_result *result)
 
 static void task_send(struct rk_cache_call *call, const char *operation)
 {
+    /* Every request on an entry reads all rules, and a Cluster stores 16,384 copies. */
+    enum { CLUSTER_TASKS_MAX = 8 };
     struct rk_cache_clears *clears = &call->caches->clears;
-    if (parts_renew(call, 1))
-        (void)clear_eval(call->parts, &clears->tasks, rk_slice_of_string(clears->tasks_key),
-                         operation, on_task);
-}
-
-static void on_rule(void *context, const struct rk_redis_result *result)
-{
-    struct rk_cache_part *part = context;
-    struct rk_cache_call *call = part->call;
-    if (rk_cache_part_came(part, result)) {
-        uint64_t time_us = rk_cache_reply_number(result->reply, 0);
-        call->has_done = true;
-        if (time_us > call->clear.time_us) call->clear.time_us = time_us;
-    }
-    rk_cache_call_check(call);
-}
-
-static void rules_send(struct rk_cache_call *call)
-{
-    struct rk_redis_caches *caches = call->caches;
-    uint32_t left = rule_count(caches) - call->clear.slot;
-    char key[RK_REDIS_OWN_KEY_SIZE];
-    if (!parts_renew(call, left < RULES_PER_ROUND ? left : RULES_PER_ROUND)) return;
-    for (uint32_t i = 0; i < call->part_count; i++) {
-        /* An odd factor visits each slot once, and spreads a round over all masters. */
-        uint32_t slot = call->clear.slot++ * 4099 % RK_REDIS_SLOTS;
-        if (!clear_eval(&call->parts[i], &caches->clears.rule,
-                        rules_of_slot(key, caches, slot),
-                        rk_cache_is_sweep(call) ? "remove" : "add", on_rule))
-            return;
-    }
+    char id[24], left_ms[24], tasks_max[12];
+    uint64_t now = rk_redis_caches_now();
+    (void)snprintf(id, sizeof(id), "%" PRIu64, call->clear.task_id);
+    (void)snprintf(left_ms, sizeof(left_ms), "%" PRIu64,
+                   call->deadline_ms > now ? call->deadline_ms - now : 0);
+    (void)snprintf(tasks_max, sizeof(tasks_max), "%d",
+                   rk_redis_has_slots(call->caches->redis) ? CLUSTER_TASKS_MAX
+                                                           : RK_CACHE_TASKS_MAX);
+    const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
+    const struct rk_slice args[RK_CLEAR_END] = {
+        [RK_INDEX_OP] = rk_slice_of_string(operation),
+        [RK_CLEAR_START] = rk_cache_clear_start(call),
+        [RK_CLEAR_ID] = rk_slice_of_string(id),
+        [RK_CLEAR_CACHE] = rk_cache_call_cache(call),
+        [RK_CLEAR_PREFIX] = call->request.prefix,
+        [RK_CLEAR_LEFT_MS] = rk_slice_of_string(left_ms),
+        [RK_CLEAR_TASKS_MAX] = rk_slice_of_string(tasks_max),
+    };
+    if (args[RK_CLEAR_START].size == 0)
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+    else if (rk_cache_parts_renew(call, 1))
+        (void)rk_cache_script_eval(call->parts, &clears->tasks, &key, 1, args, RK_CLEAR_END,
+                                   on_task);
 }
 
 void rk_cache_clear_begin(struct rk_cache_call *call)
@@ -159,7 +113,7 @@ void rk_cache_clear_begin(struct rk_cache_call *call)
     RK_ASSERT(call->clear.step == RK_CLEAR_SCANNING);
     call->clear.step = RK_CLEAR_RULES;
     if (rk_cache_is_sweep(call))
-        rules_send(call);
+        rk_cache_rules_join(call);
     else
         task_send(call, "begin");
 }
@@ -168,10 +122,7 @@ bool rk_cache_clear_continue(struct rk_cache_call *call)
 {
     if (call->clear.step == RK_CLEAR_DONE) return false;
     RK_ASSERT(call->clear.step == RK_CLEAR_RULES && call->clear.task_id != 0);
-    if (call->clear.slot < rule_count(call->caches)) {
-        rules_send(call);
-        return true;
-    }
+    if (rk_cache_rules_continue(call)) return true;
     call->clear.step = RK_CLEAR_DONE;
     if (!rk_cache_is_sweep(call)) rk_caches_announce_clear(call->caches);
     task_send(call, rk_cache_is_sweep(call) ? "finish" : "ready");

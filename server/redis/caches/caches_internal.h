@@ -2,9 +2,10 @@
  *
  * caches.c life, calls and their answers; caches_script.c what scripts are given and say;
  * caches_read.c get and filling; caches_write.c put, delete, touch, add; caches_scan.c
- * invalidate; caches_clear.c the same in a large Redis; caches_find.c the search for keys;
- * caches_figures.c numbers of caches; caches_count.c the walk over their entries;
- * caches_bus.c invalidations, ticks and settings. Nothing else includes it. */
+ * invalidate; caches_clear.c the same in a large Redis; caches_rules.c the writing of its
+ * rules; caches_find.c the search for keys; caches_figures.c numbers of caches;
+ * caches_count.c the walk over their entries; caches_bus.c invalidations, ticks and
+ * settings. Nothing else includes it. */
 #ifndef RK_REDIS_CACHES_INTERNAL_H
 #define RK_REDIS_CACHES_INTERNAL_H
 
@@ -38,7 +39,11 @@ struct rk_cache_part {
 struct rk_cache_clear {
     enum { RK_CLEAR_SCANNING, RK_CLEAR_RULES, RK_CLEAR_DONE } step;
     uint64_t scan_until_ms;
-    uint32_t page_count, slot;
+    uint32_t page_count;
+    uint32_t rounds_left; /* until its rule is in every slot, or in none */
+    bool is_writer;       /* in clears->writers */
+    bool is_in_round;     /* the round in flight includes its rule */
+    bool is_waiting;      /* for another call's round */
     uint64_t task_id;
     uint64_t time_us; /* at which the last rule was stored */
 };
@@ -46,19 +51,24 @@ struct rk_cache_clear {
 /* The number of the call that sweeps, and the deadline of each of its steps. */
 #define RK_CACHE_SWEEP_NUMBER UINT64_MAX
 enum { RK_CACHE_SWEEP_STEP_MS = 30000 };
+enum { RK_CACHE_TASKS_MAX = 64 }; /* invalidations that wait for their sweep */
 
 struct rk_cache_clears {
     struct rk_redis_script sweep, rule, tasks;
     char tasks_key[RK_REDIS_OWN_KEY_SIZE];
     uint64_t poll_id, poll_ms; /* the command that asks for a task, and when to ask next */
     uint64_t sweep_id;         /* of the task that this node sweeps, or 0 */
+    struct rk_list writers;    /* the calls that write or remove a rule */
+    struct rk_cache_call *sender; /* the one whose round is in flight, or NULL */
+    uint32_t round;
+    struct rk_arena args; /* of that round */
 };
 
 struct rk_cache_call {
     struct rk_redis_caches *caches;
     struct rk_map_node node; /* in caches->calls, by number */
     uint8_t number_key[8];
-    struct rk_list link;       /* in unready, or in a list of waiting */
+    struct rk_list link;       /* in unready, clears.writers or a list of waiting */
     struct rk_heap_node timer; /* in caches->timers, by wake_ms */
     struct rk_cache_call *next_free;
     uint64_t number;
@@ -309,10 +319,11 @@ enum rk_status rk_cache_clears_open(struct rk_redis_caches *caches);
 void rk_cache_clears_close(struct rk_redis_caches *caches);
 /* Starts a sweep if this node is responsible and a task waits. */
 void rk_cache_clears_run(struct rk_redis_caches *caches, uint64_t now_ms);
-/* The key of the rules that apply to an entry's key. */
-struct rk_slice rk_cache_rules_key(char out[RK_REDIS_OWN_KEY_SIZE],
-                                   const struct rk_redis_caches *caches,
-                                   struct rk_slice key);
+/* The start of the Redis keys that the call clears, in caches->keys[0]. Empty: out of
+ * memory. */
+struct rk_slice rk_cache_clear_start(struct rk_cache_call *call);
+/* Replaces the parts of the call's last step. False: the call has failed. */
+bool rk_cache_parts_renew(struct rk_cache_call *call, uint32_t count);
 /* After the scan: a request adds its rules, and a sweep removes them. Both functions send
  * the next commands or fail the call. False: no step is left. */
 void rk_cache_clear_begin(struct rk_cache_call *call);
@@ -322,6 +333,18 @@ static inline bool rk_cache_is_sweep(const struct rk_cache_call *call)
 {
     return call->number == RK_CACHE_SWEEP_NUMBER;
 }
+
+/* caches_rules.c */
+/* The key of the rules that apply to an entry's key. */
+struct rk_slice rk_cache_rules_key(char out[RK_REDIS_OWN_KEY_SIZE],
+                                   const struct rk_redis_caches *caches,
+                                   struct rk_slice key);
+void rk_cache_rules_join(struct rk_cache_call *call);
+/* Sends a round, waits for one, or fails the call. False: its rule is written or removed.
+ */
+bool rk_cache_rules_continue(struct rk_cache_call *call);
+void rk_cache_rules_wake(struct rk_cache_call *call);  /* the timer of a waiting call */
+void rk_cache_rules_leave(struct rk_cache_call *call); /* may be called for any call */
 
 /* caches_find.c */
 void rk_cache_find_start(struct rk_cache_call *call);

@@ -27,14 +27,7 @@ end
 local stored = redis.call('HGET', KEYS[1], start)
 local held_id, id = stored and cmsgpack.unpack(stored) + 0 or 0, ARGV[RK_CLEAR_ID] + 0
 if operation == 'begin' then
-    local others, writers = stored and {} or redis.call('HGETALL', KEYS[1]), 0
-    for i = 2, #others, 2 do
-        if select(2, cmsgpack.unpack(others[i])) + 0 > now_us then writers = writers + 1 end
-    end
-    if #others / 2 >= ARGV[RK_CLEAR_TASKS_MAX] + 0 or
-        writers >= ARGV[RK_CLEAR_WRITERS_MAX] + 0 then
-        return {0}
-    end
+    if not stored and redis.call('HLEN', KEYS[1]) >= ARGV[RK_CLEAR_TASKS_MAX] + 0 then return {0} end
     id = math.max(now_us, held_id + 1)
     save(id, now_us + (ARGV[RK_CLEAR_LEFT_MS] + MARGIN_MS) * 1000)
 elseif operation == 'ready' and held_id <= id then
