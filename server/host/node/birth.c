@@ -499,7 +499,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     rk_latency_receive(node, from, &in);
     rk_witness_receive(node, from, &in);
     if (loop->is_dead) return;
-    rk_permissions_receive(node, &in);
+    rk_permissions_receive(node, from, &in);
     rk_demand_receive(from, &in);
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);

@@ -75,11 +75,12 @@ struct rk_member {
     struct rk_list forwarded; /* struct rk_call: sent there and not answered */
     struct rk_list taken;     /* struct rk_call: come from there and not answered */
     struct rk_review review;
-    uint64_t heard_ms;       /* boot time of the last good frame; 0: never */
-    uint64_t silent_checks;  /* calls of rk_node_second since then */
-    uint64_t unheard_ms;     /* boot time since which it reports not hearing this node */
-    bool is_deaf;            /* it has kept reporting that */
-    int64_t wall_lead_ms;    /* its wall clock minus ours, as of then */
+    uint64_t heard_ms;          /* boot time of the last good frame; 0: never */
+    uint64_t silent_checks;     /* calls of rk_node_second since then */
+    uint64_t permissions_index; /* it has every permission change up to this one */
+    uint64_t unheard_ms;        /* boot time since which it reports not hearing this node */
+    bool is_deaf;               /* it has kept reporting that */
+    int64_t wall_lead_ms;       /* its wall clock minus ours, as of then */
     uint64_t down_ms;        /* boot time at which the bulk link fell; 0: up or never up */
     uint64_t leads_until_ms; /* boot time until which it counts as busy with own entries */
     uint64_t reads_until_ms; /* and as serving reads of groups that are led here */

@@ -95,14 +95,14 @@ static void release_buffers(struct rk_member *member)
 }
 
 /* The clients of a silent member may have left. If it is only frozen, its lock waits keep
- * their place, unless there are tokens that may be revoked meanwhile. Silence is counted in
- * checks instead of time, so that a pause of this node counts only once. */
+ * their place until it misses a permission change. Silence is counted in checks instead of
+ * time, so that a pause of this node counts only once. */
 static void silence_check(struct rk_node *node, struct rk_member *member)
 {
     if (member->silent_checks++ < RK_HOST_HOME_LOST_MS / 1000) return;
     bool is_gone = member->down_ms != 0 &&
                    rk_loop_now(node->loop) - member->down_ms >= RK_HOST_HOME_LOST_MS;
-    if (is_gone || rk_machine_token_count(rk_group_machine(node->groups[0].of)) > 0)
+    if (is_gone || rk_permissions_are_missed(node, member))
         rk_node_home_lost(node, member);
     else
         rk_node_home_silent(node, member);

@@ -29,15 +29,26 @@ void rk_permissions_encode(const struct rk_node *node, struct rk_buf *out)
     rk_buf_varint(out, has_copy ? rk_machine_rights_version(machine_of(node)) : 0);
 }
 
-void rk_permissions_receive(struct rk_node *node, struct rk_reader *in)
+void rk_permissions_receive(struct rk_node *node, struct rk_member *from,
+                            struct rk_reader *in)
 {
-    if (rk_reader_left(in) == 0 || !node->loop->is_running) return;
+    if (!node->loop->is_running) return;
+    if (rk_reader_left(in) == 0) { /* an older release, which does not report its index */
+        from->permissions_index = node->permissions.required;
+        return;
+    }
     uint64_t applied = rk_read_varint(in);
     uint64_t changed = rk_read_varint(in);
     bool has_change =
         changed <= rk_machine_index(machine_of(node)) || RK_MUTANT(permissions_vouched);
     if (!in->is_failed && has_change && applied > node->permissions.vouched_index)
         node->permissions.vouched_index = applied;
+    from->permissions_index = in->is_failed ? 0 : applied;
+}
+
+bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_member *member)
+{
+    return rk_machine_rights_version(machine_of(node)) > member->permissions_index;
 }
 
 void rk_permissions_confirmed(struct rk_node *node, const struct rk_raft_read_state *read)

@@ -5,6 +5,7 @@
 #include "host/permissions.h"
 #include "host/shard/shard.h"
 
+struct rk_member;
 struct rk_node;
 
 /* A response to a ReadIndex request. Times are boot times. */
@@ -34,5 +35,8 @@ bool rk_permissions_cover(const struct rk_node *node, const struct rk_reply *rep
 void rk_permissions_confirmed(struct rk_node *node, const struct rk_raft_read_state *read);
 /* The fields of the node status section. */
 void rk_permissions_encode(const struct rk_node *node, struct rk_buf *out);
-void rk_permissions_receive(struct rk_node *node, struct rk_reader *in);
+void rk_permissions_receive(struct rk_node *node, struct rk_member *from,
+                            struct rk_reader *in);
+/* Whether this node has a permission change that the member has not reported. */
+bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_member *member);
 #endif

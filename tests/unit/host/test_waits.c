@@ -148,12 +148,14 @@ static const struct rk_reply *wait_on_a_frozen_node(const char *new_token)
     return cluster_answer(cluster, waits, 5000);
 }
 
+#define ROOT_TOKEN                                                                         \
+    "{\"name\":\"root\",\"role\":\"admin\",\"hash\":"                                      \
+    "\"abcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcd\"}"
+
 static void test_wait_on_a_frozen_node_is_cancelled(void **state)
 {
     (void)state;
-    const struct rk_reply *reply = wait_on_a_frozen_node(
-        "{\"name\":\"root\",\"role\":\"admin\",\"hash\":"
-        "\"abcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcd\"}");
+    const struct rk_reply *reply = wait_on_a_frozen_node(ROOT_TOKEN);
     assert_int_equal(reply->status, RK_ECANCELLED);
     assert_int_equal(reply->outcome, RK_OUTCOME_NOT_DONE);
 }
@@ -161,6 +163,15 @@ static void test_wait_on_a_frozen_node_is_cancelled(void **state)
 static void test_wait_on_a_frozen_node_stays_without_tokens(void **state)
 {
     (void)state;
+    assert_true(wait_on_a_frozen_node(NULL)->granted);
+}
+
+static void test_wait_on_a_frozen_node_stays_if_no_token_changes(void **state)
+{
+    (void)state;
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_TOKEN_CREATE, ROOT_TOKEN)->status,
+                     RK_OK);
+    cluster_run(cluster, 2000);
     assert_true(wait_on_a_frozen_node(NULL)->granted);
 }
 
@@ -354,6 +365,7 @@ int main(void)
         TEST(test_home_that_died_loses_its_waits),
         TEST(test_wait_on_a_frozen_node_is_cancelled),
         TEST(test_wait_on_a_frozen_node_stays_without_tokens),
+        TEST(test_wait_on_a_frozen_node_stays_if_no_token_changes),
         TEST(test_pause_of_all_nodes_cancels_no_wait),
         TEST(test_wait_survives_the_leader),
         TEST(test_parked_consume_is_woken),
