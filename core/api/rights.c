@@ -262,17 +262,21 @@ bool rk_rights_cover_topic(const struct rk_rights *rights, uint32_t op,
 }
 
 bool rk_rights_reach_cache(const struct rk_rights *rights, uint32_t op,
-                           struct rk_slice cache)
+                           struct rk_slice cache, struct rk_slice start)
 {
     struct rk_slice space = rk_rights_space(cache);
-    if (rk_rights_cover(rights, op, space, RK_SLICE_EMPTY)) return true;
+    if (rk_rights_cover(rights, op, space, start)) return true;
     for (uint32_t i = 0; i < rights->rule_count; i++) {
         struct rk_slice prefix = prefix_of(&rights->rules[i]);
         if (!rk_rights_have(rights->rules[i].ops, op)) continue;
-        if (space.size == 0 ||
-            (prefix.size > space.size && rk_slice_has_prefix(prefix, space) &&
-             prefix.data[space.size] == '/'))
-            return true;
+        if (space.size != 0) {
+            if (prefix.size <= space.size || !rk_slice_has_prefix(prefix, space) ||
+                prefix.data[space.size] != '/')
+                continue;
+            prefix =
+                rk_slice_of(prefix.data + space.size + 1, prefix.size - space.size - 1);
+        }
+        if (rk_slice_has_prefix(prefix, start)) return true;
     }
     return false;
 }

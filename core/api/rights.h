@@ -65,9 +65,10 @@ bool rk_rights_cover(const struct rk_rights *rights, uint32_t op, struct rk_slic
 /* The same for a topic, which may be a dead-letter topic. */
 bool rk_rights_cover_topic(const struct rk_rights *rights, uint32_t op,
                            struct rk_slice topic);
-/* Whether the operation is allowed for at least one key of the cache. */
+/* Whether the operation is allowed for at least one key of the cache that begins with
+ * `start`. */
 bool rk_rights_reach_cache(const struct rk_rights *rights, uint32_t op,
-                           struct rk_slice cache);
+                           struct rk_slice cache, struct rk_slice start);
 /* Whether `rights` allow everything that `other` allows. If not, *op and *prefix (lent by
  * `other`) are the first rule that is missing. */
 bool rk_rights_include(const struct rk_rights *rights, const struct rk_rights *other,

@@ -1,4 +1,5 @@
-/* Checks the promises of caches with the policy "none" around each log entry. */
+/* Checks the promises of invalidations, and of caches with the policy "none", around each
+ * log entry. */
 #include "generative.h"
 
 #include "state/caches/caches.h"
@@ -31,4 +32,23 @@ void check_cache_marks(struct rk_machine *machine, struct cache_marks before, en
     if (after.evicted > before.evicted) fail("a cache with the policy none has evicted");
     if (after.excess > before.excess)
         fail("a cache with the policy none has grown beyond its limit");
+}
+
+uint64_t unrelated_floor(const struct rk_machine *machine, struct rk_slice encoded)
+{
+    const struct rk_slice key = RK_SLICE_LITERAL("unrelated");
+    struct rk_request request;
+    struct rk_arena arena;
+    uint64_t floor = 0;
+    if (machine->version < RK_PREFIXES_VERSION ||
+        rk_request_op(encoded) != RK_OP_CACHE_INVALIDATE)
+        return 0;
+    rk_arena_init(&arena);
+    if (rk_request_decode(&request, encoded, &arena) == RK_OK &&
+        !rk_slice_has_prefix(key, request.prefix)) {
+        const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(&request));
+        floor = cache != NULL ? rk_cache_floor(cache, key) : machine->gone.cache_floor;
+    }
+    rk_arena_fini(&arena);
+    return floor;
 }

@@ -78,6 +78,9 @@ struct cache_marks {
 struct cache_marks cache_marks_take(struct rk_machine *machine);
 void check_cache_marks(struct rk_machine *machine, struct cache_marks before,
                        enum rk_op op);
+/* For an invalidation by prefix: the floor of the fill tokens for a key without that
+ * prefix, which must not change. 0 for other requests. */
+uint64_t unrelated_floor(const struct rk_machine *machine, struct rk_slice encoded);
 
 /* --- queues.c */
 

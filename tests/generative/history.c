@@ -247,9 +247,12 @@ static void append(struct history *history, const struct rk_command *command)
                rk_op_info(rk_request_op(command->request))->name);
     relocate_some(primary);
     struct cache_marks marks = cache_marks_take(primary);
+    uint64_t floor = unrelated_floor(primary, command->request);
     delivery_watch_begin(&history->deliveries, primary, command->request);
     uint64_t digest = apply_to(history, primary, history->index, entry);
     check_cache_marks(primary, marks, rk_request_op(command->request));
+    if (unrelated_floor(primary, command->request) != floor)
+        fail("an invalidation voids the fill tokens of another prefix");
     if (apply_to(history, history->replica, history->index, entry) != digest)
         fail("the restored machine gives other responses or events");
     if (primary->version >= DEADLOCKS_VERSION && primary->locks->totals.waiting == 0)

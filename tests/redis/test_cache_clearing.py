@@ -160,20 +160,33 @@ def test_a_second_clear_removes_what_was_put_after_the_first() -> None:
         assert not redis.keys("cache:c:*}")
 
 
-def test_other_nodes_drop_their_copies_and_report_a_gap() -> None:
+def test_other_nodes_drop_their_copies() -> None:
     with (large(Redis(), 2) as redis, redis.nodes["n1"].connect() as rpc,
           redis.nodes["n2"].connect() as reader):
         wait_until(lambda: redis.nodes["n2"].metric("rukun_lru_live") == 1)
         for key in KEYS:
             rpc.call("cache.put", cache="c", key=key, value=1)
         assert found(reader, KEYS) == KEYS
-        with redis.nodes["n2"].connect() as subscriber:
-            subscriber.call("events", caches=["c"], stream=1)
-            subscriber.call("events.complete", stream=1)
-            position = redis.clear(rpc, cache="c")["position"]
-            assert until(subscriber, lambda event: event["kind"] == "gap")
+        position = redis.clear(rpc, cache="c", prefix="page")["position"]
         assert not found(reader, KEYS[:100], position=position)
         wait_until(lambda: not found(reader, KEYS[100:], consistency="local"))
+
+
+def test_the_event_of_a_clear_names_its_prefix() -> None:
+    prefix = 'a"b\\c\n\u00e9'
+    with large(Redis()) as redis, redis.nodes["n1"].connect() as rpc:
+        def reports_prefix() -> bool:
+            """On a busy machine, the pause can count as an outage, which is a gap."""
+            with redis.nodes["n1"].connect() as subscriber, contextlib.suppress(RpcError):
+                subscriber.call("events", caches=["c"], stream=1)
+                subscriber.call("events.complete", stream=1)
+                redis.store("CLIENT", "PAUSE", 600)
+                rpc.call("cache.invalidate", cache="c", prefix=prefix, deadline_ms=2000)
+                if until(subscriber, lambda event: True)[0].get("prefix") == prefix:
+                    redis.store("PUBLISH", "cache:cluster", '{"op":"clear"}')  # as older nodes do
+                    return bool(until(subscriber, lambda event: event["kind"] == "gap"))
+            return False
+        wait_until(reports_prefix, 30, "an event with the prefix")
 
 
 def test_a_migration_waits_for_the_sweep(tmp_path: pathlib.Path) -> None:

@@ -41,7 +41,7 @@ uint32_t rk_cache_key_hash(struct rk_slice cache, struct rk_slice key)
 
 void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache)
 {
-    size_t bytes = RK_CACHE_BYTES + cache->name_size;
+    size_t bytes = RK_CACHE_BYTES + cache->name_size + cache->prefix_floors.size;
     if (cache->floors.is_used) bytes += RK_FLOORS * 8; /* as all versions count them */
     if (cache->ghosts != NULL) bytes += RK_CACHE_GHOSTS * 8;
     rk_object_count(machine, &cache->object, (uint32_t)bytes);
@@ -123,6 +123,8 @@ static uint32_t floor_place(struct rk_slice key)
 uint64_t rk_cache_floor(const struct rk_cache *cache, struct rk_slice key)
 {
     uint64_t floor = rk_floors_at(&cache->floors, floor_place(key));
+    uint64_t prefix_floor = rk_prefix_floors_at(&cache->prefix_floors, key);
+    if (floor < prefix_floor) floor = prefix_floor;
     return floor > cache->floor_all ? floor : cache->floor_all;
 }
 
@@ -168,12 +170,13 @@ static void sample_forget(struct rk_cache *cache, struct rk_entry *entry)
     if (--cache->sample_count == 0) rk_list_remove(&cache->sampled_link);
 }
 
-enum rk_status rk_entry_remove(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_entry *entry, uint64_t version)
+static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_entry *entry, uint64_t version,
+                                   bool needs_floor)
 {
     struct rk_cache *cache = entry->cache;
     enum rk_status status = rk_object_touch(machine, &entry->object);
-    if (status == RK_OK)
+    if (status == RK_OK && needs_floor)
         status = rk_cache_raise_floor(machine, cache, rk_entry_key(entry), entry->version);
     if (status == RK_OK && !rk_list_is_empty(&cache->sweeps))
         status = rk_cache_sweeps_count(machine, cache, entry, apply->now);
@@ -188,6 +191,19 @@ enum rk_status rk_entry_remove(struct rk_machine *machine, struct rk_apply *appl
     rk_blob_leave(entry->value);
     rk_free(entry);
     return RK_OK;
+}
+
+enum rk_status rk_entry_remove(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_entry *entry, uint64_t version)
+{
+    return remove_entry(machine, apply, entry, version, true);
+}
+
+enum rk_status rk_entry_invalidate(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_entry *entry, uint64_t version)
+{
+    return remove_entry(machine, apply, entry, version,
+                        machine->version < RK_PREFIXES_VERSION);
 }
 
 /* --- tables */

@@ -12,6 +12,7 @@
 #include "api/contracts/cache_policy.h"
 #include "state/fences/fences.h"
 #include "state/caches/floors.h"
+#include "state/caches/prefix_floors.h"
 #include "state/kernel/names.h"
 #include "state/kernel/object.h"
 #include "state/kernel/ranks.h"
@@ -56,6 +57,7 @@ struct rk_cache {
     uint64_t purged_order;   /* entries up to it are gone; their memory follows in slices */
     struct rk_ghost *ghosts; /* RK_CACHE_GHOSTS, or NULL */
     struct rk_floors floors;
+    struct rk_prefix_floors prefix_floors;
 
     /* Derived. */
     struct rk_map entries;
@@ -150,6 +152,11 @@ uint32_t rk_entry_cost(size_t key_size, size_t value_size);
 RK_MUST_CHECK enum rk_status rk_entry_remove(struct rk_machine *machine,
                                              struct rk_apply *apply, struct rk_entry *entry,
                                              uint64_t version);
+/* Like rk_entry_remove, for an entry that an invalidation covers. That has raised a floor
+ * already, and the floor of the key's hash would void the tokens of other keys. */
+RK_MUST_CHECK enum rk_status rk_entry_invalidate(struct rk_machine *machine,
+                                                 struct rk_apply *apply,
+                                                 struct rk_entry *entry, uint64_t version);
 /* Logical bytes of the cache itself, as it is now. */
 void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache);
 /* The lowest index of a fill token that may still put the key. */
@@ -172,7 +179,7 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_cache_delete(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_cache_touch(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *apply);
-/* Removes the entries whose keys begin with the request's prefix. */
+/* Removes the entries whose keys begin with the request's prefix, and emits no event. */
 RK_MUST_CHECK enum rk_status rk_cache_clear(struct rk_machine *machine,
                                             struct rk_apply *apply, struct rk_cache *cache);
 enum rk_status rk_cache_configure(struct rk_machine *machine, struct rk_apply *apply);

@@ -9,7 +9,8 @@ enum { PASS_MAX = 64 };
 /* Rises with all that leaves a trace in it; never 0. */
 static uint64_t activity_of(const struct rk_cache *cache)
 {
-    return 1 + cache->order + cache->evicted + cache->expired + cache->floor_all;
+    return 1 + cache->order + cache->evicted + cache->expired + cache->floor_all +
+           rk_prefix_floors_highest(&cache->prefix_floors);
 }
 
 static bool is_configured(const struct rk_cache *cache)
@@ -108,6 +109,8 @@ static enum rk_status sweep(struct rk_machine *machine, struct rk_cache *cache)
 static uint64_t floor_of(const struct rk_cache *cache)
 {
     uint64_t floor = rk_floors_highest(&cache->floors);
+    uint64_t prefix_floor = rk_prefix_floors_highest(&cache->prefix_floors);
+    if (floor < prefix_floor) floor = prefix_floor;
     return floor > cache->floor_all ? floor : cache->floor_all;
 }
 
@@ -173,6 +176,7 @@ static void renew(struct rk_machine *machine, struct rk_cache *cache, uint64_t f
     cache->bytes_max = RK_CACHE_BYTES_MAX;
     cache->floor_all = floor;
     rk_floors_fini(&cache->floors);
+    rk_prefix_floors_fini(&cache->prefix_floors);
     rk_free(cache->ghosts);
     cache->ghosts = NULL;
     cache->evictions = 0;

@@ -73,8 +73,13 @@ static void cache_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, cache->floor_all);
     floors_encode(out, cache);
     ghosts_encode(out, cache);
-    if (cache->mark != 0 || cache->purged_order != 0) rk_buf_varint(out, cache->mark);
-    if (cache->purged_order != 0) rk_buf_varint(out, cache->purged_order);
+    /* The record ends with the last of these fields that is in use. */
+    const struct rk_prefix_floors *prefixes = &cache->prefix_floors;
+    bool has_purged = cache->purged_order != 0 || prefixes->size != 0;
+    if (cache->mark != 0 || has_purged) rk_buf_varint(out, cache->mark);
+    if (has_purged) rk_buf_varint(out, cache->purged_order);
+    if (prefixes->size != 0)
+        rk_buf_blob(out, rk_slice_of(prefixes->records, prefixes->size));
 }
 
 static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -100,8 +105,11 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     if (has_mark) cache->mark = rk_read_varint(body);
     bool has_purged = rk_reader_left(body) != 0; /* since machine version 3 */
     if (has_purged) cache->purged_order = rk_read_varint(body);
+    bool has_prefixes = rk_reader_left(body) != 0; /* since machine version 20 */
+    if (status == RK_OK && has_prefixes)
+        status = rk_prefix_floors_restore(&cache->prefix_floors, rk_read_blob(body));
     if (status == RK_OK) status = rk_reader_check(body, true);
-    if (status == RK_OK && (has_purged != (cache->purged_order != 0) ||
+    if (status == RK_OK && (has_purged != (cache->purged_order != 0 || has_prefixes) ||
                             has_mark != (cache->mark != 0 || has_purged)))
         status = RK_EPROTO;
     if (status != RK_OK) return status;
@@ -117,6 +125,7 @@ void rk_cache_free(struct rk_object *object)
     struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
     rk_map_fini(&cache->entries);
     rk_floors_fini(&cache->floors);
+    rk_prefix_floors_fini(&cache->prefix_floors);
     rk_free(cache->ghosts);
     rk_free(cache);
 }

@@ -199,7 +199,7 @@ static enum rk_status run(struct rk_machine *machine, struct rk_apply *apply,
         if (entry == NULL) return finish(machine, apply, sweep);
         if (!is_meant(sweep, entry)) continue;
         cost += REMOVAL_COST;
-        status = rk_entry_remove(machine, apply, entry, 0);
+        status = rk_entry_invalidate(machine, apply, entry, 0);
     }
     rk_timer_start(machine, &sweep->object, apply->now, 0);
     return status;

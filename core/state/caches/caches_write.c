@@ -5,6 +5,10 @@
 
 #include <stdio.h>
 
+/* An invalidation by prefix reports up to this many keys one by one, which older clients
+ * need to keep their other copies. Many more would overflow the feed of events. */
+enum { KEY_EVENTS_MAX = 256 };
+
 /* What a write leaves in the entry. */
 struct content {
     struct rk_value value;
@@ -372,17 +376,19 @@ enum rk_status rk_entry_due(struct rk_machine *machine, struct rk_apply *apply,
 
 /* --- whole caches */
 
-static enum rk_status clear_queue(struct rk_machine *machine, struct rk_apply *apply,
-                                  struct rk_list *queue)
+/* event_version: of an event for each key, or 0 for none. */
+static enum rk_status clear_keys(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_cache *cache, uint64_t event_version)
 {
-    struct rk_slice prefix = apply->request->prefix;
-    rk_list_each_safe (link, queue) {
-        struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, queue_link);
-        if (!rk_slice_has_prefix(rk_entry_key(entry), prefix)) continue;
-        if (!rk_entry_is_gone(entry, apply->now)) apply->reply->count++;
-        enum rk_status status =
-            rk_entry_remove(machine, apply, entry, prefix.size != 0 ? apply->index : 0);
-        if (status != RK_OK) return status;
+    for (int queue = RK_CACHE_SMALL; queue <= RK_CACHE_MAIN; queue++) {
+        rk_list_each_safe (link, &cache->queues[queue]) {
+            struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, queue_link);
+            if (!rk_slice_has_prefix(rk_entry_key(entry), apply->request->prefix)) continue;
+            if (!rk_entry_is_gone(entry, apply->now)) apply->reply->count++;
+            enum rk_status status =
+                rk_entry_invalidate(machine, apply, entry, event_version);
+            if (status != RK_OK) return status;
+        }
     }
     return RK_OK;
 }
@@ -396,9 +402,35 @@ enum rk_status rk_cache_clear(struct rk_machine *machine, struct rk_apply *apply
         if (status == RK_OK) rk_cache_purge(machine, cache, apply->now);
         return status;
     }
-    enum rk_status status = clear_queue(machine, apply, &cache->queues[RK_CACHE_SMALL]);
-    return status == RK_OK ? clear_queue(machine, apply, &cache->queues[RK_CACHE_MAIN])
-                           : status;
+    return clear_keys(machine, apply, cache, 0);
+}
+
+/* Voids the fill tokens of the keys that the request covers. */
+static enum rk_status void_tokens(struct rk_machine *machine, const struct rk_apply *apply,
+                                  struct rk_cache *cache)
+{
+    struct rk_slice prefix = apply->request->prefix;
+    enum rk_status status = RK_OK;
+    if (machine->version >= RK_PREFIXES_VERSION && prefix.size != 0) {
+        status = rk_prefix_floors_raise(&cache->prefix_floors, prefix, apply->index);
+    } else {
+        cache->floor_all = apply->index;
+        rk_prefix_floors_fini(&cache->prefix_floors);
+    }
+    rk_cache_count(machine, cache);
+    return status;
+}
+
+static bool has_few_keys(const struct rk_cache *cache, struct rk_slice prefix)
+{
+    uint32_t count = 0;
+    for (int queue = RK_CACHE_SMALL; queue <= RK_CACHE_MAIN; queue++) {
+        rk_list_each (link, &cache->queues[queue]) {
+            const struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, queue_link);
+            count += rk_slice_has_prefix(rk_entry_key(entry), prefix);
+        }
+    }
+    return count <= KEY_EVENTS_MAX;
 }
 
 enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *apply)
@@ -408,13 +440,23 @@ enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *
     if (status != RK_OK) return status;
     apply->reply->ok = true;
     if (cache == NULL) return RK_OK;
-    cache->floor_all = apply->index;
-    bool is_vast = machine->version >= 4 && rk_cache_is_vast(machine, cache);
-    bool is_swept = is_vast && apply->request->prefix.size != 0;
-    status = is_swept ? rk_cache_sweep(machine, apply, cache)
-                      : rk_cache_clear(machine, apply, cache);
-    if (status == RK_OK && (is_swept || apply->request->prefix.size == 0))
-        rk_cache_tell(apply, cache, RK_SLICE_EMPTY, apply->index);
+    status = void_tokens(machine, apply, cache);
+    if (status != RK_OK) return status;
+    struct rk_slice prefix = apply->request->prefix;
+    bool names_prefix = machine->version >= RK_PREFIXES_VERSION;
+    if (prefix.size != 0 && machine->version >= 4 && rk_cache_is_vast(machine, cache))
+        status = rk_cache_sweep(machine, apply, cache);
+    else if (prefix.size != 0 && (!names_prefix || has_few_keys(cache, prefix)))
+        return clear_keys(machine, apply, cache, apply->index);
+    else
+        status = rk_cache_clear(machine, apply, cache);
+    struct rk_event event = {
+        .kind = RK_EVENT_INVALIDATE,
+        .cache = rk_cache_name(cache),
+        .prefix = names_prefix ? prefix : RK_SLICE_EMPTY,
+        .version = apply->index,
+    };
+    if (status == RK_OK) rk_event_emit(apply, &event);
     return status;
 }
 

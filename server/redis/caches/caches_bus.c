@@ -289,6 +289,22 @@ static uint64_t number_of(const json_t *object, const char *name)
     return json_is_integer(number) ? (uint64_t)json_integer_value(number) : 0;
 }
 
+static void on_clear(struct rk_redis_caches *caches, const json_t *message)
+{
+    const struct rk_redis_caches_change change = {
+        .cache = text_of(message, "cache"),
+        .prefix = text_of(message, "prefix"),
+        .version = number_of(message, "version"),
+    };
+    if (change.version == 0) { /* from an older node, which does not say what it cleared */
+        rk_lru_empty(&caches->lru);
+        caches->io.hears(caches->io.context, caches->bus.is_up);
+        return;
+    }
+    rk_lru_clear(&caches->lru, change.cache, change.prefix);
+    caches->io.changed(caches->io.context, &change);
+}
+
 void rk_redis_caches_mark(struct rk_redis_caches *caches, uint64_t mark)
 {
     char text[24];
@@ -306,12 +322,6 @@ void rk_redis_caches_mark(struct rk_redis_caches *caches, uint64_t mark)
         .ask = {.deadline_ms = RK_CACHES_TICK_MS},
     };
     (void)rk_redis_eval(caches->redis, &eval);
-}
-
-void rk_caches_announce_clear(struct rk_redis_caches *caches)
-{
-    rk_lru_empty(&caches->lru);
-    publish(caches, RK_SLICE_LITERAL("{\"op\":\"clear\"}"));
 }
 
 struct rk_slice rk_caches_channel(struct rk_redis_caches *caches)
@@ -342,8 +352,7 @@ static void on_message(void *context, struct rk_slice payload)
     if (is_word(message, "op", "invalidate")) {
         on_invalidation(caches, message);
     } else if (is_word(message, "op", "clear")) {
-        rk_lru_empty(&caches->lru);
-        caches->io.hears(caches->io.context, caches->bus.is_up);
+        on_clear(caches, message);
     } else if (is_word(message, "op", "configure")) {
         caches->settings_ms = 0;
         rk_caches_timer_set(caches);

@@ -94,6 +94,7 @@ static void task_send(struct rk_cache_call *call, const char *operation)
     const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
     const struct rk_slice args[RK_CLEAR_END] = {
         [RK_INDEX_OP] = rk_slice_of_string(operation),
+        [RK_CLEAR_CHANNEL] = rk_slice_of_string(call->caches->channel),
         [RK_CLEAR_START] = rk_cache_clear_start(call),
         [RK_CLEAR_ID] = rk_slice_of_string(id),
         [RK_CLEAR_CACHE] = rk_cache_call_cache(call),
@@ -124,7 +125,8 @@ bool rk_cache_clear_continue(struct rk_cache_call *call)
     RK_ASSERT(call->clear.step == RK_CLEAR_RULES && call->clear.task_id != 0);
     if (rk_cache_rules_continue(call)) return true;
     call->clear.step = RK_CLEAR_DONE;
-    if (!rk_cache_is_sweep(call)) rk_caches_announce_clear(call->caches);
+    if (!rk_cache_is_sweep(call))
+        rk_lru_clear(&call->caches->lru, rk_cache_call_cache(call), call->request.prefix);
     task_send(call, rk_cache_is_sweep(call) ? "finish" : "ready");
     return true;
 }
@@ -150,8 +152,6 @@ static void on_next(void *context, const struct rk_redis_result *result)
     if (request.cache.size != 0) RK_SET(&request, CACHE);
     if (request.prefix.size != 0) RK_SET(&request, PREFIX);
     request.traffic = RK_TRAFFIC_BULK;
-    /* Again, because the request may have failed before it did, or its message was lost. */
-    rk_caches_announce_clear(caches);
     rk_redis_caches_call(caches, RK_CACHE_SWEEP_NUMBER, &request, RK_CACHE_SWEEP_STEP_MS);
 }
 
@@ -163,13 +163,15 @@ void rk_cache_clears_run(struct rk_redis_caches *caches, uint64_t now_ms)
         return;
     clears->poll_ms = now_ms + POLL_MS;
     const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
-    const struct rk_slice args[RK_INDEX_END] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("next")};
+    const struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("next"),
+                                    [RK_CLEAR_CHANNEL] =
+                                        rk_slice_of_string(caches->channel)};
     const struct rk_redis_eval eval = {
         .script = &clears->tasks,
         .keys = &key,
         .key_count = 1,
         .args = args,
-        .arg_count = RK_INDEX_END,
+        .arg_count = RK_CLEAR_CHANNEL + 1,
         .ask = {.done = on_next, .context = caches, .is_optional = true}};
     clears->poll_id = rk_redis_eval(caches->redis, &eval);
 }

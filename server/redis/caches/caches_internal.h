@@ -31,6 +31,7 @@ struct rk_cache_part {
     uint64_t eval; /* id of the command; 0: none is under way */
     uint64_t token, busy_ms;
     uint64_t position;            /* what the answer says of the key's group */
+    uint64_t read_us;             /* when Redis served the read; 0: a copy did */
     uint64_t expires_ms, soft_ms; /* of what was read: see struct rk_lru_copy */
     uint64_t withheld_size;       /* of a value that is left for a later round; 0: none */
 };
@@ -382,8 +383,6 @@ void rk_cache_usage_start(struct rk_cache_call *call);
 enum rk_status rk_caches_bus_open(struct rk_redis_caches *caches);
 void rk_caches_bus_close(struct rk_redis_caches *caches);
 void rk_caches_bus_run(struct rk_redis_caches *caches, uint64_t now_ms);
-/* Makes all nodes drop their copies, and report a gap to subscribers of events. */
-void rk_caches_announce_clear(struct rk_redis_caches *caches);
 /* The channel for a script on caches->keys[0]. */
 struct rk_slice rk_caches_channel(struct rk_redis_caches *caches);
 /* Whether a change of the entry would reach this node. Overwrites caches->keys[0]. */

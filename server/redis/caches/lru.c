@@ -169,6 +169,19 @@ void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slic
     drop(lru, entry);
 }
 
+void rk_lru_clear(struct rk_lru *lru, struct rk_slice cache, struct rk_slice prefix)
+{
+    uint8_t text[NAME_MAX_SIZE];
+    struct rk_slice start = join(text, cache, prefix);
+    lru->epoch++;
+    rk_list_each_safe (link, &lru->order) {
+        struct entry *entry = RK_CONTAINER(link, struct entry, link);
+        if (!rk_slice_has_prefix(entry->node.key, start)) continue;
+        lru->stats.invalidated++;
+        drop(lru, entry);
+    }
+}
+
 void rk_lru_empty(struct rk_lru *lru)
 {
     lru->epoch++;

@@ -66,6 +66,8 @@ void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slic
  * void. UINT64_MAX: whatever it has. */
 void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slice key,
                        uint64_t version);
+/* The cache's copies with this prefix go, and all tickets are void. */
+void rk_lru_clear(struct rk_lru *lru, struct rk_slice cache, struct rk_slice prefix);
 /* All copies go, and all tickets are void. */
 void rk_lru_empty(struct rk_lru *lru);
 #endif

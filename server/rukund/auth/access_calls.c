@@ -141,9 +141,10 @@ bool rk_access_shows(const struct rk_login *login, const struct rk_event *event)
     const struct rk_slice none = RK_SLICE_EMPTY;
     switch (event->kind) {
     case RK_EVENT_INVALIDATE:
-        /* Without a key it says that any entry of the cache may be gone. */
+        /* Without a key, any entry with the prefix may be gone. */
         return event->key.size == 0
-                   ? rk_rights_reach_cache(rights, RK_OP_CACHE_GET, event->cache)
+                   ? rk_rights_reach_cache(rights, RK_OP_CACHE_GET, event->cache,
+                                           event->prefix)
                    : rk_rights_cover(rights, RK_OP_CACHE_GET, rk_rights_space(event->cache),
                                      event->key);
     case RK_EVENT_TOPIC_READY:

@@ -34,10 +34,16 @@ void rk_redis_feed_on_change(void *context, const struct rk_redis_caches_change 
         .version = change->version,
         .cache = change->cache.size != 0 ? change->cache : RK_SLICE_LITERAL("default"),
         .key = change->key,
+        .prefix = change->prefix,
         .is_stored = change->is_stored,
     };
-    put_event(engine, rk_host_group_of(engine->base->host, rk_slot_of_name(change->key)),
-              &event);
+    const struct rk_host *host = engine->base->host;
+    if (change->key.size != 0) {
+        put_event(engine, rk_host_group_of(host, rk_slot_of_name(change->key)), &event);
+        return;
+    }
+    for (uint32_t group = 1; group <= rk_host_group_count(host); group++)
+        put_event(engine, group, &event);
 }
 
 void rk_redis_feed_on_ready(void *context, struct rk_slice topic)

@@ -79,6 +79,33 @@ static void test_as_typed(void **state)
     }
 }
 
+/* An event that names a prefix goes only to a role that may read some key under it. */
+static void test_a_cache_prefix_is_reached_from_above_and_below(void **state)
+{
+    static const struct {
+        const char *cache, *start;
+        bool is_reached;
+    } rows[] = {
+        {"shop", "", true},
+        {"shop", "user", true},
+        {"shop", "user/7/cart", true},
+        {"shop", "user/8", false},
+        {"shop", "order/", false},
+        {"sho", "", false},
+        {"default", "sh", true},
+        {"default", "user/", false},
+    };
+    struct rk_rights rights = {.rule_count = 0};
+    struct rk_api_error error = {0};
+    (void)state;
+    assert_int_equal(rk_rights_add(&rights, text("cache.get shop/user/7/"), &error), RK_OK);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        assert_int_equal(rk_rights_reach_cache(&rights, RK_OP_CACHE_GET,
+                                               text(rows[i].cache), text(rows[i].start)),
+                         rows[i].is_reached);
+    rk_rights_fini(&rights);
+}
+
 static void test_builtin_roles(void **state)
 {
     (void)state;
@@ -185,6 +212,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_no_rule),
         cmocka_unit_test(test_as_typed),
+        cmocka_unit_test(test_a_cache_prefix_is_reached_from_above_and_below),
         cmocka_unit_test(test_builtin_roles),
         cmocka_unit_test(test_prefixes),
         cmocka_unit_test(test_one_role_includes_another),

@@ -142,7 +142,8 @@ static void test_events_keep_all_fields_when_records_are_reused(void **state)
                                     .resource = {text + 2, 3},
                                     .topic = {text + 3, 4},
                                     .cache = {text + 4, 5},
-                                    .key = {text + 5, i % 101}};
+                                    .key = {text + 5, i % 101},
+                                    .prefix = {text + 6, i % 7}};
         rk_feed_put(&feed, &in);
         const struct rk_event *out = event_at(&feed, i);
         assert_true(out->kind == in.kind && out->is_stored == in.is_stored);
@@ -154,6 +155,7 @@ static void test_events_keep_all_fields_when_records_are_reused(void **state)
         assert_true(rk_slice_is_equal(out->topic, in.topic));
         assert_true(rk_slice_is_equal(out->cache, in.cache));
         assert_true(rk_slice_is_equal(out->key, in.key));
+        assert_true(rk_slice_is_equal(out->prefix, in.prefix));
     }
     rk_feed_fini(&feed);
 }

@@ -255,6 +255,23 @@ static void do_delete(struct model *model)
     model->entries[key].floor = model->bench->index;
 }
 
+/* The prefixes are fewer than the machine keeps exactly. */
+static void do_invalidate(struct model *model)
+{
+    const char *prefix = model->names[pick(model, KEYS / 3)];
+    struct rk_request request = {.op = RK_OP_CACHE_INVALIDATE,
+                                 .prefix = text_slice(prefix)};
+    RK_SET(&request, PREFIX);
+    uint64_t count = bench_call(model->bench, &request)->count;
+    for (int key = 0; key < KEYS; key++) {
+        if (strncmp(model->names[key], prefix, strlen(prefix)) != 0) continue;
+        count -= is_live(model, key);
+        if (model->entries[key].is_there) drop(model, key);
+        model->entries[key].floor = model->bench->index;
+    }
+    assert_int_equal(count, 0);
+}
+
 /* A batch of recency with some keys, known or not. */
 static void do_touches(struct model *model)
 {
@@ -318,6 +335,8 @@ static void step(struct model *model)
         do_put(model);
     } else if (what < 60) {
         do_get(model);
+    } else if (what < 62) {
+        do_invalidate(model);
     } else if (what < 65) {
         do_delete(model);
     } else if (what < 80) {
@@ -361,6 +380,7 @@ static void run(uint64_t seed, bool is_lru)
     struct model *model = calloc(1, sizeof(*model));
     assert_non_null(model);
     model->bench = bench_new();
+    bench_raise(model->bench, RK_PREFIXES_VERSION);
     model->is_lru = is_lru;
     name_keys(model);
     rk_random_init(&model->random, seed);

@@ -3,7 +3,7 @@
 #include "base/alloc.h"
 
 enum {
-    TEXT_COUNT = 6,
+    TEXT_COUNT = 7,
     TEXT_ALIGN = 16,
     MEMORY_DIVISOR = 16, /* for the feeds of all groups */
 };
@@ -74,9 +74,9 @@ static struct rk_feed_record *record_new(struct rk_feed *feed, size_t size)
 
 void rk_feed_put(struct rk_feed *feed, const struct rk_event *event)
 {
-    const struct rk_slice texts[TEXT_COUNT] = {event->owner,    event->session,
-                                               event->resource, event->topic,
-                                               event->cache,    event->key};
+    const struct rk_slice texts[TEXT_COUNT] = {
+        event->owner, event->session, event->resource, event->topic,
+        event->cache, event->key,     event->prefix};
     size_t size = 0;
     for (int i = 0; i < TEXT_COUNT; i++)
         size += texts[i].size;
@@ -144,7 +144,8 @@ bool rk_feed_get(struct rk_event *out, const struct rk_feed *feed, uint64_t numb
                              .version = record->version,
                              .is_stored = record->is_stored};
     struct rk_slice *const texts[TEXT_COUNT] = {&out->owner, &out->session, &out->resource,
-                                                &out->topic, &out->cache,   &out->key};
+                                                &out->topic, &out->cache,   &out->key,
+                                                &out->prefix};
     const uint8_t *at = record->texts;
     for (int i = 0; i < TEXT_COUNT; i++) {
         *texts[i] = rk_slice_of(at, record->sizes[i]);

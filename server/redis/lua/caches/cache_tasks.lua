@@ -7,6 +7,19 @@
 local MARGIN_MS = 5000 -- after its deadline, a request no longer writes rules
 local operation, start = ARGV[RK_INDEX_OP], ARGV[RK_CLEAR_START]
 
+local function escaped(name)
+    return (name:gsub('[\1-\31"\\]', function(char)
+        return string.format('\\u%04x', char:byte())
+    end))
+end
+
+-- Makes the nodes and the near caches drop their copies. Older nodes drop those of all caches.
+local function announce(cache, prefix)
+    redis.call('PUBLISH', ARGV[RK_CLEAR_CHANNEL],
+        string.format('{"op":"clear","cache":"%s","prefix":"%s","version":%.0f}',
+            escaped(cache), escaped(prefix), now_us))
+end
+
 if operation == 'next' then
     local oldest = {0}
     for _, stored in ipairs(redis.call('HVALS', KEYS[1])) do
@@ -15,6 +28,8 @@ if operation == 'next' then
             oldest = {id + 0, cache, prefix}
         end
     end
+    -- Again, because the request may have failed before it did so.
+    if oldest[1] ~= 0 then announce(oldest[2], oldest[3]) end
     return oldest
 end
 
@@ -30,8 +45,9 @@ if operation == 'begin' then
     if not stored and redis.call('HLEN', KEYS[1]) >= ARGV[RK_CLEAR_TASKS_MAX] + 0 then return {0} end
     id = math.max(now_us, held_id + 1)
     save(id, now_us + (ARGV[RK_CLEAR_LEFT_MS] + MARGIN_MS) * 1000)
-elseif operation == 'ready' and held_id <= id then
-    save(id, 0)
+elseif operation == 'ready' then
+    if held_id <= id then save(id, 0) end
+    announce(ARGV[RK_CLEAR_CACHE], ARGV[RK_CLEAR_PREFIX])
 elseif operation == 'finish' and held_id == id then
     redis.call('HDEL', KEYS[1], start)
 end
