@@ -2,7 +2,12 @@
  *
  * The SDKs send the same value as wait_ms and fill_ms, and compute the value themselves if
  * they get neither a value nor a token. In a stampede, all their waits would thus end just
- * as the token passes to one of them. So the others also wait for that successor. */
+ * as the token passes to one of them. So the others also wait for that successor.
+ *
+ * A client whose computation fails releases its token. The first failure passes the token
+ * to one waiter, and each further failure in a row gives tokens to twice as many. The last
+ * of n waiters thus waits for about log n computations. lua/caches/cache_get.lua has the
+ * same rule for the Redis engine. */
 #ifndef RK_API_FILL_WAIT_H
 #define RK_API_FILL_WAIT_H
 
@@ -11,7 +16,16 @@
 enum {
     RK_FILL_SLOW_MS = 10000,  /* with a shorter fill_ms, wait_ms is a strict limit */
     RK_FILL_MARGIN_MS = 1000, /* for the response to arrive before the deadline */
+    RK_FILL_STREAK_MS = 1000, /* failures are forgotten if nobody fills for this long */
 };
+
+/* How many waiters get a token after this many failures in a row. */
+static inline uint32_t rk_fill_fan_out(uint32_t failure_count)
+{
+    return failure_count == 0   ? 0
+           : failure_count > 32 ? UINT32_MAX
+                                : 1u << (failure_count - 1);
+}
 
 /* Points in time on one clock, in milliseconds. */
 struct rk_fill_times {

@@ -189,6 +189,7 @@ static void take_entry(struct rk_cache_part *part, const struct redisReply *repl
                     &copy);
     *entry = (struct rk_entry_out){.key = part->key, .found = is_found};
     part->position = is_found ? copy.version : copy.read_us;
+    part->read_us = copy.read_us;
     part->expires_ms = copy.expires_ms;
     part->soft_ms = copy.soft_ms;
     if (!is_found) return;
@@ -230,11 +231,12 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
                                            [RK_GET_SIZE_MAX] = decimal(most, size_max)};
     if (call->request.takeover_ms != 0 && !call->has_waited)
         args[RK_GET_TAKEOVER_MS] = decimal(takeover, call->request.takeover_ms);
+    args[RK_GET_HAS_WAITED] = rk_slice_of("1", call->has_waited);
     (void)rk_caches_key(caches, 0, cache, part->key, "");
     (void)rk_caches_key(caches, 1, cache, part->key, ":fill");
     uint32_t count = RK_GET_END;
     uint64_t time_us;
-    if (!call->request.is_bulk && RK_HAS(&call->request, FILL_TOKEN) &&
+    if (!call->request.is_bulk && !call->has_waited && RK_HAS(&call->request, FILL_TOKEN) &&
         rk_cache_token_time(call, &time_us)) {
         args[RK_UNFILL_TOKEN] = decimal(token, time_us);
         args[RK_UNFILL_CHANNEL] = rk_caches_channel(caches);
@@ -381,6 +383,16 @@ void rk_cache_positions_fill(struct rk_cache_call *call, struct rk_reply *reply)
     reply->position_index = items[0].index;
 }
 
+static bool is_in_one_group(const struct rk_cache_call *call)
+{
+    const struct rk_redis_caches_io *io = &call->caches->io;
+    for (uint32_t i = 1; i < call->part_count; i++)
+        if (io->group(io->context, call->parts[i].key) !=
+            io->group(io->context, call->parts[0].key))
+            return false;
+    return true;
+}
+
 void rk_cache_read_done(struct rk_cache_call *call)
 {
     const struct rk_cache_part *first = &call->parts[0];
@@ -403,6 +415,12 @@ void rk_cache_read_done(struct rk_cache_call *call)
         reply_lives(&reply, first->expires_ms, first->soft_ms);
         if (first->token != 0) give_token(call, &reply, text);
     }
+    /* A read in one group that has no position returns one that covers all writes so far,
+     * which clients use as a barrier. Other positions stay low, so that more copies serve.
+     */
+    if (call->request.position.history == 0 && is_in_one_group(call) &&
+        first->position < first->read_us)
+        call->parts[0].position = first->read_us;
     rk_cache_positions_fill(call, &reply);
     rk_cache_call_answer(call, &reply);
 }

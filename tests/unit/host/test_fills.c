@@ -162,6 +162,81 @@ static void test_a_right_given_back_goes_to_the_next(void **state)
     (void)token_of(cluster_answer(cluster, next, 200));
 }
 
+static void release(struct token token)
+{
+    char json[160];
+    (void)snprintf(json, sizeof(json), "{\"key\":\"k\",\"fill_token\":\"%s\"}", token.text);
+    assert_int_equal(cluster_ask(cluster, 2, RK_OP_CACHE_GET, json)->status, RK_OK);
+    cluster_run(cluster, 100);
+}
+
+/* The calls that have their tokens, which must be the first ones. */
+static uint32_t answered_count(const uint64_t *calls, uint32_t count)
+{
+    uint32_t answered = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (cluster_has_answer(cluster, calls[i])) assert_int_equal(i, answered++);
+    return answered;
+}
+
+static void test_failures_fan_out(void **state)
+{
+    (void)state;
+    enum { WAITERS = 20 };
+    uint64_t calls[WAITERS];
+    struct token token = token_of(cluster_ask(cluster, 0, RK_OP_CACHE_GET, GET));
+    for (uint32_t i = 0; i < WAITERS; i++) {
+        calls[i] = cluster_call(cluster, i % 3, RK_OP_CACHE_GET, WAIT);
+        cluster_run(cluster, 30);
+    }
+    for (uint32_t failure = 0, taken = 0; failure < 4; failure++) {
+        release(token);
+        assert_int_equal(answered_count(calls + taken, WAITERS - taken), 1u << failure);
+        for (uint32_t i = 0; i < 1u << failure; i++)
+            token = token_of(cluster_answer(cluster, calls[taken++], 1));
+    }
+    assert_int_equal(put(0, token, ""), RK_OK);
+    assert_true(cluster_answer(cluster, calls[WAITERS - 1], 200)->found);
+}
+
+/* A function can fail later than its token expires, for example after a long timeout. */
+static void test_late_failures_fan_out_too(void **state)
+{
+    (void)state;
+    uint64_t calls[5];
+    struct token first = token_of(cluster_ask(cluster, 0, RK_OP_CACHE_GET, GET));
+    for (uint32_t i = 0; i < 5; i++) {
+        calls[i] = cluster_call(cluster, i % 3, RK_OP_CACHE_GET, WAIT);
+        cluster_run(cluster, 30);
+    }
+    cluster_ask(cluster, 0, RK_OP_CACHE_INVALIDATE, "{\"prefix\":\"other\"}");
+    assert_int_equal(answered_count(calls, 5), 0);
+    struct token second = token_of(cluster_answer(cluster, calls[0], 6000));
+    release(first);
+    assert_int_equal(answered_count(calls + 1, 4), 0);
+    struct token third = token_of(cluster_answer(cluster, calls[1], 6000));
+    release(second);
+    assert_int_equal(answered_count(calls + 2, 3), 2);
+    assert_int_equal(put(0, third, ""), RK_OK);
+}
+
+static void test_failures_are_forgotten(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        release(token_of(cluster_ask(cluster, 0, RK_OP_CACHE_GET, GET)));
+    cluster_run(cluster, 1500);
+    struct token token = token_of(cluster_ask(cluster, 0, RK_OP_CACHE_GET, GET));
+    uint64_t calls[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        calls[i] = cluster_call(cluster, i, RK_OP_CACHE_GET, WAIT);
+        cluster_run(cluster, 30);
+    }
+    release(token);
+    assert_int_equal(answered_count(calls, 3), 1);
+    assert_int_equal(put(0, token_of(cluster_answer(cluster, calls[0], 1)), ""), RK_OK);
+}
+
 static void test_stale_values_are_given_meanwhile(void **state)
 {
     (void)state;
@@ -235,6 +310,9 @@ int main(void)
         FILL_TEST(test_waiters_also_wait_for_the_successor_of_a_slow_client),
         FILL_TEST(test_a_change_gives_the_right_to_the_next),
         FILL_TEST(test_a_right_given_back_goes_to_the_next),
+        FILL_TEST(test_failures_fan_out),
+        FILL_TEST(test_late_failures_fan_out_too),
+        FILL_TEST(test_failures_are_forgotten),
         FILL_TEST(test_stale_values_are_given_meanwhile),
         FILL_TEST(test_who_left_gets_no_right),
         FILL_TEST(test_waits_survive_the_leader),

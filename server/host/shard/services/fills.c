@@ -2,6 +2,7 @@
 
 #include "api/delivery_id.h"
 #include "api/contracts/fill_wait.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 
 /* Who fills a missing or stale key of a cache. The leader of the key's group knows it, in
@@ -15,8 +16,12 @@ struct rk_fill {
     struct rk_list changed;    /* in group->fills_changed while it is to be looked at */
     struct rk_list waiting;    /* struct rk_call, first come first */
     uint64_t until_ms;         /* boot time; then it is the next one's turn */
-    uint64_t index;            /* of the token */
-    uint64_t issued_ms;        /* boot time of the token */
+    uint64_t first_index;      /* of the first token */
+    uint64_t index;            /* of the latest token */
+    uint64_t issued_ms;        /* boot time of that token */
+    uint32_t failure_count;    /* tokens that were released without a value */
+    uint32_t offer_count;      /* tokens that the woken waiters may still take */
+    bool is_vacant;            /* no token was issued since the last one ended */
     size_t cache_size;
     size_t name_size;
     uint8_t name[]; /* cache, NUL, key */
@@ -91,7 +96,7 @@ static struct rk_fill *fill_new(struct rk_group *group, struct rk_slice cache,
     fill->node.key = rk_slice_of(fill->name, name.size);
     fill->until_ms = until_ms;
     fill->issued_ms = rk_loop_now(group->loop);
-    fill->index = rk_machine_index(group->machine);
+    fill->first_index = fill->index = rk_machine_index(group->machine);
     rk_list_init(&fill->changed);
     rk_list_init(&fill->waiting);
     if (rk_heap_push(&group->fill_ends, &fill->timer) != RK_OK) {
@@ -160,29 +165,57 @@ static void fill_end(struct rk_group *group, struct rk_fill *fill)
     go_on(group);
 }
 
-/* Gives the next token to a request that has waited long enough. The others keep waiting.
- */
-static bool take_over(struct rk_group *group, struct rk_fill *fill,
-                      const struct rk_request *request)
+static void end_at(struct rk_group *group, struct rk_fill *fill, uint64_t until_ms)
 {
-    uint64_t now = rk_loop_now(group->loop);
-    if (request->takeover_ms == 0 || now - fill->issued_ms < request->takeover_ms)
-        return false;
-    fill->issued_ms = now;
-    fill->until_ms = now + request->fill_ms;
-    fill->index = rk_machine_index(group->machine);
+    fill->until_ms = until_ms;
     rk_heap_update(&group->fill_ends, &fill->timer);
-    return true;
 }
 
-/* Whoever was to fill the key says that he will not. */
+/* Wakes the waiters, of which the first `count` get a token. The others wait again. */
+static void offer(struct rk_group *group, struct rk_fill *fill, uint32_t count)
+{
+    fill->offer_count = count;
+    fill->is_vacant = true;
+    end_at(group, fill, rk_loop_now(group->loop) + RK_FILL_STREAK_MS);
+    rk_list_splice_back(&group->fills_over, &fill->waiting);
+    go_on(group);
+}
+
+/* Whether the request gets a token although the key has had one before. */
+static bool has_turn(const struct rk_call *call, const struct rk_fill *fill,
+                     const struct rk_request *request, enum rk_cache_need need)
+{
+    if (fill->is_vacant) return true;
+    if (need != RK_CACHE_MISSING) return false;
+    if (call->state == RK_CALL_FILLING && fill->offer_count > 0) return true;
+    return request->takeover_ms != 0 &&
+           rk_loop_now(call->group->loop) - fill->issued_ms >= request->takeover_ms;
+}
+
+static void issue(struct rk_group *group, struct rk_fill *fill, uint64_t fill_ms)
+{
+    if (fill->offer_count > 0) fill->offer_count--;
+    fill->is_vacant = false;
+    fill->issued_ms = rk_loop_now(group->loop);
+    fill->index = rk_machine_index(group->machine);
+    end_at(group, fill, fill->issued_ms + fill_ms);
+}
+
+/* The holder of a token reports that it will not store a value. */
 static void give_back(struct rk_group *group, const struct rk_request *request)
 {
     struct rk_fill_token token;
     struct rk_fill *fill = fill_find(group, cache_of(request), key_of(request));
-    if (fill != NULL && rk_fill_token_parse(&token, request->fill_token) == RK_OK &&
-        token.history == rk_machine_history(group->machine) && token.index == fill->index)
-        fill_end(group, fill);
+    if (fill == NULL || rk_fill_token_parse(&token, request->fill_token) != RK_OK ||
+        token.key_hash !=
+            (uint32_t)rk_hash_seeded(key_of(request), rk_hash(cache_of(request))) ||
+        token.history != rk_machine_history(group->machine) ||
+        token.index < fill->first_index)
+        return;
+    if (fill->failure_count < UINT32_MAX) fill->failure_count++;
+    /* A slow holder has a successor already, which is all that one failure justifies. */
+    if (fill->failure_count > 1 || token.index == fill->index)
+        offer(group, fill, rk_fill_fan_out(fill->failure_count));
 }
 
 void rk_call_fill(struct rk_call *call)
@@ -207,7 +240,8 @@ void rk_call_fill(struct rk_call *call)
     bool may_fill = need != RK_CACHE_FRESH && request.fill_ms != 0;
     uint64_t now = rk_loop_now(loop);
     bool is_awaited = may_fill && fill != NULL && need == RK_CACHE_MISSING;
-    if (is_awaited && take_over(group, fill, &request)) {
+    if (may_fill && fill != NULL && has_turn(call, fill, &request, need)) {
+        issue(group, fill, request.fill_ms);
         answer(call, &request, true);
         return;
     }
@@ -261,8 +295,7 @@ static bool is_good(const struct rk_group *group, const struct rk_fill *fill)
     struct rk_slice cache = rk_slice_of(fill->name, fill->cache_size);
     struct rk_slice key = rk_slice_of(fill->name + fill->cache_size + 1,
                                       fill->name_size - fill->cache_size - 1);
-    return fill->until_ms > rk_loop_now(group->loop) &&
-           rk_machine_cache_need(group->machine, cache, key, rk_group_time(group)) !=
+    return rk_machine_cache_need(group->machine, cache, key, rk_group_time(group)) !=
                RK_CACHE_FRESH &&
            rk_machine_may_fill(group->machine, cache, key, fill->index);
 }
@@ -284,7 +317,10 @@ void rk_group_fills_run(struct rk_group *group)
         if (fill->until_ms > rk_loop_now(group->loop) || RK_MUTANT(dead_filler_awaited) ||
             !rk_group_may_step(group, &group->wakes_left))
             return;
-        fill_end(group, fill);
+        if (fill->is_vacant)
+            fill_end(group, fill);
+        else
+            offer(group, fill, 1);
     }
 }
 

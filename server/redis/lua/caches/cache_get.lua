@@ -15,10 +15,23 @@ end
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
 local fill_ms = tonumber(ARGV[RK_GET_FILL_MS])
-if ARGV[RK_UNFILL_TOKEN] and redis.call('HGET', KEYS[2], 'last') == ARGV[RK_UNFILL_TOKEN] then
-    redis.call('HDEL', KEYS[2], 'until')
-    notify(ARGV[RK_UNFILL_CHANNEL],
-        ARGV[RK_UNFILL_MESSAGE] .. string.format('%.0f', now) .. '}')
+local STREAK_US = 1000000 -- RK_FILL_STREAK_MS of fill_wait.h, which explains the fan-out
+local function digits(number) return string.format('%.0f', number) end
+if ARGV[RK_UNFILL_TOKEN] then
+    local token = ARGV[RK_UNFILL_TOKEN]
+    local fill = redis.call('HMGET', KEYS[2], 'base', 'last', 'failures')
+    if fill[1] and tonumber(token) >= tonumber(fill[1]) then
+        local failures = (fill[3] or 0) + 1
+        redis.call('HDEL', KEYS[2], 'offers') -- a full Redis checks only the first write
+        redis.call('HSET', KEYS[2], 'failures', failures)
+        -- A slow holder has a successor already, which is all that one failure justifies.
+        if failures > 1 or token == fill[2] then
+            redis.call('HDEL', KEYS[2], 'until')
+            redis.call('HSET', KEYS[2], 'failed', digits(now),
+                'offers', digits(2 ^ math.min(failures - 1, 32)))
+            notify(ARGV[RK_UNFILL_CHANNEL], ARGV[RK_UNFILL_MESSAGE] .. digits(now) .. '}')
+        end
+    end
 end
 local entry = redis.call('HMGET', KEYS[1], 'value', 'encoding', 'version', 'soft')
 local is_found = entry[1] ~= false
@@ -31,19 +44,26 @@ local token, busy = 0, 0
 if fill_ms > 0 and (not is_found or soft == 0) then
     -- `base` is the first grant since the key was last changed: every token from then on
     -- is good until the next change, which deletes the record.
-    local fill = redis.call('HMGET', KEYS[2], 'base', 'until', 'last')
+    local fill = redis.call('HMGET', KEYS[2], 'base', 'until', 'last', 'failed', 'offers')
     local left = fill[2] and tonumber(fill[2]) - now or 0
     local takeover_ms = not is_found and fill[3] and tonumber(ARGV[RK_GET_TAKEOVER_MS])
-    if left > 0 and not (takeover_ms and now - fill[3] >= takeover_ms * 1000) then
+    local has_offer = fill[5] and tonumber(fill[5]) > 0 and now - fill[4] < STREAK_US
+    local has_turn = left <= 0 or takeover_ms and now - fill[3] >= takeover_ms * 1000 or
+        has_offer and not is_found and ARGV[RK_GET_HAS_WAITED] == '1'
+    if not has_turn then
         busy = math.ceil(left / 1000)
     elseif fill[1] or not lacks_headroom(ARGV[RK_GET_MUST_CHECK], RECORDS_SHARE) then
         -- A full Redis refuses this write, and would refuse the filler's: then nobody gets the
         -- right, and what is there is read all the same.
-        local made = redis.pcall('HSET', KEYS[2], 'base', fill[1] or string.format('%.0f', now),
-                                 'until', string.format('%.0f', now + fill_ms * 1000),
-                                 'last', string.format('%.0f', now))
+        local made = redis.pcall('HSET', KEYS[2], 'base', fill[1] or digits(now),
+                                 'until', digits(now + fill_ms * 1000), 'last', digits(now))
         if type(made) ~= 'table' then
             token = now
+            if has_offer then
+                redis.call('HINCRBY', KEYS[2], 'offers', -1)
+            elseif fill[1] and now - (fill[2] or fill[4] or 0) >= STREAK_US then
+                redis.call('HDEL', KEYS[2], 'failures', 'failed', 'offers')
+            end
             redis.call('PEXPIRE', KEYS[2], 660000)
         elseif not made.err:find('OOM', 1, true) then
             return made
