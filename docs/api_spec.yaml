@@ -2824,6 +2824,7 @@ paths:
                 evicted: 0
                 expired: 0
                 policy: "s3fifo"
+                node: "n1"
                 durability: "fsync on a majority"
             application/vnd.msgpack:
               schema:
@@ -10825,7 +10826,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry."
+          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry. Each further release in a row gives tokens to twice as many waiters."
         wait_ms:
           type: "integer"
           format: "int64"
@@ -11533,6 +11534,9 @@ components:
         policy:
           type: "string"
           description: "Eviction policy, if the request names a cache."
+        node:
+          type: "string"
+          description: "The responding node. `hits` and `misses` count only the reads that it has served since it started. Absent with the Redis engine, where they are sums over all nodes."
         durability:
           type: "string"
           description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."

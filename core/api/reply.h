@@ -328,6 +328,7 @@ struct rk_reply {
     struct rk_slice sqs;        /* of queue.info; not in the log form: the broker adds it */
     struct rk_slice durability; /* of stats: what an answered write is worth; not in the
                                  * log form: whoever answers says it */
+    struct rk_slice node; /* of cache.stats: whose reads it counts; not in the log form */
     struct rk_value
         document; /* cluster.info and the like: a JSON text made by the server */
 };

@@ -12,6 +12,7 @@ rk_library(rk_host
         shard/resources/crowd.c shard/resources/eviction.c shard/resources/large.c
         shard/resources/rejections.c shard/resources/spill.c
         shard/services/consumers.c shard/services/feed.c shard/services/fills.c
+        shard/services/recency.c
         shard/services/fresh.c shard/services/holders.c shard/services/limiters.c
         shard/services/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c

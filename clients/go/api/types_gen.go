@@ -249,6 +249,7 @@ type CacheGetRequest struct {
 	// fill token. 0 is a plain read. Default: 0.
 	FillMs int64 `msgpack:"fill_ms,omitempty"`
 	// Releases this fill token without storing a value, so that the next waiter can fill the entry.
+	// Each further release in a row gives tokens to twice as many waiters.
 	FillToken string `msgpack:"fill_token,omitempty"`
 	// With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at
 	// least `fill_ms`, and that is at least 10000, the request also waits for the next client that
@@ -495,6 +496,9 @@ type CacheStatsResponse struct {
 	Expired int64 `msgpack:"expired"`
 	// Eviction policy, if the request names a cache.
 	Policy string `msgpack:"policy,omitempty"`
+	// The responding node. `hits` and `misses` count only the reads that it has served since it
+	// started. Absent with the Redis engine, where they are sums over all nodes.
+	Node string `msgpack:"node,omitempty"`
 	// Where a write is stored when it is acknowledged, for example `fsync on a majority`.
 	Durability string `msgpack:"durability,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.

@@ -91,6 +91,12 @@ static void part_answered(void *context, struct rk_call *call, const struct rk_r
     rk_node_part_answered(host->node, call, reply);
 }
 
+static void send_recency(void *context, struct rk_group *group, struct rk_slice batch)
+{
+    const struct rk_host *host = context;
+    rk_node_recency_send(host->node, group, batch);
+}
+
 static void send_timers(void *context, struct rk_group *group, uint64_t to,
                         struct rk_slice list)
 {
@@ -150,6 +156,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .forget = forget,
     .part_answered = part_answered,
     .send_timers = send_timers,
+    .send_recency = send_recency,
     .transfer = transfer,
     .approve_change = approve_change,
     .may_campaign = may_campaign,

@@ -346,3 +346,27 @@ void rk_node_orphan(struct rk_node *node, struct rk_call *call)
     call->keeps_deliveries = true;
     leave(node, call); /* a wait without a call is cancelled */
 }
+
+/* RECENCY: varint group, and an encoded internal.touch. */
+void rk_node_recency_send(struct rk_node *node, const struct rk_group *group,
+                          struct rk_slice batch)
+{
+    uint64_t number = rk_raft_leader(rk_group_raft(group));
+    struct rk_member *leader = number != 0 ? rk_node_member_by_number(node, number) : NULL;
+    if (leader == NULL || leader == node->self) return;
+    struct rk_buf *out = rk_node_section(node, leader, RK_LINK_BULK, RK_SECTION_RECENCY);
+    rk_buf_varint(out, rk_group_id(group));
+    rk_buf_append_slice(out, batch);
+    rk_node_section_end(node, leader, RK_LINK_BULK);
+}
+
+void rk_node_recency_receive(struct rk_node *node, struct rk_slice body)
+{
+    struct rk_reader in;
+    rk_reader_init(&in, body);
+    uint64_t id = rk_read_varint(&in);
+    if (in.is_failed || id > node->loop->group_count ||
+        !rk_group_recency_receive(node->groups[id].of,
+                                  rk_slice_of(in.at, rk_reader_left(&in))))
+        node->loop->metrics.frames_dropped++;
+}

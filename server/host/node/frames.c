@@ -262,6 +262,7 @@ static void section(struct rk_node *node, struct rk_member *from, uint16_t kind,
     case RK_SECTION_PROBED: rk_node_probed_receive(node, body); break;
     case RK_SECTION_HOLD: rk_node_hold_receive(node, body); break;
     case RK_SECTION_TIMERS: rk_node_timers_receive(node, body); break;
+    case RK_SECTION_RECENCY: rk_node_recency_receive(node, body); break;
     default: loop->metrics.frames_dropped++; break; /* of a newer version */
     }
 }
@@ -345,7 +346,7 @@ void rk_node_receive(struct rk_node *node, const char *from, struct rk_slice fra
             loop->metrics.frames_dropped++;
             break;
         }
-        if (kind >= RK_SECTION_BIRTH_PROBE)
+        if (kind >= RK_SECTION_BIRTH_PROBE && kind <= RK_SECTION_BIRTH_VERSION)
             rk_node_birth_receive(node, member, header.disk, &header.cluster, kind, body);
         else if (is_ours)
             section(node, member, kind, body);

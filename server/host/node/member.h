@@ -37,6 +37,7 @@ enum rk_section {
     RK_SECTION_BIRTH_REFUSED = 18,
     RK_SECTION_TABLE = 19,         /* the sender's member table */
     RK_SECTION_BIRTH_VERSION = 20, /* newest machine version of an empty node */
+    RK_SECTION_RECENCY = 21,       /* cache keys that were read on a follower */
 };
 
 /* When a section has to leave; see pace.c. */

@@ -127,6 +127,8 @@ void rk_node_part_answered(struct rk_node *node, struct rk_call *call,
                            const struct rk_reply *reply);
 void rk_node_timers_send(struct rk_node *node, const struct rk_group *group, uint64_t to,
                          struct rk_slice list);
+void rk_node_recency_send(struct rk_node *node, const struct rk_group *group,
+                          struct rk_slice batch);
 void rk_node_transfer(struct rk_node *node, struct rk_call *call,
                       const struct rk_request *request);
 bool rk_node_approve_change(struct rk_node *node, struct rk_call *call,

@@ -273,6 +273,7 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
                              struct rk_slice body, bool is_relay);
 void rk_node_reply_receive(struct rk_node *node, struct rk_member *from,
                            struct rk_slice body);
+void rk_node_recency_receive(struct rk_node *node, struct rk_slice body);
 void rk_node_forget_receive(struct rk_node *node, struct rk_member *from,
                             struct rk_slice body);
 void rk_node_orphan(struct rk_node *node, struct rk_call *call); /* its origin is gone */

@@ -116,8 +116,10 @@ void rk_shard_timers(struct rk_shard *shard)
         memset(shard->is_active, true, sizeof(shard->is_active));
     }
     for (uint32_t id = next_active(shard, 0); id != UINT32_MAX;
-         id = next_active(shard, id + 1))
+         id = next_active(shard, id + 1)) {
         rk_group_timers(shard->groups[id]);
+        rk_group_recency_run(shard->groups[id]);
+    }
     if (loop->is_running) rk_shard_survey(shard);
     if (loop->is_running) rk_shard_evict(shard);
     if (loop->is_running) rk_shard_spill(shard);

@@ -50,6 +50,8 @@ struct rk_shard_outside {
     /* After a transfer: the list for rk_group_timers_receive on the member `to`. */
     void (*send_timers)(void *context, struct rk_group *group, uint64_t to,
                         struct rk_slice list);
+    /* A batch for rk_group_recency_receive on the group's leader. It may be lost. */
+    void (*send_recency)(void *context, struct rk_group *group, struct rk_slice batch);
 
     /* What happened to a group. */
     void (*serves)(void *context,
@@ -263,6 +265,8 @@ void rk_group_take(struct rk_group *group, uint64_t number,
 bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *in);
 /* A leader's own request, to be proposed with the next ones. */
 void rk_group_own(struct rk_group *group, const struct rk_buf *request);
+/* Proposes the cache keys that another member has read. False: the batch is malformed. */
+bool rk_group_recency_receive(struct rk_group *group, struct rk_slice batch);
 /* From now on, or no more, outside->ran is to have a part in each of its turns. */
 void rk_group_watch(struct rk_group *group, bool is_watched);
 void rk_group_wake(struct rk_group *group); /* as rk_shard_wake */

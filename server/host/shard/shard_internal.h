@@ -335,6 +335,8 @@ void rk_group_entry_fatal(struct rk_group *group, const struct rk_raft_entry *en
 void rk_group_propose(struct rk_group *group);
 void rk_group_own_encode(struct rk_group *group); /* into the next proposals */
 void rk_group_timers(struct rk_group *group);
+/* recency.c: reports the cache keys that were read here, every RK_HOST_TOUCH_MS. */
+void rk_group_recency_run(struct rk_group *group);
 
 /* clock.c */
 void rk_group_clock_lead(struct rk_group *group);

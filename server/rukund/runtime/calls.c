@@ -129,6 +129,8 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
         rk_buf_reset(services->scratch);
         services->engine->ops->print_durability(services->engine, services->scratch);
         named.durability = rk_buf_slice(services->scratch);
+        if (call->op == RK_OP_CACHE_STATS && services->engine->ops->has_host_data)
+            named.node = rk_slice_of_string(services->config->name);
         reply = &named;
     }
     if (call->number != 0) rk_calls_remove(calls, call);

@@ -262,6 +262,7 @@ export interface CacheGetRequest {
   fill_ms?: number | undefined;
   /**
    * Releases this fill token without storing a value, so that the next waiter can fill the entry.
+   * Each further release in a row gives tokens to twice as many waiters.
    */
   fill_token?: string | undefined;
   /**
@@ -521,6 +522,11 @@ export interface CacheStatsResponse {
   expired: number;
   /** Eviction policy, if the request names a cache. */
   policy?: string;
+  /**
+   * The responding node. `hits` and `misses` count only the reads that it has served since it
+   * started. Absent with the Redis engine, where they are sums over all nodes.
+   */
+  node?: string;
   /** Where a write is stored when it is acknowledged, for example `fsync on a majority`. */
   durability?: string;
   /** Read position (a session consistency token). The client tracks it for you. */

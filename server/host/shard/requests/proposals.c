@@ -101,12 +101,6 @@ void rk_group_timers(struct rk_group *group)
             rk_group_own(group, &loop->scratch);
         }
     }
-    if (rk_loop_now(loop) - group->touched_ms >= RK_HOST_TOUCH_MS) {
-        group->touched_ms = rk_loop_now(loop);
-        rk_buf_reset(&loop->scratch);
-        if (rk_machine_touch_take(group->machine, &loop->scratch))
-            rk_group_own(group, &loop->scratch);
-    }
 }
 
 void rk_group_own_encode(struct rk_group *group)
