@@ -18,6 +18,7 @@ set(client_sources
     src/session/session.c
     src/queue/acks.c src/queue/failure.c src/queue/keepalive.c src/queue/queue.c
     src/queue/settle.c src/queue/unreceived.c
+    src/cache/barrier.c
     src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
     src/cache/near_table.c
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c

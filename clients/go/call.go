@@ -94,6 +94,7 @@ type call struct {
 	started, deadline time.Time
 	sent              time.Time // of the latest attempt
 	switches          int64     // the cluster's Switches at the latest attempt
+	barrier           barrier   // of the latest attempt
 	attempts          int
 	unsure            int       // attempts that no node has reported as not done
 	inFlight          bool      // an attempt was pending when the call ended
@@ -103,7 +104,7 @@ type call struct {
 	undone            chan bool // whether the node has confirmed the end of an abandoned attempt
 }
 
-type commonFields struct{ requestID, deadline, position, forward bool }
+type commonFields struct{ requestID, deadline, position, consistency, forward bool }
 
 // newCall encodes a request and gives it a request ID. The call must be finished.
 func (c *Client) newCall(ctx context.Context, request api.Request, options callOptions) (*call, *Error) {
@@ -207,6 +208,8 @@ func (k *call) inspect(operation *api.Operation, key, value []byte) bool {
 		k.given.deadline = true
 	case "position":
 		k.given.position = true
+	case "consistency":
+		k.given.consistency = true
 	case "forward":
 		k.given.forward = true
 	}

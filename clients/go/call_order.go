@@ -51,10 +51,49 @@ func (s *sequence) isUsed() bool     { return s.first.Load() > 0 }
 
 // positions has the highest log index that the client has seen in each group. A read carries the
 // index of its group, so it never returns anything older than an earlier response.
+//
+// The grant of a lock is a barrier: the next cache read in each group carries no index, which makes
+// it linearizable. The position in its response then covers the writes of all earlier holders.
 type positions struct {
 	mu      sync.Mutex
 	history string // changes when the cluster is restored from a backup
 	indexes map[int]uint64
+	grants  uint64         // the number of locks acquired so far
+	covered map[int]uint64 // how many of them the index of each group covers
+}
+
+// barrier is a linearizable read in a group that began after this many grants. 0 grants: none.
+type barrier struct {
+	group  int
+	grants uint64
+}
+
+func (p *positions) granted() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.grants++
+}
+
+// barrierFor returns the barrier that the next cache read in a group has to pass, if any.
+func (p *positions) barrierFor(group int) barrier {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.covered[group] == p.grants {
+		return barrier{}
+	}
+	return barrier{group, p.grants}
+}
+
+// pass records that the position of such a read has been merged.
+func (p *positions) pass(b barrier) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.covered == nil {
+		p.covered = map[int]uint64{}
+	}
+	if p.covered[b.group] < b.grants {
+		p.covered[b.group] = b.grants
+	}
 }
 
 // merge takes the position of a result, which has the form "HISTORY:GROUP=INDEX,GROUP=INDEX".

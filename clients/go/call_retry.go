@@ -63,6 +63,11 @@ func (k *call) run(ctx context.Context, response any) *Error {
 	}
 	k.unsure = 0
 	k.client.positions.merge(result)
+	if k.request.Method == (api.LockAcquireRequest{}).Method() {
+		k.client.positions.granted()
+	} else if k.barrier.grants > 0 && !k.given.consistency {
+		k.client.positions.pass(k.barrier)
+	}
 	if response == nil {
 		return nil
 	}
@@ -179,7 +184,10 @@ func (k *call) commonFields(route *cluster.Route) transport.Fields {
 		fields.AddInt("first_unanswered", k.client.sequence.firstOpen())
 	}
 	if !k.isWrite && !k.given.position {
-		if position := k.client.positions.of(route.Group); position != "" {
+		if k.request.Method == (api.CacheGetRequest{}).Method() {
+			k.barrier = k.client.positions.barrierFor(route.Group)
+		}
+		if position := k.client.positions.of(route.Group); position != "" && k.barrier.grants == 0 {
 			fields.AddString("position", position)
 		}
 	}

@@ -67,6 +67,39 @@ def test_own_writes_are_seen_at_once(cluster):
             assert near.get("k") == wanted
 
 
+@pytest.mark.parametrize("count", [3, 300, pytest.param(5000, marks=pytest.mark.full)])
+def test_a_prefix_leaves_other_copies(cluster, count):
+    """The tag puts all keys in one group, which reports a few keys, many, or sweeps them."""
+    with clients(cluster) as here, clients(cluster) as there:
+        name = f"prefix{count}"
+        far = there.cache(name)
+        far.put_many({f"{{x}}user/{number}": 1 for number in range(count)} | {"{x}report": 1})
+        near = live(here.cache(name, near=rukun.Near(stale=10)))
+        for invalidating in (far, near):
+            far.put("{x}user/0", 1)
+            wait_until(lambda: near.get("{x}user/0") == 1 and near.entry("{x}report") and
+                       near.near_stats()["entries"] == 2, 10, "both copies")
+            dropped = near.near_stats()["dropped"]
+            invalidating.invalidate("{x}user/")
+            wait_until(lambda: near.get("{x}user/0") is None, 10, "the invalidation")
+            before = hits(near)
+            assert near.entry("{x}report").value == 1
+            assert hits(near) == before + 1 or not near.near_stats()["live"]
+            assert near.near_stats()["dropped"] > dropped
+
+
+def test_a_grant_suspends_hits_until_the_stream_has_caught_up(cluster):
+    with clients(cluster) as here, clients(cluster) as there:
+        near, far = live(here.cache("grant", near=rukun.Near(stale=60))), there.cache("grant")
+        for number in range(20):
+            far.put("k", number)
+            with here.lock("grant"):
+                assert near.get("k") == number
+            before = hits(near)
+            wait_until(lambda: near.entry("k") and hits(near) > before, 10,
+                       "hits resume before the next regular confirmation")
+
+
 def test_entries_end_in_time(cluster):
     with clients(cluster) as client:
         near = live(client.cache("ends", near=True))

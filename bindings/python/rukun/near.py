@@ -77,7 +77,8 @@ class NearCache(Cache):
         if kept is not None and board is not None:
             place, mark, until, value, is_packed = kept
             now = _clock(_boot) * 1000
-            if board[place] == mark and now < board[0] and now < until:
+            # In this order: after a grant, the marks are current once board[0] allows hits.
+            if now < board[0] and board[place] == mark and now < until:
                 if is_packed:
                     return self._codec.from_json(marshal.loads(value))
                 return default if value is _NOTHING else value

@@ -91,8 +91,9 @@ static void cluster_switched(struct rukun_client *client)
 
 /* --- what sessions, locks, queues and caches add to calls */
 
-static void call_created(const struct rk_call *call, const struct rk_request *request)
+static void call_created(struct rk_call *call, const struct rk_request *request)
 {
+    rk_barrier_call_begin(call, request);
     rk_keepalive_call_begin(call, request);
     rk_acks_call_begin(call);
 }
@@ -115,6 +116,7 @@ static enum rk_status call_responded(struct rk_call *call)
 static void call_decoded(struct rk_call *call, const struct rk_reply *reply)
 {
     rk_near_note(call, reply);
+    rk_barrier_note(call, reply);
     if (call->change == NULL ||
         (reply->status != RK_OK && reply->outcome == RK_OUTCOME_UNKNOWN))
         return;

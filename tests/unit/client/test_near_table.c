@@ -69,8 +69,30 @@ static void test_copies_go_when_they_change(void **state)
     assert_int_equal(look(table, "a", 0, &mark), -1);
     put(table, "a", &mark, 0, 9);
     assert_int_equal(look(table, "a", 0, NULL), 0);
-    rk_near_table_clear(table);
+    rk_near_table_clear(table, RK_SLICE_EMPTY);
     assert_int_equal(look(table, "a", 0, NULL), -1);
+    done(table);
+}
+
+static void test_a_prefix_drops_only_its_keys(void **state)
+{
+    (void)state;
+    struct rk_near_table *table = fresh();
+    struct rk_near_mark mark;
+    char key[16];
+    for (int i = 0; i < 200; i++) {
+        (void)snprintf(key, sizeof(key), "%c/%d", 'a' + i % 2, i);
+        (void)look(table, key, 0, &mark);
+        put(table, key, &mark, 5, 7);
+    }
+    (void)look(table, "a/late", 0, &mark);
+    rk_near_table_clear(table, key_of("a/"));
+    put(table, "a/late", &mark, 5, 7);
+    assert_int_equal(look(table, "a/late", 0, NULL), -1);
+    for (int i = 0; i < 200; i++) {
+        (void)snprintf(key, sizeof(key), "%c/%d", 'a' + i % 2, i);
+        assert_int_equal(look(table, key, 0, NULL), i % 2 == 0 ? -1 : 5);
+    }
     done(table);
 }
 
@@ -87,7 +109,7 @@ static void test_a_read_that_was_overtaken_is_not_kept(void **state)
     assert_int_equal(look(table, "a", 0, NULL), 9);
 
     (void)look(table, "b", 0, &mark);
-    rk_near_table_clear(table);
+    rk_near_table_clear(table, RK_SLICE_EMPTY);
     put(table, "b", &mark, 5, 8);
     assert_int_equal(look(table, "b", 0, NULL), -1);
 
@@ -172,7 +194,7 @@ static void test_marks_rise_after_changes(void **state)
     before = atomic_load(mark);
     rk_near_table_change(table, key_of("a"), 5); /* told once more */
     assert_int_equal(atomic_load(mark), before);
-    rk_near_table_clear(table);
+    rk_near_table_clear(table, RK_SLICE_EMPTY);
     assert_true(atomic_load(mark) > before);
     done(table);
 }
@@ -181,6 +203,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_copies_go_when_they_change),
+        cmocka_unit_test(test_a_prefix_drops_only_its_keys),
         cmocka_unit_test(test_a_read_that_was_overtaken_is_not_kept),
         cmocka_unit_test(test_a_copy_never_goes_back),
         cmocka_unit_test(test_notes_of_other_keys),

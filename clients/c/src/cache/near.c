@@ -101,7 +101,13 @@ bool rk_near_begin(struct rukun_value **out, struct rk_near_read *read,
     *out = NULL;
     if (is_live && rk_near_table_find(&near->table, name, now, out, &read->mark))
         return true;
-    if (!is_live) read->mark = rk_near_table_mark(&near->table, name);
+    if (!is_live) {
+        int closed = RK_NEAR_CLOSED;
+        read->mark = rk_near_table_mark(&near->table, name);
+        if (atomic_compare_exchange_strong(&near->client->near->barrier, &closed,
+                                           RK_NEAR_NEEDED))
+            rk_client_wake(near->client);
+    }
     read->near = near;
     read->key = key;
     read->is_told = atomic_load(&near->is_told);
@@ -123,9 +129,12 @@ enum rk_status rk_near_take(struct rukun_value **out, const struct rk_near_read 
                             struct rk_call *call, struct rk_arena *arena,
                             struct rk_reply *reply, rukun_error *err)
 {
-    uint64_t index = reply->position_index;
-    bool is_kept =
-        read->is_told && index != 0 && reply->position_count <= 1 && !reply->stale;
+    /* On Redis, the event of a new TTL has an index just above the entry's version, which
+     * can be below the position of a barrier. */
+    uint64_t index =
+        reply->found && call->barrier != 0 ? reply->version : reply->position_index;
+    bool is_kept = read->is_told && reply->position_index != 0 &&
+                   reply->position_count <= 1 && !reply->stale;
     enum rk_status status = RK_OK;
     if (reply->found) status = rk_value_take(out, call, arena, reply, err);
     if (status == RK_OK && is_kept)
@@ -245,8 +254,10 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply)
         return;
     struct rk_slice at = rk_buf_slice(&call->fields), name, value;
     struct rk_slice cache = RK_SLICE_LITERAL(DEFAULT_NAME), keys = RK_SLICE_EMPTY;
+    struct rk_slice prefix = RK_SLICE_EMPTY;
     while (next_field(&at, &name, &value)) {
         if (rk_slice_is_equal(name, RK_SLICE_LITERAL("cache"))) cache = rk_text_of(value);
+        if (rk_slice_is_equal(name, RK_SLICE_LITERAL("prefix"))) prefix = rk_text_of(value);
         if (rk_slice_is_equal(name, RK_SLICE_LITERAL("key")) ||
             rk_slice_is_equal(name, RK_SLICE_LITERAL("keys")))
             keys = value;
@@ -258,7 +269,7 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply)
         if (keys.size > 0)
             note_keys(near, keys, index_of(call, reply));
         else
-            rk_near_table_clear(&near->table);
+            rk_near_table_clear(&near->table, prefix);
     }
     pthread_mutex_unlock(&client->lock);
 }

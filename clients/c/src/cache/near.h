@@ -7,6 +7,13 @@
 
 /* The changes that a node reports, see near_stream.c. */
 
+/* After a grant, hits resume when a node has confirmed all changes up to that grant. */
+enum rk_near_barrier {
+    RK_NEAR_OPEN,
+    RK_NEAR_CLOSED, /* the next regular confirmation is early enough */
+    RK_NEAR_NEEDED, /* a read has missed because of it */
+};
+
 struct rk_near_stream {
     atomic_uint count;     /* of near caches */
     struct rk_list all;    /* struct rukun_near (lock) */
@@ -17,6 +24,8 @@ struct rk_near_stream {
     uint64_t expected;     /* rpc id of the next answer */
     uint64_t asked_ms;     /* when that was asked; 0: nothing is */
     uint64_t fresh_ms;     /* all that was answered by then was told */
+    uint64_t asked_grants; /* calls->grant_count when the request in flight was sent */
+    atomic_int barrier; /* enum rk_near_barrier; leaves and becomes OPEN under the lock */
     uint64_t next_ms;
     uint32_t turn;
     uint64_t history, place[RK_GROUPS_MAX]; /* all up to there was told */
@@ -58,6 +67,10 @@ static inline bool rk_near_is_live(const struct rukun_near *near, uint64_t now)
 }
 /* What an answer says of keys: those that were written, or read past the near cache. */
 void rk_near_note(struct rk_call *call, const struct rk_reply *reply);
+
+/* barrier.c: features->created (lock) and features->decoded. */
+void rk_barrier_call_begin(struct rk_call *call, const struct rk_request *request);
+void rk_barrier_note(const struct rk_call *call, const struct rk_reply *reply);
 
 /* near_stream.c (io) */
 void rk_near_tick(struct rukun_client *client, uint64_t now);

@@ -176,6 +176,7 @@ void rk_near_tick(struct rukun_client *client, uint64_t now)
     bool is_wanted = atomic_load(&near->count) != 0 && !client->is_closing;
     bool is_same = near->version == near->told_version;
     uint64_t bound = stale_ms(client);
+    uint64_t grant_count = client->calls->grant_count;
     pthread_mutex_unlock(&client->lock);
     near->next_ms = UINT64_MAX;
     if (!is_wanted) {
@@ -191,7 +192,11 @@ void rk_near_tick(struct rukun_client *client, uint64_t now)
         begin(client, link, now);
     }
     uint64_t pause = bound / 4 > ASK_MIN_MS ? bound / 4 : ASK_MIN_MS;
-    if (near->asked_ms == 0 && now - near->fresh_ms >= pause) ask(near, now);
+    if (near->asked_ms == 0 &&
+        (now - near->fresh_ms >= pause || atomic_load(&near->barrier) == RK_NEAR_NEEDED)) {
+        near->asked_grants = grant_count;
+        ask(near, now);
+    }
     near->next_ms =
         near->asked_ms != 0 ? near->asked_ms + bound / 2 + 1 : near->fresh_ms + pause;
 }
@@ -217,7 +222,7 @@ static void clear_all(struct rukun_client *client)
 {
     rk_list_each (at, &client->near->all) {
         struct rukun_near *near = RK_CONTAINER(at, struct rukun_near, link);
-        rk_near_table_clear(&near->table);
+        rk_near_table_clear(&near->table, RK_SLICE_EMPTY);
     }
 }
 
@@ -244,7 +249,8 @@ static void begun(struct rukun_client *client, const msgpack_object *body)
         rk_list_each (at, &client->near->all) {
             struct rukun_near *near = RK_CONTAINER(at, struct rukun_near, link);
             /* What layers over it kept before may have changed unheard. */
-            if (!atomic_exchange(&near->is_told, true)) rk_near_table_clear(&near->table);
+            if (!atomic_exchange(&near->is_told, true))
+                rk_near_table_clear(&near->table, RK_SLICE_EMPTY);
         }
     }
     pthread_mutex_unlock(&client->lock);
@@ -259,9 +265,13 @@ static void confirmed(struct rukun_client *client, const msgpack_object *body)
     stream->fresh_ms = stream->asked_ms;
     stream->asked_ms = 0;
     pthread_mutex_lock(&client->lock);
+    /* After a grant that came meanwhile, only another read makes the next request urgent.
+     */
+    bool is_open = stream->asked_grants == client->calls->grant_count;
+    atomic_store(&stream->barrier, is_open ? RK_NEAR_OPEN : RK_NEAR_CLOSED);
     rk_list_each (at, &client->near->all) {
         struct rukun_near *near = RK_CONTAINER(at, struct rukun_near, link);
-        if (atomic_load(&near->is_told))
+        if (is_open && atomic_load(&near->is_told))
             atomic_store_explicit(&near->table.board[0], stream->fresh_ms + near->stale_ms,
                                   memory_order_release);
     }
@@ -301,7 +311,7 @@ void rk_near_event(struct rk_link *link, const msgpack_object *event)
         if (key.size > 0)
             rk_near_table_change(&near->table, key, index);
         else
-            rk_near_table_clear(&near->table);
+            rk_near_table_clear(&near->table, rk_unpack_text_at(event, "prefix"));
     }
     pthread_mutex_unlock(&client->lock);
 }

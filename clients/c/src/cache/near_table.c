@@ -84,11 +84,18 @@ static void item_drop(struct rk_near_shard *shard, struct rk_near_item **place)
     rukun_value_free(&item->value);
 }
 
-static void clear(struct rk_near_shard *shard)
+static void clear(struct rk_near_shard *shard, struct rk_slice prefix)
 {
-    for (uint32_t i = 0; i < shard->bucket_count; i++)
-        while (shard->buckets[i] != NULL)
-            item_drop(shard, &shard->buckets[i]);
+    for (uint32_t i = 0; i < shard->bucket_count; i++) {
+        struct rk_near_item **place = &shard->buckets[i];
+        while (*place != NULL) {
+            if (rk_slice_has_prefix(rk_slice_of((*place)->bytes, (*place)->key_size),
+                                    prefix))
+                item_drop(shard, place);
+            else
+                place = &(*place)->next;
+        }
+    }
 }
 
 void rk_near_table_fini(struct rk_near_table *table)
@@ -98,7 +105,7 @@ void rk_near_table_fini(struct rk_near_table *table)
     for (int i = 0; i < RK_NEAR_SHARDS; i++) {
         struct rk_near_shard *shard = &table->shards[i];
         if (shard->buckets == NULL) continue;
-        clear(shard);
+        clear(shard, RK_SLICE_EMPTY);
         rk_free(shard->buckets);
         shard->buckets = NULL;
     }
@@ -266,14 +273,15 @@ void rk_near_table_change(struct rk_near_table *table, struct rk_slice key, uint
     unlock(shard);
 }
 
-void rk_near_table_clear(struct rk_near_table *table)
+void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix)
 {
     for (int i = 0; i < RK_NEAR_SHARDS; i++) {
         struct rk_near_shard *shard = &table->shards[i];
         lock(shard);
         shard->all = ++shard->number;
-        shard->dropped += shard->count;
-        clear(shard);
+        uint32_t count = shard->count;
+        clear(shard, prefix);
+        shard->dropped += count - shard->count;
         memset(shard->notes, 0, sizeof(shard->notes));
         unlock(shard);
     }

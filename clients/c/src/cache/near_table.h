@@ -85,6 +85,8 @@ void rk_near_table_put(struct rk_near_table *table, struct rk_slice key,
 void rk_near_table_change(struct rk_near_table *table, struct rk_slice key, uint64_t index);
 /* The place of a key's mark, which rises after each change. */
 size_t rk_near_table_place(struct rk_slice key);
-void rk_near_table_clear(struct rk_near_table *table);
+/* Drops the copies whose keys begin with the prefix. No read in flight is kept, and all
+ * marks rise, because the layers above may have copies that the table has not. */
+void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix);
 void rk_near_table_count(struct rk_near_table *table, struct rk_near_counts *out);
 #endif

@@ -73,10 +73,11 @@ struct rk_call {
     bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
     bool is_wait;      /* its answer may take as long as it asks for */
-    bool may_name_grant;  /* an acquire of a handle whose owner may hold the lock */
-    bool is_batched;      /* an ack that can share a request */
-    uint16_t slot;        /* of a batched ack */
-    uint32_t group;       /* UINT32_MAX: any node */
+    bool may_name_grant; /* an acquire of a handle whose owner may hold the lock */
+    bool is_batched;     /* an ack that can share a request */
+    uint16_t slot;       /* of a batched ack */
+    uint32_t group;      /* UINT32_MAX: any node */
+    uint64_t barrier; /* of a read that sends no position: the grants before it; else 0 */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;
     /* A boolean field that the first attempt adds if the cluster has RK_JOBS_VERSION. */
@@ -127,7 +128,7 @@ struct rk_call {
 /* What the layers above add to calls. */
 struct rk_features {
     /* (lock) */
-    void (*created)(const struct rk_call *call, const struct rk_request *request);
+    void (*created)(struct rk_call *call, const struct rk_request *request);
     /* (lock) The call is about to be sent as a new request. */
     void (*repeated)(struct rk_call *call);
     /* (io) Runs before each attempt. False: the call must wait, or has ended. */
@@ -167,6 +168,9 @@ struct rk_calls {
     uint64_t next_seq;
     uint64_t positions[RK_GROUPS_MAX];
     uint64_t position_history;
+    /* The read barrier of cache/barrier.c: the number of grants so far, and how many of
+     * them the position of each group covers. */
+    uint64_t grant_count, covered[RK_GROUPS_MAX];
 
     /* (io) */
     struct rk_list queued;

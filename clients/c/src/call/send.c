@@ -48,9 +48,9 @@ static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t 
     uint64_t left = call->deadline_ms > now ? call->deadline_ms - now : 1;
     if (left > RK_DEADLINE_MAX_MS) left = RK_DEADLINE_MAX_MS;
     pthread_mutex_lock(&client->lock);
-    bool has_position = !call->is_write && call->group < RK_GROUPS_MAX &&
-                        client->calls->positions[call->group] != 0 &&
-                        client->calls->position_history != 0;
+    bool has_position =
+        !call->is_write && call->barrier == 0 && call->group < RK_GROUPS_MAX &&
+        client->calls->positions[call->group] != 0 && client->calls->position_history != 0;
     uint64_t history = client->calls->position_history;
     uint64_t index = has_position ? client->calls->positions[call->group] : 0;
     const struct rk_list *first = rk_list_first(&client->calls->unanswered);

@@ -38,6 +38,10 @@ export class Call<R = unknown> {
   private readonly waitMs: number;
   readonly slots: readonly number[] | undefined;
   readonly sendsPosition: boolean;
+  /** Whether it is a cache read that must reflect the client's grants. See `Positions`. */
+  readonly obeysBarrier: boolean;
+  /** The barrier that the latest attempt passes, or 0. */
+  barrier = 0;
   /** Whether the request names a session, which means nothing in another cluster. */
   readonly hasSession: boolean;
   readonly hasFallback: boolean;
@@ -102,6 +106,8 @@ export class Call<R = unknown> {
     this.isWait = this.waitMs > 0 || Boolean(fields.fill_ms);
     this.slots = slotsOf(this.info.route, fields);
     this.sendsPosition = !this.isWrite && !options.linearizable && fields.position === undefined;
+    this.obeysBarrier =
+      this.sendsPosition && method === "cache.get" && fields.consistency !== "local";
     this.hasSession = fields.session !== undefined;
     this.hasFallback = options.hasFallback === true;
     this.isPart = options.isPart === true;

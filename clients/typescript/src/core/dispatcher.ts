@@ -194,6 +194,8 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     if (problem) return this.onProblem(call, problem, from);
     const { position } = result as { position?: unknown };
     if (typeof position === "string") this.positions.merge(position);
+    if (call.method === "lock.acquire") this.positions.granted();
+    if (call.barrier > 0 && call.group !== undefined) this.positions.pass(call.group, call.barrier);
     call.isResolved = true;
     this.end(call);
     call.resolve(result);
@@ -284,12 +286,15 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     if (!connection) return false;
     if (time > call.startedAt) call.shortenWait(time);
     if (call.flag && this.hasVersion(JOB_CONTROL_VERSION)) call.addFlag(call.flag);
+    if (call.obeysBarrier && call.group !== undefined) {
+      call.barrier = this.positions.barrierFor(call.group);
+    }
     const error = connection.send(call, {
       deadlineMs: Math.min(Math.max(Math.ceil(call.deadlineAt - time), 1), WAIT_MAX_MS),
       // The fields `client` and `seq` of lock.cancel name its target. It is idempotent anyway.
       seq: call.method === "lock.cancel" ? 0 : call.seq,
       firstUnanswered: this.firstUnanswered,
-      position: call.sendsPosition && call.group !== undefined ?
+      position: call.sendsPosition && call.barrier === 0 && call.group !== undefined ?
         this.positions.of(call.group) : undefined,
       mayForward: call.mayForward,
     }, time);
