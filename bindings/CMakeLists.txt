@@ -92,7 +92,7 @@ target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIR
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
     init.lua async.lua cache.lua calls.lua failures.lua handlers.lua held.lua hooks.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
-    resty_calls.lua resty_cluster.lua resty_leases.lua values.lua versions.lua)
+    resty_calls.lua resty_cluster.lua resty_leases.lua stale.lua values.lua versions.lua)
 endif()
 
 if(NOT RK_PYTHON)
@@ -112,7 +112,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     failures.py paging.py pauses.py restarts.py runner.py termination.py
     losses.py near.py notices.py process.py queue.py serializers.py testing.py
     aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
-    arrivals.py job.py memoize_space.py aio/runner.py
+    arrivals.py job.py memoize_space.py memoize_stale.py aio/runner.py
     aio/jobset.py jobsets/__init__.py jobsets/steps.py
     handling/__init__.py handling/crashes.py handling/follow_ups.py
     handling/limits.py handling/live.py handling/progress.py handling/scheduler.py

@@ -46,6 +46,7 @@ build = {
             ["rukun.resty_calls"] = "bindings/lua/rukun/resty_calls.lua",
             ["rukun.resty_cluster"] = "bindings/lua/rukun/resty_cluster.lua",
             ["rukun.resty_leases"] = "bindings/lua/rukun/resty_leases.lua",
+            ["rukun.stale"] = "bindings/lua/rukun/stale.lua",
             ["rukun.values"] = "bindings/lua/rukun/values.lua",
             ["rukun.versions"] = "bindings/lua/rukun/versions.lua",
         },

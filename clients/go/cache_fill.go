@@ -31,11 +31,16 @@ type FillOptions struct {
 	// without caching it. While the client is unavailable, that happens without waiting for the
 	// deadline. By default, Fill returns the error.
 	OnError func(error)
+	// StaleIfError is the time after TTL during which callers get the old value if compute returns
+	// an error. That error goes to OnError, or else to the log, and compute then runs at most once
+	// per second in the whole cluster. It requires TTL, and a key of at most 485 bytes.
+	StaleIfError time.Duration
 }
 
 // Fill decodes the value of key into the variable that target points to. On a miss, one caller in
 // the cluster runs compute and stores its result, while the others wait. If compute fails or
-// panics, only that caller gets the error, and the next one runs its own compute.
+// panics, only that caller gets the error, and the next one runs its own compute. Each further
+// failure in a row lets twice as many callers run.
 //
 // If the key is written, deleted or invalidated while compute runs, the result is discarded and
 // Fill starts again. After 4 tries, it returns the last result without caching it.
@@ -50,6 +55,12 @@ func (c *Cache) Fill(ctx context.Context, key string, target any,
 	case o.TTL < 0 || o.Stale < 0 || o.TTL+o.Stale < 0 || o.TTL == 0 && o.Stale > 0:
 		return newError(ErrOutOfBounds, "TTL %s with Stale %s is not valid; set a positive TTL of "+
 			"at most 365 days", o.TTL, o.Stale)
+	case o.StaleIfError < 0 || o.TTL+o.StaleIfError < 0 || o.TTL == 0 && o.StaleIfError > 0:
+		return newError(ErrOutOfBounds, "TTL %s with StaleIfError %s is not valid; set a positive TTL "+
+			"of at most 365 days", o.TTL, o.StaleIfError)
+	case o.StaleIfError > 0 && len(key) > staleKeySizeMax:
+		return newError(ErrOutOfBounds, "the key has %d bytes; with StaleIfError, use at most %d",
+			len(key), staleKeySizeMax)
 	case o.Wait == 0:
 		o.Wait = 30 * time.Second
 	}
@@ -94,26 +105,34 @@ func (f *fill) get(ctx context.Context) error {
 		}
 		return err
 	}
+	if entry.Found && f.options.StaleIfError > 0 {
+		return f.refresh(ctx, &entry)
+	}
+	return f.fill(ctx)
+}
+
+// fill sets f.value to the result of this caller's computation or of another's.
+func (f *fill) fill(ctx context.Context) error {
 	defer func() {
 		if token := f.token; token != "" {
-			f.cache.client.background(func(ctx context.Context) { f.release(ctx, token) })
+			f.cache.client.background(func(ctx context.Context) { f.release(ctx, f.key, token) })
 		}
 	}()
 	for try := 0; try < fillTriesMax; try++ {
-		response, err := f.waitForTurn(ctx)
+		response, err := f.waitForTurn(ctx, f.key, f.token, f.options.Wait)
 		if err != nil {
 			return err
 		}
 		f.token = response.FillToken
-		if f.token == "" && response.Found {
+		if f.token == "" && response.Found && f.options.mayServe(&response) {
 			f.value = response.Value
 			return nil
 		}
-		// Without a token, the wait has timed out and the result cannot be stored safely.
-		if err := f.run(ctx); err != nil || f.token == "" {
+		// Without a token or an entry, the wait has timed out and the result cannot be stored safely.
+		if err := f.run(ctx); err != nil || f.token == "" && !response.Found {
 			return err
 		}
-		if err := f.store(ctx); codeOf(err) != ErrVoidToken {
+		if err := f.store(ctx, response.Version); codeOf(err) != ErrVoidToken && codeOf(err) != ErrVersionMismatch {
 			return err
 		}
 	}
@@ -121,28 +140,29 @@ func (f *fill) get(ctx context.Context) error {
 }
 
 // waitForTurn releases the previous token. The response has a value, a token, both or neither.
-func (f *fill) waitForTurn(ctx context.Context) (response api.CacheGetResponse, err error) {
-	fillTime := minDuration(f.options.Wait, fillTimeMax)
+func (f *fill) waitForTurn(ctx context.Context, key, token string,
+	wait time.Duration) (response api.CacheGetResponse, err error) {
+	fillTime := minDuration(wait, fillTimeMax)
 	if fillTime < fillTimeMin {
 		fillTime = fillTimeMin
 	}
-	request := api.CacheGetRequest{Cache: f.cache.name, Key: f.key, FillToken: f.token,
-		FillMs: millis(fillTime), WaitMs: waitMillis(f.options.Wait)}
+	request := api.CacheGetRequest{Cache: f.cache.name, Key: key, FillToken: token,
+		FillMs: millis(fillTime), WaitMs: waitMillis(wait)}
 	undo := func(ctx context.Context, result []byte) {
 		var late api.CacheGetResponse
 		if msgpack.Unmarshal(result, &late) == nil && late.FillToken != "" {
-			f.release(ctx, late.FillToken)
+			f.release(ctx, key, late.FillToken)
 		}
 	}
 	for {
 		began := time.Now()
 		err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
 		// A node that cannot issue tokens responds at once.
-		if err != nil || response.Found || response.FillToken != "" || time.Since(began) < f.options.Wait/2 {
+		if err != nil || response.Found || response.FillToken != "" || time.Since(began) < wait/2 {
 			return response, err
 		}
 		// After a long wait, the token has passed to another waiter. A short one has to ask for that.
-		if f.options.Wait < fillTimeMin {
+		if wait < fillTimeMin {
 			if request.WaitMs == 0 || !f.cache.client.cluster.HasVersion(takeoverVersion) {
 				return response, nil
 			}
@@ -162,10 +182,14 @@ func (f *fill) run(ctx context.Context) error {
 	return err
 }
 
-func (f *fill) store(ctx context.Context) error {
+// store puts f.value with the token, or else in place of the entry with this version.
+func (f *fill) store(ctx context.Context, version int64) error {
 	request := api.CachePutRequest{Cache: f.cache.name, Key: f.key, Value: f.value,
-		FillToken: f.token, TTLMs: millis(f.options.TTL + f.options.Stale)}
-	if f.options.Stale > 0 {
+		FillToken: f.token, TTLMs: millis(f.options.TTL + f.options.keep())}
+	if f.token == "" {
+		request.IfVersion = &version
+	}
+	if f.options.keep() > 0 {
 		request.SoftTTLMs = millis(f.options.TTL)
 	}
 	err := f.invoke(ctx, &request, nil, callOptions{})
@@ -176,6 +200,6 @@ func (f *fill) store(ctx context.Context) error {
 }
 
 // release passes a token to the next waiter. If that fails, the token expires.
-func (f *fill) release(ctx context.Context, token string) {
-	_ = f.cache.client.Call(ctx, &api.CacheGetRequest{Cache: f.cache.name, Key: f.key, FillToken: token}, nil)
+func (f *fill) release(ctx context.Context, key, token string) {
+	_ = f.cache.client.Call(ctx, &api.CacheGetRequest{Cache: f.cache.name, Key: key, FillToken: token}, nil)
 }

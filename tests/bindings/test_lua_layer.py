@@ -140,6 +140,11 @@ def test_memoize_keeps_nothing_that_was_changed_meanwhile(cluster):
                                    "nil", "8", "closed"], done
 
 
+def test_memoize(cluster):
+    endpoints = ",".join(node.rpc for node in cluster)
+    assert lua("memoize.lua", endpoints, f"lua/{time.time_ns()}") == "done\n"
+
+
 def test_tasks(cluster):
     endpoints = ",".join(node.rpc for node in cluster)
     assert lua("async.lua", endpoints, f"lua/{time.time_ns()}") == "450\n"

@@ -2,6 +2,7 @@
 
 local core = require "rukun.calls"
 local json = require "rukun.json"
+local stale = require "rukun.stale"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
@@ -125,8 +126,8 @@ local TRIES_MAX = 4
 local function as_kept(result) return values.decode(versions.unpack(values.encode(result))) end
 
 local function times_of(options)
-    local stale = options.stale or 0
-    return options.ttl + stale, stale > 0 and options.ttl or nil
+    local keep = stale.keep(options)
+    return options.ttl + keep, keep > 0 and options.ttl or nil
 end
 
 local function compute_and_put(self, key, compute, options)
@@ -157,8 +158,9 @@ end
 
 -- What it computed, and whether it is settled: not where the key was changed since, for then
 -- it may be of older data.
-local function fill(self, key, token, compute, options)
-    local is_used = false
+local function fill(self, key, turn, compute, options)
+    local token = turn.fill_token
+    local is_used = not token
     local function pass_on() -- to the next one, at once
         if not is_used then self:call("cache.get", { key = key, fill_token = token }) end
     end
@@ -169,11 +171,12 @@ local function fill(self, key, token, compute, options)
         local ttl, soft_ttl = times_of(options)
         local answer, message, code = self:call("cache.put", {
             key = key, value = result, fill_token = token,
+            if_version = not token and turn.version or nil,
             ttl_ms = values.milliseconds(ttl, "ttl"),
             soft_ttl_ms = values.milliseconds(soft_ttl, "ttl"),
         })
-        is_used = answer ~= nil or code == "void_token"
-        if code == "void_token" then return kept, false end
+        is_used = is_used or answer ~= nil or code == "void_token"
+        if code == "void_token" or code == "version_mismatch" then return kept, false end
         return kept, true, message, code
     end)
 end
@@ -202,11 +205,12 @@ local function wait_for_turn(self, key, token, wait_ms)
     end
 end
 
-local function remembered(self, key, compute, options)
-    local value, version, is_stale = self:get(key)
-    if value == nil and version then return nil, version, is_stale end -- an error
-    if value ~= nil and not is_stale then return value end
-    local wait_ms = values.milliseconds(math.min(options.wait or 30, 600), "wait")
+local function wait_ms_of(options)
+    return values.milliseconds(math.min(options.wait or 30, 600), "wait")
+end
+
+local function get_or_fill(self, key, compute, options, value)
+    local wait_ms = wait_ms_of(options)
     local token, result = "none", nil -- nodes of 0.1.0 know no such field of cache.get
     for _ = 1, TRIES_MAX do
         local answer, message, code, details = wait_for_turn(self, key, token, wait_ms)
@@ -216,21 +220,35 @@ local function remembered(self, key, compute, options)
             return remembered_locked(self, key, compute, options, value)
         end
         token = answer.fill_token
-        if not token then
-            if answer.found then return answer.value end
+        if not token and answer.found and stale.may_serve(answer, options) then
+            return answer.value
+        elseif not token and not answer.found then
             result = compute() -- someone else is at it for longer than we wait
             if result == nil then return nil end
             return as_kept(result)
         end
         local is_settled
-        result, is_settled, message, code = fill(self, key, token, compute, options)
+        result, is_settled, message, code = fill(self, key, answer, compute, options)
         if is_settled then return result, message, code end
     end
     return result
 end
 
+local function remembered(self, call, compute)
+    local key, options = call.key, call.options
+    local value, version, is_stale = self:get(key)
+    if value == nil and version then return nil, version, is_stale end -- an error
+    if value ~= nil and not is_stale then return value end
+    function call.fill() return get_or_fill(self, key, compute, options, value) end
+    if value == nil or not stale.covers_errors(options) then return call.fill() end
+    function call.wait_for_turn(other, wait_ms)
+        return wait_for_turn(self, other, nil, wait_ms or wait_ms_of(options))
+    end
+    return stale.refresh(self, call)
+end
+
 -- The calls of the function itself keep their deadlines.
-local function remembered_while_available(self, key, compute, options)
+local function remembered_while_available(self, call, compute)
     local before = core.retry_use(core.RETRY_WHILE_AVAILABLE)
     local function compute_as_before()
         core.retry_use(before)
@@ -239,11 +257,12 @@ local function remembered_while_available(self, key, compute, options)
         return result
     end
     return versions.finally(function() core.retry_use(before) end, function()
-        return remembered(self, key, compute_as_before, options)
+        return remembered(self, call, compute_as_before)
     end)
 end
 
-local memoize_known = values.set("ttl", "stale", "name", "wait", "key", "on_error")
+local memoize_known = values.set("ttl", "stale", "stale_if_error", "name", "wait", "key",
+                                 "on_error")
 
 -- Which text tells calls apart.
 local function text_of(options, ...)
@@ -254,9 +273,48 @@ local function text_of(options, ...)
         if arguments[i] == nil then arguments[i] = json.null end
     end
     local text, message = json.encode(arguments)
-    if not text then error("memoize: " .. message, 3) end
+    if not text then error("memoize: " .. message, 4) end
     return text
 end
+
+local function key_of(options, ...)
+    local key = options.name .. "/" .. text_of(options, ...)
+    if #key > 300 then error("memoize: the arguments exceed the 300-byte key limit", 3) end
+    return key
+end
+
+-- Runs f. call.result is what it returned. call.failure is what it raised, or returned after nil.
+local function run(call, f, arguments)
+    local outcome
+    if stale.covers_errors(call.options) then
+        outcome = versions.pack(pcall(f, versions.unpack(arguments, 1, arguments.n)))
+    else
+        outcome = versions.pack(true, f(versions.unpack(arguments, 1, arguments.n)))
+    end
+    if not outcome[1] then
+        call.failure = versions.pack(outcome[2])
+        error(outcome[2], 0)
+    end
+    call.has_run, call.result, call.failure = true, outcome[2], nil
+    if outcome[2] == nil and outcome[3] ~= nil then
+        call.failure = versions.pack(versions.unpack(outcome, 3, outcome.n))
+    end
+    return call.result
+end
+
+local function result_of(self, call, compute)
+    local on_error = call.options.on_error
+    if not on_error then return remembered(self, call, compute) end
+    local value, message, code = remembered_while_available(self, call, compute)
+    if not message then return value end
+    on_error(message, code)
+    if not call.has_run then compute() end
+    if call.result == nil then return nil end
+    return as_kept(call.result)
+end
+
+-- The options of each memoized function.
+local memoized = setmetatable({}, { __mode = "k" })
 
 --- A function that keeps what f returned for its arguments for options.ttl seconds. On a
 --- miss one caller in the whole cluster computes; the others wait for it. What is deleted or
@@ -265,29 +323,37 @@ end
 --- that computes. options.name is needed: functions have no names of their own.
 --- options.key gets the arguments and gives the text that tells calls apart. options.on_error
 --- gets message and code where the cache cannot be used, and f's own result is given; without
---- it they are returned after nil.
+--- it they are returned after nil. If f returns nil, nothing is cached, and its caller also
+--- gets the results after nil. For options.stale_if_error seconds after the TTL, callers get the
+--- old value if f raises an error or returns nil and a message. The error then goes to
+--- options.on_error, or else to stderr.
 function Cache:memoize(f, options)
     options = values.check(options, memoize_known)
     values.callable(f, "memoize")
     if type(options.name) ~= "string" then error("memoize: options.name is required", 2) end
     if not options.ttl or options.ttl <= 0 then error("memoize: options.ttl must be > 0", 2) end
-    return function(...)
-        local key = options.name .. "/" .. text_of(options, ...)
-        if #key > 300 then error("memoize: the arguments exceed the 300-byte key limit", 2) end
+    values.milliseconds(options.stale_if_error, "stale_if_error")
+    local function read(...)
+        local call = { key = key_of(options, ...), options = options }
         local arguments = versions.pack(...)
-        local found
-        local function compute()
-            found = f(versions.unpack(arguments, 1, arguments.n))
-            return found
+        local value, message, code =
+            result_of(self, call, function() return run(call, f, arguments) end)
+        if value == nil and call.failure then
+            return nil, versions.unpack(call.failure, 1, call.failure.n)
         end
-        if not options.on_error then return remembered(self, key, compute, options) end
-        local value, message, code = remembered_while_available(self, key, compute, options)
-        if not message then return value, message, code end
-        options.on_error(message, code)
-        if found == nil then found = compute() end
-        if found == nil then return nil end
-        return as_kept(found)
+        if message == nil then return value end
+        return value, message, code
     end
+    memoized[read] = options
+    return read
+end
+
+--- Deletes the result of a memoized function for these arguments. Returns whether there was one,
+--- or nil, message, code.
+function Cache:forget(f, ...)
+    if not memoized[f] then error("forget: expected a function that memoize has returned", 2) end
+    local key = key_of(memoized[f], ...)
+    return self:delete(key)
 end
 
 function Cache:__tostring()

@@ -159,7 +159,7 @@ class Cache:
 
     def memoize(self, ttl: Duration, *, stale: Duration = 0, name: str | None = None,
                 wait: Duration | None = 30, key: Callable[..., str] | None = None,
-                on_error: Callable[[errors.Error], object] | None = None,
+                on_error: Callable[[Any], object] | None = None, stale_if_error: Duration = 0,
                 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
         """Keeps what a function returned for its arguments, for `ttl` seconds:
 
@@ -185,8 +185,12 @@ class Cache:
         key: gets the arguments and says which text tells calls apart, for arguments without
         a JSON form, or of which some do not count. on_error: is called with the error where
         the cache cannot be used, and the function's own result is given; by default the
-        error is raised. What the function itself raises goes to its caller in any case."""
-        settings = memoize.Settings(self, ttl, stale, wait)
+        error is raised. What the function itself raises goes to its caller.
+
+        stale_if_error: for this many seconds after the ttl, callers get the old value if the
+        function raises an exception. The exception goes to on_error, or else to the log. The
+        function then runs at most once per second in the whole cluster."""
+        settings = memoize.Settings(self, ttl, stale, wait, stale_if_error)
 
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
             if inspect.iscoroutinefunction(function):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import functools
 import hashlib
 import time
 from collections.abc import Callable, Iterator
@@ -13,12 +14,14 @@ from . import _rukun, errors, paging, process, retries, values
 from .memoize_copies import READ, Copy
 from .memoize_keys import Arguments, Keys, Named
 from .memoize_space import Space
+from .memoize_stale import Grace, log_failure, retry_key_of
 from .values import Duration
 
 if TYPE_CHECKING:
     from .cache import Cache
 
-OnError = Callable[[errors.Error], object]
+#: Receives an `errors.Error`, or with `stale_if_error` an exception of the function.
+OnError = Callable[[Any], object]
 
 #: A function whose entry keeps being invalidated while it runs is called at most this often.
 #: Its last result is then returned without being cached.
@@ -34,7 +37,8 @@ _TAKEOVER_VERSION = 16
 class Settings:
     """The options of one `memoize`, and the request fields that follow from them."""
 
-    def __init__(self, cache: Cache, ttl: Duration, stale: Duration, wait: Duration | None):
+    def __init__(self, cache: Cache, ttl: Duration, stale: Duration, wait: Duration | None,
+                 stale_if_error: Duration = 0):
         ttl_ms, stale_ms = values.milliseconds(ttl, "ttl"), values.milliseconds(stale, "stale")
         if ttl_ms == 0:
             raise ValueError(f"ttl: must be greater than 0, got {ttl}")
@@ -44,8 +48,9 @@ class Settings:
         self.wait = wait
         self.get_fields = {"fill_ms": min(max(wait_ms, _FILL_MS_MIN), _FILL_MS_MAX),
                            "wait_ms": min(wait_ms, _WAIT_MS_MAX)}
-        self._times = values.options(ttl_ms=ttl_ms + stale_ms,
-                                     soft_ttl_ms=ttl_ms if stale_ms else None)
+        self.grace = Grace(stale_ms, values.milliseconds(stale_if_error, "stale_if_error"))
+        self._times = values.options(ttl_ms=ttl_ms + self.grace.keep_ms,
+                                     soft_ttl_ms=ttl_ms if self.grace.keep_ms else None)
 
     def next_wait(self, response: dict[str, Any], asked_at: float) -> dict[str, int] | None:
         """The fields with which to ask again after a whole wait, so that only one waiter gets the
@@ -115,7 +120,7 @@ class Call:
     def result(self, on_error: OnError | None) -> Any:
         computation = self._computation
         try:
-            return retries.call_with_fallback(on_error is not None, self._get)
+            return retries.call_with_fallback(on_error is not None, lambda: self._get(on_error))
         except errors.Error as error:
             if on_error is None or computation.has_failed:
                 raise
@@ -128,7 +133,7 @@ class Call:
             self._computation.result = retries.call_with_fallback(False, self._function)
         return self._computation.result
 
-    def _get(self) -> Any:
+    def _get(self, on_error: OnError | None) -> Any:
         found = paging.run(self._copy.read(), self._step)
         if self._copy.outdated_version is not None:
             try:
@@ -139,31 +144,70 @@ class Call:
                 self._pass_on(self._copy.turn_token, self._copy.turn_key)
         if found is not None and not found.is_stale:
             return found.value
+        if found is not None and self._settings.grace.covers_errors:
+            return self._refresh(on_error)
+        return self._get_or_fill()
+
+    def _refresh(self, on_error: OnError | None) -> Any:
+        """Replaces a stale entry, which covers for a failure. See `rukun.memoize_stale`."""
+        grace = self._settings.grace
+        response = self._step("cache.get", key=self._key)
+        if not response.get("stale"):
+            return self._get_or_fill()
+        retry_key, holder = retry_key_of(self._key, response["version"]), process.current()
+        old = response if grace.may_serve(response) else None
+        turn = self._wait_for_fill(retry_key, NO_TOKEN, may_wait=old is None)
+        token = turn.get("fill_token")
+        if token is None and old is None and turn["found"]:
+            old = paging.run(grace.fallback(self._key, self._copy), self._step)
+        if token is None and old is not None:
+            return self._cache._value_of(old)
+        try:
+            return self._get_or_fill()
+        except Exception as error:
+            if not self._computation.has_failed or holder != process.current():
+                raise
+            steps = grace.after_failure(self._key, self._copy, retry_key)
+            if (old := paging.run(steps, self._step)) is None:
+                raise
+            if on_error is None:
+                log_failure(self._key, error)
+            else:
+                retries.call_with_fallback(False, functools.partial(on_error, error))
+            return self._cache._value_of(old)
+        finally:
+            if holder == process.current():
+                self._pass_on(token, retry_key)
+
+    def _get_or_fill(self) -> Any:
         token, value = NO_TOKEN, None
         for _ in range(TRIES_MAX):
             try:
-                response = self._wait_for_fill(token)
+                response = self._wait_for_fill(self._key, token)
             except errors.Invalid as error:
                 if error.field != "fill_token":
                     raise
                 return self._get_under_lock()
-            if "fill_token" not in response:
-                if response["found"]:
-                    return self._cache._value_of(response)
+            if "fill_token" in response:
+                token = response["fill_token"]
+                is_done, value = self._fill(fill_token=token)
+            elif not response["found"]:
                 return self._settings.as_stored(self._compute())  # the wait timed out
-            token = response["fill_token"]
-            is_done, value = self._fill(fill_token=token)
+            elif self._settings.grace.may_serve(response):
+                return self._cache._value_of(response)
+            else:
+                is_done, value = self._fill(if_version=response["version"])
             if is_done:
                 break
         return value
 
-    def _wait_for_fill(self, token: str) -> dict[str, Any]:
+    def _wait_for_fill(self, key: str, token: str, may_wait: bool = True) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
-        fields = self._settings.get_fields
+        fields = self._settings.get_fields | ({} if may_wait else {"wait_ms": 0})
         while True:
             asked_at = time.monotonic()
-            response = self._cache._call("cache.get", key=self._key, fill_token=token, **fields)
-            if (again := self._settings.next_wait(response, asked_at)) is None:
+            response = self._cache._call("cache.get", key=key, fill_token=token, **fields)
+            if not may_wait or (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
             fields = again
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from .. import _rukun, errors, paging, process, retries
 from ..memoize import NO_TOKEN, TRIES_MAX, Computation, OnError, Settings
 from ..memoize_copies import READ, Copy
+from ..memoize_stale import log_failure, retry_key_of
 from .calls import awaited
 from .lock import Lock
 
@@ -41,7 +42,7 @@ class Call:
         computation = self._computation
         try:
             with retries.task_fallback(on_error is not None):
-                return await self._get()
+                return await self._get(on_error)
         except errors.Error as error:
             if on_error is None or computation.has_failed:
                 raise
@@ -54,7 +55,7 @@ class Call:
             self._computation.result = await awaited(self._function())
         return self._computation.result
 
-    async def _get(self) -> Any:
+    async def _get(self, on_error: OnError | None) -> Any:
         found = await paging.run_async(self._copy.read(), self._step)
         if self._copy.outdated_version is not None:
             try:
@@ -66,36 +67,76 @@ class Call:
                 self._pass_on(self._copy.turn_token, self._copy.turn_key)
         if found is not None and not found.is_stale:
             return found.value
+        if found is not None and self._settings.grace.covers_errors:
+            return await self._refresh(on_error)
+        return await self._get_or_fill()
+
+    async def _refresh(self, on_error: OnError | None) -> Any:
+        """Replaces a stale entry, which covers for a failure. See `rukun.memoize_stale`."""
+        grace = self._settings.grace
+        response = await self._step("cache.get", key=self._key)
+        if not response.get("stale"):
+            return await self._get_or_fill()
+        retry_key, holder = retry_key_of(self._key, response["version"]), process.current()
+        old = response if grace.may_serve(response) else None
+        turn = await self._wait_for_fill(retry_key, NO_TOKEN, may_wait=old is None)
+        token = turn.get("fill_token")
+        if token is None and old is None and turn["found"]:
+            old = await paging.run_async(grace.fallback(self._key, self._copy), self._step)
+        if token is None and old is not None:
+            return self._cache._inner._value_of(old)
+        try:
+            return await self._get_or_fill()
+        except Exception as error:
+            if not self._computation.has_failed or holder != process.current():
+                raise
+            steps = grace.after_failure(self._key, self._copy, retry_key)
+            if (old := await paging.run_async(steps, self._step)) is None:
+                raise
+            if on_error is None:
+                log_failure(self._key, error)
+            else:
+                with retries.task_fallback(False):
+                    await awaited(on_error(error))
+            return self._cache._inner._value_of(old)
+        finally:
+            if holder == process.current():
+                self._pass_on(token, retry_key)
+
+    async def _get_or_fill(self) -> Any:
         token, value = NO_TOKEN, None
         for _ in range(TRIES_MAX):
             try:
-                response = await self._wait_for_fill(token)
+                response = await self._wait_for_fill(self._key, token)
             except errors.Invalid as error:
                 if error.field != "fill_token":
                     raise
                 return await self._get_under_lock()
-            if "fill_token" not in response:
-                if response["found"]:
-                    return self._cache._inner._value_of(response)
+            if "fill_token" in response:
+                token = response["fill_token"]
+                is_done, value = await self._fill(fill_token=token)
+            elif not response["found"]:
                 return self._settings.as_stored(await self._compute())  # the wait timed out
-            token = response["fill_token"]
-            is_done, value = await self._fill(fill_token=token)
+            elif self._settings.grace.may_serve(response):
+                return self._cache._inner._value_of(response)
+            else:
+                is_done, value = await self._fill(if_version=response["version"])
             if is_done:
                 break
         return value
 
-    async def _wait_for_fill(self, token: str) -> dict[str, Any]:
+    async def _wait_for_fill(self, key: str, token: str, may_wait: bool = True) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
-        fields = self._settings.get_fields
+        fields = self._settings.get_fields | ({} if may_wait else {"wait_ms": 0})
         while True:
             asked_at = time.monotonic()
-            response = await self._wait_once(token, fields)
-            if (again := self._settings.next_wait(response, asked_at)) is None:
+            response = await self._wait_once(key, token, fields)
+            if not may_wait or (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
             fields = again
 
-    async def _wait_once(self, token: str, fields: dict[str, int]) -> dict[str, Any]:
-        request = asyncio.ensure_future(self._request_fill(token, fields))
+    async def _wait_once(self, key: str, token: str, fields: dict[str, int]) -> dict[str, Any]:
+        request = asyncio.ensure_future(self._request_fill(key, token, fields))
         try:
             return await asyncio.shield(request)
         except asyncio.CancelledError:
@@ -103,19 +144,18 @@ class Call:
             if not request.done():
                 request.get_loop().call_later(_LINGER_SECONDS, request.cancel)
             elif not request.cancelled() and request.exception() is None:
-                self._pass_on(request.result().get("fill_token"), self._key)
+                self._pass_on(request.result().get("fill_token"), key)
             raise
 
-    async def _request_fill(self, token: str, fields: dict[str, int]) -> dict[str, Any]:
+    async def _request_fill(self, key: str, token: str, fields: dict[str, int]) -> dict[str, Any]:
         try:
-            response = await self._cache._calls.call_unlimited("cache.get", **self._fields(
-                fill_token=token, **fields))
+            response = await self._step("cache.get", key=key, fill_token=token, **fields)
         except errors.Error:
             if self._is_abandoned:
                 return {}
             raise
         if self._is_abandoned:
-            self._pass_on(response.get("fill_token"), self._key)
+            self._pass_on(response.get("fill_token"), key)
         return response
 
     async def _fill(self, **condition: Any) -> tuple[bool, Any]:

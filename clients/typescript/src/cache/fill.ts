@@ -1,4 +1,9 @@
 // The single-flight read: on a miss, one caller in the cluster computes the value.
+//
+// With `staleIfErrorMs`, the entry outlives its soft TTL by the longer of that and `staleMs`. A node
+// returns a stale entry at once, so the callers that must not get it wait on a second key, the retry
+// key. Its fill token selects who computes, and its value marks a recent failure. See
+// docs/internals/sdk-formats.md.
 
 import { onAbort } from "../core/abort";
 import { checkOptions, milliseconds } from "../core/arguments";
@@ -16,6 +21,12 @@ export interface FillOptions extends CallOptions {
   ttlMs: number;
   /** For this long after the TTL, other callers get the old value while one refreshes it. */
   staleMs?: number | undefined;
+  /**
+   * For this long after the TTL, callers get the old value if the function throws. `onError`, or
+   * else the console, gets an error `unavailable` with that `cause`. The function then runs at most
+   * once per second in the whole cluster. The key may have at most 485 bytes.
+   */
+  staleIfErrorMs?: number | undefined;
   /** How long to wait for another caller before one waiter computes too. Default: 30,000. */
   waitMs?: number | undefined;
   /**
@@ -25,7 +36,8 @@ export interface FillOptions extends CallOptions {
   onError?: ((error: RukunError) => unknown) | undefined;
 }
 
-const FILL_OPTIONS = optionNames<FillOptions>("ttlMs", "staleMs", "waitMs", "onError");
+const FILL_OPTIONS =
+  optionNames<FillOptions>("ttlMs", "staleMs", "staleIfErrorMs", "waitMs", "onError");
 /** If the key is invalidated during each of these runs, the last result is not cached. */
 const RUNS_MAX = 4;
 /** The range of how long one caller may compute before the next one starts too. */
@@ -33,11 +45,21 @@ const FILL_MIN_MS = 10_000;
 const FILL_MAX_MS = 60_000;
 /** The machine version that added `takeover_ms`. */
 const TAKEOVER_VERSION = 16;
+/**
+ * After a failure, the function rests until the mark is stale. While the mark exists, callers get
+ * the old value without waiting for the next attempt.
+ */
+const FAILURE_MARK = { value: true, soft_ttl_ms: 1000, ttl_ms: 61_000 };
+/** Leaves space in a name for the suffix of the retry key. */
+const STALE_KEY_BYTES_MAX = 485;
 
 /** @internal One call of `getOrFill`. */
 export class Fill {
   private readonly ttlMs: number;
   private readonly staleMs: number;
+  private readonly errorMs: number;
+  /** How long the entry outlives its TTL. */
+  private readonly keepMs: number;
   private readonly waitMs: number;
   private readonly call: RequestOptions<unknown>;
   private result: Encoded | undefined;
@@ -50,6 +72,12 @@ export class Fill {
     checkOptions(options, FILL_OPTIONS);
     this.ttlMs = milliseconds("ttlMs", options.ttlMs, 1, Number.MAX_SAFE_INTEGER);
     this.staleMs = optionalMs("staleMs", options.staleMs) ?? 0;
+    this.errorMs = optionalMs("staleIfErrorMs", options.staleIfErrorMs) ?? 0;
+    this.keepMs = Math.max(this.staleMs, this.errorMs);
+    if (this.errorMs > 0 && Buffer.byteLength(String(entry.key)) > STALE_KEY_BYTES_MAX) {
+      throw new RukunError("out_of_bounds",
+        `key: with staleIfErrorMs, use at most ${STALE_KEY_BYTES_MAX} bytes`, { field: "key" });
+    }
     this.waitMs = Math.min(waitMs("waitMs", options.waitMs, 30_000), WAIT_MAX_MS);
     const { signal, deadlineMs, onError } = withHandlerSignal(options);
     this.call = { signal, deadlineMs, hasFallback: onError !== undefined };
@@ -71,46 +99,98 @@ export class Fill {
     const { core, entry, call } = this;
     const cached = await core.request("cache.get", entry, call);
     if (cached.found && !cached.stale) return cached.value;
+    return cached.found && this.errorMs > 0 ? this.refresh(cached) : this.getOrFill();
+  }
+
+  private async getOrFill(): Promise<unknown> {
     for (let runs = 1; ; runs++) {
-      const { found, value, fill_token: token } = await this.waitForTurn();
-      if (token === undefined) return found ? value : decodeValue(await this.compute());
-      if (await this.store(token) || runs === RUNS_MAX) return decodeValue(this.result as Encoded);
+      const turn = await this.waitForTurn(this.entry.key, this.waitMs);
+      if (turn.fill_token === undefined) {
+        if (!turn.found) return decodeValue(await this.compute());
+        if (this.mayServe(turn)) return turn.value;
+      }
+      if (await this.store(turn) || runs === RUNS_MAX) return decodeValue(this.result as Encoded);
     }
   }
 
+  /** Whether the entry is fresh, or has been stale for at most `spanMs`. */
+  private isWithin({ stale, ttl_ms: leftMs = Infinity }: CacheGetResponse, spanMs: number): boolean {
+    return !stale || (spanMs > 0 && leftMs >= this.keepMs - spanMs);
+  }
+
+  /** Whether a caller may get the entry although the function has not failed. */
+  private mayServe(response: CacheGetResponse): boolean {
+    return this.errorMs === 0 || this.isWithin(response, this.staleMs);
+  }
+
+  /** Replaces a stale entry, which covers for a failure of the function. */
+  private async refresh(old: CacheGetResponse): Promise<unknown> {
+    const { cache, key } = this.entry;
+    const retryKey = `${key}/retry/${String(old.version)}`;
+    const mayServe = this.mayServe(old);
+    const { found, fill_token: token } = await this.waitForTurn(retryKey, mayServe ? 0 : this.waitMs);
+    if (token === undefined) {
+      const entry = mayServe ? old : found ? await this.fallback() : undefined;
+      if (entry !== undefined) return entry.value;
+    }
+    try {
+      return await this.getOrFill();
+    } catch (cause) {
+      const entry = this.isComputing ? await this.fallback().catch(() => undefined) : undefined;
+      if (entry === undefined) throw cause;
+      await this.core.request("cache.put", { cache, key: retryKey, ...FAILURE_MARK }, this.call)
+        .catch(ignore);
+      const message = `the function for ${key} failed; returning the stale value`;
+      if (this.options.onError === undefined) console.warn(`rukun: ${message}:`, cause);
+      else await this.options.onError(new RukunError("unavailable", message, { cause }));
+      return entry.value;
+    } finally {
+      this.release(retryKey, token);
+    }
+  }
+
+  /** Reads the entry again, because it may have been invalidated meanwhile. */
+  private async fallback(): Promise<CacheGetResponse | undefined> {
+    const response =
+      await this.core.request("cache.get", { ...this.entry, consistency: "linearizable" }, this.call);
+    return response.found && this.isWithin(response, this.errorMs) ? response : undefined;
+  }
+
   /** Returns a response with the value, a fill token or neither. */
-  private async waitForTurn(): Promise<CacheGetResponse> {
+  private async waitForTurn(key: string, waitMs: number): Promise<CacheGetResponse> {
     const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
-    const undo = (late: CacheGetResponse): void => this.release(late.fill_token);
+    const undo = (late: CacheGetResponse): void => this.release(key, late.fill_token);
     for (let takeoverMs: number | undefined; ;) {
       const began = now();
       const response = await this.core.request("cache.get",
-        { ...this.entry, fill_ms: fillMs, wait_ms: this.waitMs, takeover_ms: takeoverMs },
+        { ...this.entry, key, fill_ms: fillMs, wait_ms: waitMs, takeover_ms: takeoverMs },
         { ...this.call, undo });
       // A node that cannot issue tokens responds at once.
-      const hasWaited = this.waitMs > 0 && now() - began >= this.waitMs / 2;
+      const hasWaited = waitMs > 0 && now() - began >= waitMs / 2;
       if (response.found || response.fill_token !== undefined || !hasWaited) return response;
       // After a long wait, the token has passed to another waiter. A short one has to ask for that.
-      if (this.waitMs >= FILL_MIN_MS) continue;
+      if (waitMs >= FILL_MIN_MS) continue;
       if (!this.core.hasVersion(TAKEOVER_VERSION)) return response;
-      takeoverMs = this.waitMs;
+      takeoverMs = waitMs;
     }
   }
 
   /** Returns false if the key has changed meanwhile, so the result may come from older data. */
-  private async store(token: string): Promise<boolean> {
+  private async store({ fill_token: token, version }: CacheGetResponse): Promise<boolean> {
     try {
       await this.core.request("cache.put", {
         ...this.entry,
         value: await this.compute(),
         fill_token: token,
-        ttl_ms: this.ttlMs + this.staleMs,
-        soft_ttl_ms: this.staleMs > 0 ? this.ttlMs : undefined,
+        if_version: token === undefined ? version : undefined,
+        ttl_ms: this.ttlMs + this.keepMs,
+        soft_ttl_ms: this.keepMs > 0 ? this.ttlMs : undefined,
       }, this.call);
       return true;
     } catch (error) {
-      if (!this.isComputing && isRukunError(error, "void_token")) return false;
-      this.release(token);
+      const isOutdated = isRukunError(error, "void_token") || isRukunError(error, "version_mismatch");
+      if (!this.isComputing && isOutdated) return false;
+      this.release(this.entry.key, token);
       throw error;
     }
   }
@@ -134,9 +214,9 @@ export class Fill {
   }
 
   /** Passes a token to the next caller. If the request fails, the token expires instead. */
-  private release(token: string | undefined): void {
+  private release(key: string, token: string | undefined): void {
     if (token === undefined) return;
-    this.core.request("cache.get", { ...this.entry, fill_token: token }, { background: true })
+    this.core.request("cache.get", { ...this.entry, key, fill_token: token }, { background: true })
       .catch(ignore);
   }
 }

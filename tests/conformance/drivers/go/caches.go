@@ -30,7 +30,8 @@ var cacheHandlers = map[string]handler{
 	},
 	"cache.fill": func(ctx context.Context, c *command) (fields, error) {
 		var filled rukun.Value
-		options := rukun.FillOptions{TTL: c.TTLMs.duration()}
+		options := rukun.FillOptions{TTL: c.TTLMs.duration(), Stale: c.StaleMs.duration(),
+			StaleIfError: c.StaleIfErrorMs.duration()}
 		if c.WaitMs != nil {
 			options.Wait = c.WaitMs.duration()
 		}

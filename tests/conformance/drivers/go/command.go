@@ -18,6 +18,8 @@ type command struct {
 	Fail                     *string
 	Value                    value
 	WaitMs                   *millis `json:"wait_ms"`
+	StaleMs                  millis  `json:"stale_ms"`
+	StaleIfErrorMs           millis  `json:"stale_if_error_ms"`
 	TTLMs                    millis  `json:"ttl_ms"`
 	Priority                 int
 	Fence                    int64

@@ -182,7 +182,8 @@ operations["cache.fill"] = function(command)
         local resume = call_harness(command, {})
         if resume.fail then protocol.fail("callback", resume.fail) end
         return (decode(resume.value))
-    end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms) })
+    end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
+           stale = seconds(command.stale_ms), stale_if_error = seconds(command.stale_if_error_ms) })
     return { value = encode(check(read(command.key))) }
 end
 

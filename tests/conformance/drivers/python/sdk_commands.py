@@ -392,8 +392,9 @@ class Commands:
         return self.client(command).cache(command["cache"], near=command.get("near", False))
 
     def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
+        times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms")
         return self.cache(command).memoize(name="fill", key=lambda: command["key"],
-                                           **options(command, "ttl_ms", "wait_ms"))(function)
+                                           **times)(function)
 
     async def cache_put(self, command: Fields) -> Fields:
         return {"version": await done(self.cache(command).put(

@@ -28,7 +28,10 @@ export const cacheHandlers: Handlers = {
 
   async "cache.fill"(c, task) {
     const compute = () => task.unlessCancelled(task.callback({}));
-    const options = { ttlMs: c.ttl_ms, waitMs: c.wait_ms, signal: task.signal };
+    const options = {
+      ttlMs: c.ttl_ms, waitMs: c.wait_ms, staleMs: c.stale_ms, staleIfErrorMs: c.stale_if_error_ms,
+      signal: task.signal,
+    };
     return { value: encode(await task.client.cache(c.cache).getOrFill(c.key, compute, options)) };
   },
 };

@@ -15,6 +15,7 @@ export interface Command {
   method: string; fields: string;
   lock: number; names: string[]; shared_names?: string[]; election: string; to: string;
   shared?: boolean; reentrant?: boolean; owner?: string; limit?: number; priority?: number;
+  stale_ms?: number; stale_if_error_ms?: number;
   wait_ms?: number; lease_ms?: number; max_hold_ms?: number;
   topic: string; topics?: string[]; data: Value; items: Value[]; publish_id?: string;
   delay_ms?: number; group?: string; tenant?: string; headers?: Record<string, string>;
