@@ -91,13 +91,16 @@ def test_a_prefix_leaves_other_copies(cluster, count):
 def test_a_grant_suspends_hits_until_the_stream_has_caught_up(cluster):
     with clients(cluster) as here, clients(cluster) as there:
         near, far = live(here.cache("grant", near=rukun.Near(stale=60))), there.cache("grant")
+        suspended = 0
         for number in range(20):
             far.put("k", number)
             with here.lock("grant"):
+                suspended += not near.near_stats()["live"]
                 assert near.get("k") == number
             before = hits(near)
             wait_until(lambda: near.entry("k") and hits(near) > before, 10,
                        "hits resume before the next regular confirmation")
+        assert suspended > 0  # a regular confirmation can come at any moment
 
 
 def test_entries_end_in_time(cluster):
