@@ -9,8 +9,8 @@ set(client_sources
     src/net/channel.c src/net/endpoint.c src/net/envelope.c src/net/fetch.c src/net/here.c
     src/net/http.c src/net/token_file.c
     src/shared/client.c src/shared/error.c src/shared/latch.c src/shared/options.c
-    src/transport/failure.c src/transport/link.c src/transport/lookup.c src/transport/mismatch.c
-    src/transport/output.c src/transport/token.c src/transport/watch.c
+    src/transport/failure.c src/transport/input.c src/transport/link.c src/transport/lookup.c
+    src/transport/mismatch.c src/transport/output.c src/transport/token.c src/transport/watch.c
     src/topology/discovery.c src/topology/health.c src/topology/nodes.c src/topology/switching.c
     src/topology/topology.c
     src/call/by_id.c src/call/call.c src/call/drive.c src/call/hook.c src/call/loop.c
@@ -18,7 +18,7 @@ set(client_sources
     src/session/session.c
     src/queue/acks.c src/queue/failure.c src/queue/keepalive.c src/queue/queue.c
     src/queue/settle.c src/queue/unreceived.c
-    src/cache/barrier.c
+    src/cache/barrier.c src/cache/batch.c
     src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
     src/cache/near_table.c
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c

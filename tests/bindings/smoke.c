@@ -153,6 +153,16 @@ static void caches(rukun_client *client, const char *suffix)
     uint64_t next = 0;
     must(rukun_cache_put(client, NULL, key, &single, &opts, &next, &err));
     printf("right version: %s\n", next > version ? "rises" : "falls");
+    rukun_values *values = NULL;
+    const char *keys[] = {"smoke/none", key, key};
+    must(rukun_cache_get_many(&values, client, NULL, keys, 3, &err));
+    const rukun_value *last = rukun_values_at(values, 2);
+    printf("batch: %s, version %s, %s\n",
+           rukun_values_at(values, 0) == NULL ? "none" : "some",
+           rukun_value_version(last) == next ? "same" : "other",
+           rukun_value_encoding(last) == RUKUN_JSON ? "JSON" : "not JSON");
+    rukun_values_free(values);
+    show("no keys", rukun_cache_get_many(&values, client, NULL, keys, 0, &err));
     int deleted = 0;
     must(rukun_cache_delete(client, NULL, key, 0, &deleted, &err));
     printf("deleted: %s\n", deleted ? "yes" : "no");

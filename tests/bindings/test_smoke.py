@@ -31,6 +31,8 @@ value: [1,2] version same
 wrong version: version_mismatch
 not absent: exists
 right version: rises
+batch: none, version same, JSON
+no keys: out_of_bounds
 deleted: yes
 deleted again: no
 counter: 1099511627773

@@ -110,6 +110,7 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
                             "values: must be RUKUN_JSON or RUKUN_MSGPACK, got %d",
                             (int)opts->values);
     client->values = (enum rk_encoding)opts->values;
+    client->converts_cache_values = opts->unconverted_cache_values == 0;
     client->is_forwarding = opts->forward != 0;
     client->interrupted = opts->interrupted;
     client->must_connect = opts->must_connect != 0;

@@ -54,10 +54,8 @@ static void shut_down(struct rukun_client *client)
 static void run(struct rukun_client *client)
 {
     rk_io_turn(client, true);
-    while (!rk_client_is_closing(client)) {
-        rk_io_once(client, UINT64_MAX, true);
-        rk_drive_lend(client);
-    }
+    while (!rk_client_is_closing(client))
+        rk_io_once(client, rk_drive_lend(client) ? 0 : UINT64_MAX, true);
     shut_down(client);
 }
 
@@ -87,12 +85,15 @@ void *rk_io_main(void *context)
                          client);
         client->timer = event_new(client->base, -1, 0, on_timer, client);
     }
+    rk_standby_init(&client->drive.standby);
+    (void)rk_standby_add(&client->drive.standby, client->wakeup.fd);
     if (wake != NULL && client->timer != NULL && event_add(wake, NULL) == 0)
         run(client);
     else
         fail_to_start(client);
     rk_health_close(client);
     rk_health_report(client);
+    rk_standby_fini(&client->drive.standby);
     if (client->timer != NULL) event_free(client->timer);
     if (wake != NULL) event_free(wake);
     if (client->base != NULL) event_base_free(client->base);

@@ -288,6 +288,16 @@ rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
     return rk_pending_begin(&begin, RK_GIVES_VALUE, status, err);
 }
 
+rukun_status rukun_cache_get_many_start(rukun_pending **out, rukun_client *client,
+                                        const char *cache, const char *const *keys,
+                                        size_t count, rukun_completions *to, void *context,
+                                        rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_get_many_call(&begin.call, client, cache, keys, count, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUES, status, err);
+}
+
 static enum rk_status near_read_new(struct rk_near_read **out, struct rk_call **call,
                                     const struct rk_near_read *begun, rukun_error *err)
 {

@@ -273,6 +273,7 @@ void rk_pending_destroy(struct rukun_pending *pending)
     if (!rk_call_resume(pending->call)) rk_call_free(pending->call);
     rukun_deliveries_free(pending->deliveries);
     rukun_value_free(pending->value);
+    rukun_values_free(pending->values);
     rukun_text_free(pending->text);
     rukun_list_free(pending->list);
     if (pending->read != NULL) rk_near_release(pending->read->near);
@@ -350,6 +351,10 @@ static enum rk_status take(struct rukun_pending *pending, struct rk_arena *arena
         else if (reply->found)
             status = rk_value_take(&pending->value, call, arena, reply, err);
         if (pending->value != NULL) pending->call = NULL;
+        break;
+    case RK_GIVES_VALUES:
+        status = rk_values_take(&pending->values, call, arena, reply, err);
+        if (status == RK_OK) pending->call = NULL;
         break;
     case RK_GIVES_TEXT: status = rk_text_take(&pending->text, arena, reply, err); break;
     case RK_GIVES_IDS: status = ids_take(pending, reply, err); break;
@@ -516,6 +521,13 @@ rukun_value *rukun_pending_value(rukun_pending *pending)
     rukun_value *value = pending != NULL ? pending->value : NULL;
     if (pending != NULL) pending->value = NULL;
     return value;
+}
+
+rukun_values *rukun_pending_values(rukun_pending *pending)
+{
+    rukun_values *values = pending != NULL ? pending->values : NULL;
+    if (pending != NULL) pending->values = NULL;
+    return values;
 }
 
 rukun_text *rukun_pending_text(rukun_pending *pending)

@@ -16,6 +16,7 @@ enum rk_gives {
     RK_GIVES_LOCK,
     RK_GIVES_DELIVERIES,
     RK_GIVES_VALUE,
+    RK_GIVES_VALUES,
     RK_GIVES_TEXT,
     RK_GIVES_IDS,
     RK_GIVES_VERSION,
@@ -48,6 +49,7 @@ struct rukun_pending {
     struct rukun_lock *lock;
     rukun_deliveries *deliveries;
     rukun_value *value;
+    rukun_values *values;
     rukun_text *text;
     char *ids;
     size_t id_count;

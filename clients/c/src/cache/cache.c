@@ -117,12 +117,18 @@ static uint64_t until(const struct rk_call *call, const struct rk_reply *reply)
     return left < UINT64_MAX - call->started_ms ? call->started_ms + left : UINT64_MAX;
 }
 
+enum rk_status rk_cache_value(const struct rukun_client *client, struct rk_value *value,
+                              struct rk_arena *arena)
+{
+    return client->converts_cache_values ? rk_call_value(client, value, arena) : RK_OK;
+}
+
 enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
                              struct rk_arena *arena, struct rk_reply *reply,
                              rukun_error *err)
 {
     rukun_value *value = rk_calloc(1, sizeof(*value));
-    if (value == NULL || rk_call_value(call->client, &reply->value, arena) != RK_OK) {
+    if (value == NULL || rk_cache_value(call->client, &reply->value, arena) != RK_OK) {
         rk_free(value);
         return rk_error_set(err, RK_ENOMEM, "out of memory");
     }

@@ -8,6 +8,8 @@
 #include "base/alloc.h"
 #include "net/envelope.h"
 
+enum { SPARE_KEPT_MS = 1000 };
+
 /* Moves the entries of a msgpack map out of it: at sending the call's own fields join them.
  */
 static enum rk_status fields_take(struct rk_buf *fields, uint32_t *count,
@@ -179,6 +181,16 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     return RK_OK;
 }
 
+/* (lock) */
+static void keep_body(struct rk_call *call)
+{
+    struct rk_calls *calls = call->client->calls;
+    struct rk_buf older = calls->spare_body;
+    calls->spare_body = call->body;
+    calls->spare_until_ms = rk_now_ms() + SPARE_KEPT_MS;
+    call->body = older;
+}
+
 void rk_call_free(struct rk_call *call)
 {
     if (call == NULL) return;
@@ -188,6 +200,7 @@ void rk_call_free(struct rk_call *call)
     client->calls->features->freed(call);
     pthread_mutex_lock(&client->lock);
     rk_list_remove(&call->open.link);
+    if (call->body.capacity >= RK_CALL_LARGE && !client->is_closed) keep_body(call);
     pthread_mutex_unlock(&client->lock);
     rk_buf_fini(&call->fields);
     rk_buf_fini(&call->exact);
@@ -209,6 +222,8 @@ bool rk_call_try_submit(struct rk_call *call)
     bool is_held = call->is_batched && calls->batched.held_until_ms != 0;
     bool is_first = rk_list_is_empty(list) && !is_held && !client->drive.is_starting;
     rk_list_push_back(list, &call->submit);
+    if (call->has_caller && client->drive.callers == 0) /* a non-blocking call */
+        atomic_store(&client->drive.has_lone_caller, false);
     pthread_mutex_unlock(&client->lock);
     if (is_first) rk_client_wake(client);
     return true;

@@ -171,6 +171,10 @@ struct rk_calls {
     /* The read barrier of cache/barrier.c: the number of grants so far, and how many of
      * them the position of each group covers. */
     uint64_t grant_count, covered[RK_GROUPS_MAX];
+    /* The memory of a large response that was freed. The allocator would return it to the
+     * system, and the page faults of the next one would cost more than receiving it. */
+    struct rk_buf spare_body;
+    uint64_t spare_until_ms;
 
     /* (io) */
     struct rk_list queued;
@@ -268,6 +272,12 @@ void rk_calls_fini(struct rk_calls *calls);
 void rk_io_turn(struct rukun_client *client, bool is_thread);
 /* Waits for something to happen, until then at most, and does it. */
 void rk_io_once(struct rukun_client *client, uint64_t until, bool is_thread);
+/* When the loop has work without an event. */
+uint64_t rk_io_next(struct rukun_client *client, uint64_t now);
+/* Sends what the links have buffered. */
+void rk_io_flush(struct rukun_client *client);
+/* Whether libevent waits only for descriptors on the standby to become readable. */
+bool rk_io_only_reads(struct rukun_client *client);
 void rk_io_queue(struct rk_call *call);
 /* Ends the call without an answer from a node; also from rk_call_submit. */
 void rk_io_finish(struct rk_call *call, enum rk_status status, const char *text);

@@ -1,26 +1,20 @@
-/* drive.c - a caller who has the client to himself runs the loop as long as he waits: his
- * call leaves, and its answer comes, without another thread that is woken for each.
+/* drive.c - a blocking caller runs an idle event loop itself, so that its request and the
+ * response wake no other thread.
  *
- * The loop is the I/O thread's. After some calls in a row with nothing beside them and no
- * time between, that thread lends it, and looks every RK_LENT_MS whether it still has to.
- * The loop's owner is whoever may use what is marked (io); client->lock hands it over. */
+ * After a lone blocking call, the idle I/O thread lends the loop, and waits on standby for
+ * its sockets and its next timer. A caller takes the loop by muting the standby, which
+ * wakes nobody, and unmutes it when it leaves. Events and timers are therefore never
+ * delayed.
+ *
+ * The loop's owner may use what is marked (io). client->lock transfers the ownership. */
 #include "call/drive.h"
 
-#include <signal.h>
-#include <string.h>
-
-enum {
-    RK_ALONE_MIN = 4, /* calls, before the loop is lent */
-    RK_LENT_MS = 2,   /* so late at most is seen what comes while nobody runs the loop */
-    RK_DRIVE_MS =
-        50, /* a longer wait is the thread's; callers look for signals meanwhile */
-};
+/* The I/O thread takes over a longer wait, because the caller must check for signals. */
+enum { DRIVE_MS = 50 };
 
 void rk_drive_init(struct rk_drive *drive)
 {
     rk_cond_init(&drive->back);
-    atomic_init(&drive->is_lent, false);
-    atomic_init(&drive->is_wanted, false);
 }
 
 void rk_drive_fini(struct rk_drive *drive)
@@ -28,37 +22,31 @@ void rk_drive_fini(struct rk_drive *drive)
     pthread_cond_destroy(&drive->back);
 }
 
-/* --- the I/O thread */
-
-/* (lock) */
-static void wait_lent(struct rukun_client *client, uint64_t ms)
+/* Whether the standby sees everything that the loop waits for. */
+static bool is_idle(struct rukun_client *client)
 {
-    rk_cond_wait_ms(&client->drive.back, &client->lock, ms);
+    if (client->calls->deadlines.count > 0) return false;
+    rk_io_flush(client);
+    return rk_io_only_reads(client);
 }
 
-void rk_drive_lend(struct rukun_client *client)
+/* --- the I/O thread */
+
+bool rk_drive_lend(struct rukun_client *client)
 {
     struct rk_drive *drive = &client->drive;
-    if (client->calls->deadlines.count > 0) return;
+    if (!atomic_load(&drive->has_lone_caller) || !is_idle(client)) return false;
+    uint64_t now = rk_now_ms(), next = rk_io_next(client, now);
+    if (next <= now) return false;
     pthread_mutex_lock(&client->lock);
-    if (drive->alone < RK_ALONE_MIN || client->is_closing ||
-        !rk_list_is_empty(&client->calls->submitted)) {
-        pthread_mutex_unlock(&client->lock);
-        return;
-    }
-    uint64_t seen;
-    atomic_store(&drive->is_wanted, false);
-    atomic_store(&drive->is_lent, true);
-    do {
-        seen = drive->count;
-        wait_lent(client, RK_LENT_MS);
-        if (atomic_load(&drive->is_wanted) || client->is_closing) break;
-    } while (drive->is_driven || drive->count != seen);
-    while (drive->is_driven) /* he says when he leaves */
-        wait_lent(client, RK_DRIVE_MS);
-    atomic_store(&drive->is_lent, false);
-    drive->alone = 0;
+    drive->is_lent = true;
+    drive->lent_until_ms = next;
+    rk_standby_wait(&drive->standby, &client->lock, next - now);
+    drive->is_lent = false;
+    while (drive->is_driven)
+        pthread_cond_wait(&drive->back, &client->lock);
     pthread_mutex_unlock(&client->lock);
+    return true;
 }
 
 /* --- callers */
@@ -66,50 +54,48 @@ void rk_drive_lend(struct rukun_client *client)
 bool rk_drive_begin(struct rukun_client *client)
 {
     struct rk_drive *drive = &client->drive;
-    uint64_t now = rk_now_ms();
     pthread_mutex_lock(&client->lock);
-    bool is_alone = drive->callers++ == 0 && now - drive->ended_ms <= 1;
-    drive->alone = is_alone ? drive->alone + 1 : 0;
-    bool is_ours = atomic_load(&drive->is_lent) && !drive->is_driven &&
-                   !atomic_load(&drive->is_wanted) && !client->is_closing;
-    if (is_ours) {
-        drive->is_driven = true;
-        drive->is_starting = true;
-        drive->count++;
-    }
+    bool is_alone = drive->callers++ == 0;
+    atomic_store(&drive->has_lone_caller, is_alone);
+    bool is_ours = is_alone && drive->is_lent && !client->is_closing;
+    if (is_ours) drive->is_driven = drive->is_starting = true;
     pthread_mutex_unlock(&client->lock);
+    if (is_ours) rk_standby_mute(&drive->standby);
     return is_ours;
+}
+
+/* The caller's iterations may have consumed a wake-up that was meant for the thread. */
+static void give_back(struct rukun_client *client)
+{
+    struct rk_drive *drive = &client->drive;
+    bool has_work = !is_idle(client);
+    uint64_t next = has_work ? 0 : rk_io_next(client, rk_now_ms());
+    if (!rk_standby_unmute(&drive->standby)) has_work = true;
+    pthread_mutex_lock(&client->lock);
+    drive->is_driven = false;
+    bool is_awaited = !drive->is_lent;
+    has_work = has_work || next < drive->lent_until_ms || client->is_closing;
+    if (has_work) drive->is_lent = false;
+    if (is_awaited) pthread_cond_signal(&drive->back);
+    pthread_mutex_unlock(&client->lock);
+    if (has_work && !is_awaited) rk_client_wake(client);
 }
 
 void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
 {
-    struct rk_drive *drive = &client->drive;
-    uint64_t until = rk_now_ms() + RK_DRIVE_MS;
-    sigset_t before;
-    bool is_blocked = rk_sigpipe_block(&before);
+    uint64_t until = rk_now_ms() + DRIVE_MS;
     pthread_mutex_lock(&client->lock);
-    drive->is_starting = false;
+    client->drive.is_starting = false;
     pthread_mutex_unlock(&client->lock);
     rk_io_turn(client, false);
-    /* Only this thread ends calls now. Whoever is to hear of a lost lock hears it from the
-     * thread that he knows. */
+    /* Only this thread ends calls now. The application's callbacks need the I/O thread. */
     while (!waiter->is_done && rk_now_ms() < until &&
            rk_io_next_callback(client) > rk_now_ms() && !rk_client_is_closing(client))
         rk_io_once(client, until, false);
-    pthread_mutex_lock(&client->lock);
-    drive->is_driven = false;
-    bool has_more = client->health->is_unreported || client->calls->deadlines.count > 0 ||
-                    !waiter->is_done || !rk_list_is_empty(&client->calls->submitted) ||
-                    !rk_list_is_empty(&client->calls->abandoned);
-    if (has_more) atomic_store(&drive->is_wanted, true);
-    if (atomic_load(&drive->is_wanted) || client->is_closing)
-        pthread_cond_signal(&drive->back);
-    pthread_mutex_unlock(&client->lock);
-    if (is_blocked) rk_sigpipe_restore(&before);
+    give_back(client);
 }
 
 void rk_drive_end(struct rukun_client *client)
 {
     client->drive.callers--;
-    client->drive.ended_ms = rk_now_ms();
 }

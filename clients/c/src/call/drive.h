@@ -7,9 +7,9 @@
 void rk_drive_init(struct rk_drive *drive);
 void rk_drive_fini(struct rk_drive *drive);
 
-/* The I/O thread, after each turn: leaves the loop to callers for as long as they make good
- * use of it. */
-void rk_drive_lend(struct rukun_client *client);
+/* Runs in the I/O thread between iterations. If it returns true, the thread has waited
+ * until the loop had work, and callers may have run the loop meanwhile. */
+bool rk_drive_lend(struct rukun_client *client);
 /* Around each call that blocks, before it is submitted. True: the loop is the caller's, who
  * submits the call and then runs it. */
 bool rk_drive_begin(struct rukun_client *client);

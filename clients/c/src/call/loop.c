@@ -32,6 +32,7 @@ void rk_calls_init(struct rk_calls *calls, const struct rk_features *features)
 void rk_calls_fini(struct rk_calls *calls)
 {
     rk_heap_fini(&calls->deadlines);
+    rk_buf_fini(&calls->spare_body);
     rk_free(calls->by_id);
     rk_free(calls->left);
 }
@@ -65,8 +66,23 @@ void rk_io_finish(struct rk_call *call, enum rk_status status, const char *text)
     call_end(call);
 }
 
+/* The application may keep a response for long, so the spare must not be much larger. */
+static void take_spare_body(struct rk_call *call, size_t size)
+{
+    struct rk_buf *spare = &call->client->calls->spare_body;
+    pthread_mutex_lock(&call->client->lock);
+    if (spare->capacity >= size && spare->capacity / 2 < size) {
+        call->body = *spare;
+        rk_buf_reset(&call->body);
+        rk_buf_init(spare);
+    }
+    pthread_mutex_unlock(&call->client->lock);
+}
+
 void rk_io_answer(struct rk_call *call, bool is_problem, struct rk_slice body)
 {
+    if (body.size >= RK_CALL_LARGE && call->body.data == NULL)
+        take_spare_body(call, body.size);
     rk_buf_append_slice(&call->body, body);
     call->is_problem = is_problem;
     call->status = rk_buf_check(&call->body);
@@ -114,6 +130,9 @@ static void take_submitted(struct rukun_client *client)
     struct rk_list taken;
     rk_list_init(&taken);
     pthread_mutex_lock(&client->lock);
+    struct rk_buf *spare = &client->calls->spare_body;
+    if (spare->data != NULL && rk_now_ms() >= client->calls->spare_until_ms)
+        rk_buf_fini(spare);
     if (client->is_closing || client->is_closed)
         rk_list_splice_back(&taken, &client->calls->batched.calls);
     while (!rk_list_is_empty(&client->calls->submitted)) {
@@ -243,8 +262,7 @@ uint64_t rk_io_next_callback(struct rukun_client *client)
                                          : client->calls->features->next_callback(client);
 }
 
-/* When something is to be done without an event. */
-static uint64_t next_wake(struct rukun_client *client, uint64_t now)
+uint64_t rk_io_next(struct rukun_client *client, uint64_t now)
 {
     uint64_t next = now + 1000;
     struct rk_heap_node *top = rk_heap_top(&client->calls->deadlines);
@@ -301,17 +319,35 @@ void rk_io_end_callers(struct rukun_client *client)
     }
 }
 
-void rk_io_once(struct rukun_client *client, uint64_t until, bool is_thread)
+void rk_io_flush(struct rukun_client *client)
 {
     for (uint32_t i = 0; i < client->transport->link_count; i++)
         rk_link_flush(client->transport->links[i]);
+}
+
+/* Each descriptor on the standby has one event. A write, a timeout or a deferred callback
+ * adds to the count. */
+bool rk_io_only_reads(struct rukun_client *client)
+{
+    unsigned kinds = EVENT_BASE_COUNT_ADDED | EVENT_BASE_COUNT_ACTIVE;
+    return event_base_get_num_events(client->base, kinds) == client->drive.standby.count;
+}
+
+void rk_io_once(struct rukun_client *client, uint64_t until, bool is_thread)
+{
+    rk_io_flush(client);
+    /* libevent writes without MSG_NOSIGNAL. The I/O thread blocks all signals. */
+    sigset_t before;
+    bool is_guarded = !is_thread && !rk_io_only_reads(client) && rk_sigpipe_block(&before);
     uint64_t now = rk_now_ms();
-    uint64_t next = next_wake(client, now);
+    uint64_t next = rk_io_next(client, now);
     if (next > until) next = until;
     uint64_t left = next > now ? next - now : 0;
     struct timeval span = {(time_t)(left / 1000), (suseconds_t)(left % 1000) * 1000};
     event_add(client->timer, &span);
     event_base_loop(client->base, EVLOOP_ONCE);
+    event_del(client->timer);
+    if (is_guarded) rk_sigpipe_restore(&before);
     rk_io_turn(client, is_thread);
 }
 

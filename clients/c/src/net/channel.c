@@ -11,7 +11,7 @@
 #include "net/endpoint.h"
 #include "pem/trust.h"
 
-enum { PIECE = 16384 };
+enum { RECORD_MAX = 16384 }; /* plaintext bytes in one TLS record */
 
 struct rk_channel {
     struct bufferevent *stream;
@@ -127,17 +127,23 @@ static void forget_errors(void)
     if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
-static enum rk_status take_in(struct rk_channel *channel)
+static enum rk_status fail_without_memory(struct rk_channel *channel)
 {
-    char piece[PIECE];
+    (void)snprintf(channel->reason, sizeof(channel->reason), "out of memory");
+    return RK_EPROTO;
+}
+
+static enum rk_status decrypt(struct rk_channel *channel, struct rk_buf *plain)
+{
     for (;;) {
+        if (rk_buf_reserve(plain, RECORD_MAX) != RK_OK) return fail_without_memory(channel);
         size_t size = 0;
         forget_errors();
-        int result = SSL_read_ex(channel->ssl, piece, sizeof(piece), &size);
+        int result =
+            SSL_read_ex(channel->ssl, plain->data + plain->size, RECORD_MAX, &size);
         if (result == 1) {
-            if (evbuffer_add(channel->input, piece, size) == 0) continue;
-            (void)snprintf(channel->reason, sizeof(channel->reason), "out of memory");
-            return RK_EPROTO;
+            plain->size += size;
+            continue;
         }
         if (SSL_get_error(channel->ssl, result) == SSL_ERROR_WANT_READ) return RK_OK;
         note_reason(channel);
@@ -145,24 +151,33 @@ static enum rk_status take_in(struct rk_channel *channel)
     }
 }
 
-enum rk_status rk_channel_read(struct rk_channel *channel)
+enum rk_status rk_channel_open(struct rk_channel *channel, struct rk_slice wire,
+                               struct rk_buf *plain)
 {
-    struct evbuffer *wire = bufferevent_get_input(channel->stream);
-    size_t size;
-    while ((size = evbuffer_get_contiguous_space(wire)) > 0) {
-        if (size > PIECE) size = PIECE;
-        if (BIO_write(channel->from_node, evbuffer_pullup(wire, (ev_ssize_t)size),
-                      (int)size) != (int)size) {
-            (void)snprintf(channel->reason, sizeof(channel->reason), "out of memory");
-            return RK_EPROTO;
-        }
-        evbuffer_drain(wire, size);
-    }
-    enum rk_status status = take_in(channel);
+    if (wire.size > 0 &&
+        BIO_write(channel->from_node, wire.data, (int)wire.size) != (int)wire.size)
+        return fail_without_memory(channel);
+    enum rk_status status = decrypt(channel, plain);
     /* An alert that says why is to reach the node, too. */
     if (!flush(channel)) status = RK_EPROTO;
     if (status != RK_OK) return status;
     return SSL_is_init_finished(channel->ssl) ? RK_OK : RK_EBUSY;
+}
+
+enum rk_status rk_channel_read(struct rk_channel *channel)
+{
+    struct evbuffer *wire = bufferevent_get_input(channel->stream);
+    size_t size = evbuffer_get_length(wire);
+    const uint8_t *data = evbuffer_pullup(wire, -1);
+    if (size > 0 && data == NULL) return fail_without_memory(channel);
+    struct rk_buf plain;
+    rk_buf_init(&plain);
+    enum rk_status status = rk_channel_open(channel, rk_slice_of(data, size), &plain);
+    (void)evbuffer_drain(wire, size);
+    if (plain.size > 0 && evbuffer_add(channel->input, plain.data, plain.size) != 0)
+        status = fail_without_memory(channel);
+    rk_buf_fini(&plain);
+    return status;
 }
 
 struct evbuffer *rk_channel_input(struct rk_channel *channel)

@@ -23,6 +23,10 @@ void rk_channel_free(struct rk_channel *channel);
 /* Takes in what the stream has read. RK_EBUSY: hands are still being shaken. RK_EPROTO: it
  * has failed, or ended; rk_channel_reason says why. */
 enum rk_status rk_channel_read(struct rk_channel *channel);
+/* The same for a caller that reads the socket itself: appends the plaintext to `plain`.
+ * `wire` may lie in the unused capacity of that buffer. */
+enum rk_status rk_channel_open(struct rk_channel *channel, struct rk_slice wire,
+                               struct rk_buf *plain);
 /* What was said to the client; the reader drains it. */
 struct evbuffer *rk_channel_input(struct rk_channel *channel);
 /* Once hands are shaken. */

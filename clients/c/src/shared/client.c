@@ -26,12 +26,7 @@ enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *e
 
 void rk_client_wake(struct rukun_client *client)
 {
-    struct rk_drive *drive = &client->drive;
     rk_wakeup_signal(&client->wakeup);
-    if (!atomic_load(&drive->is_lent)) return;
-    atomic_store(&drive->is_wanted, true);
-    /* Without the lock, which some callers have: one that is missed costs RK_LENT_MS. */
-    pthread_cond_signal(&drive->back);
 }
 
 bool rk_client_is_closing(struct rukun_client *client)

@@ -15,15 +15,14 @@
 
 /* Who runs the loop: see call/drive.c (lock). */
 struct rk_drive {
-    pthread_cond_t back;   /* the thread waits for it here while it is lent */
-    atomic_bool is_lent;   /* to callers, one at a time */
-    atomic_bool is_wanted; /* back, as soon as nobody runs it */
-    bool is_driven;        /* by a caller */
-    bool is_starting;      /* who will take in what is submitted without being woken */
-    uint32_t callers;      /* that block now */
-    uint32_t alone;        /* calls in a row without another one beside or time between */
-    uint64_t ended_ms;     /* the last one */
-    uint64_t count;
+    struct rk_standby standby;   /* (io) */
+    pthread_cond_t back;         /* the I/O thread waits here for a caller to leave */
+    atomic_bool has_lone_caller; /* the latest call blocked, with no other beside it */
+    bool is_lent;                /* a caller may take the loop */
+    bool is_driven;              /* a caller has taken it */
+    bool is_starting;            /* it will see submitted calls without a wake-up */
+    uint32_t callers;            /* that block now */
+    uint64_t lent_until_ms;      /* when the I/O thread wakes by itself */
 };
 
 struct rukun_client {
@@ -38,6 +37,7 @@ struct rukun_client {
     bool is_forwarding;
     bool must_connect;
     enum rk_encoding values; /* the form in which callers want them */
+    bool converts_cache_values;
     int (*interrupted)(void *context);
     void (*on_state)(void *context, const rukun_connection *connection);
     void (*on_call)(void *context, const rukun_call_info *call);

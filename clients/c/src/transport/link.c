@@ -1,7 +1,6 @@
 /* link.c - one RPC connection to a node: msgpack-rpc, pipelined, answered out of order. */
 #include "transport/link.h"
 
-#include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <netinet/in.h>
@@ -21,6 +20,7 @@
 #define SILENT_MS 30000
 
 static void connect_next(struct rk_link *link, const char *why);
+static void stream_ended(struct rk_link *link, short what);
 
 static const struct rk_link_events *events_of(const struct rk_link *link)
 {
@@ -92,6 +92,8 @@ static void close_stream(struct rk_link *link)
 {
     rk_channel_free(link->channel);
     link->channel = NULL;
+    link->close_count++;
+    rk_input_stop(&link->input, link->client);
     if (link->stream != NULL) {
         /* The child of a fork may still have the descriptor: close alone sends no FIN. */
         (void)shutdown(bufferevent_getfd(link->stream), SHUT_WR);
@@ -220,7 +222,7 @@ static void hello_accepted(struct rk_link *link, struct rk_slice body)
     link->is_unauthorized = false;
     link->slow_handshakes = 0;
     link->down_ms = 0;
-    bufferevent_set_timeouts(link->stream, NULL, NULL);
+    (void)event_remove_timer(link->input.event);
 }
 
 static void skip_mismatch(struct rk_link *link, const char *why)
@@ -337,18 +339,34 @@ static enum rk_status read_one(struct rk_link *link, struct rk_slice left, size_
     return take_message(link, rk_slice_of(left.data, *one)) ? RK_OK : RK_EINVAL;
 }
 
-/* What the node said, in plain text; NULL: nothing yet, or the connection has failed. */
-static struct evbuffer *open_input(struct rk_link *link, struct bufferevent *stream)
+/* A message can close the link, so the buffer is kept out of the link meanwhile. */
+static void take_messages(struct rk_link *link)
 {
-    if (link->channel == NULL) return bufferevent_get_input(stream);
-    enum rk_status status = rk_channel_read(link->channel);
-    if (status == RK_OK && !link->has_greeted) {
-        link->has_greeted = true;
-        send_hello(link);
+    uint64_t close_count = link->close_count;
+    struct rk_buf bytes = link->input.bytes;
+    rk_buf_init(&link->input.bytes);
+    struct rk_slice left = rk_buf_slice(&bytes);
+    enum rk_status status = RK_OK;
+    while (left.size > 0 && status == RK_OK && link->close_count == close_count) {
+        size_t one = 0;
+        status = read_one(link, left, &one);
+        if (status == RK_OK) left = rk_slice_from(left, one);
     }
-    struct evbuffer *input = rk_channel_input(link->channel);
-    /* What came before the end is read first, and the end is told again. */
-    if (status != RK_EPROTO || evbuffer_get_length(input) > 0) return input;
+    if (link->close_count != close_count) {
+        rk_buf_fini(&bytes);
+        return;
+    }
+    if (left.size > 0 && left.size < bytes.size) memmove(bytes.data, left.data, left.size);
+    bytes.size = left.size;
+    link->input.bytes = bytes;
+    if (status == RK_OK || status == RK_EBUSY) return;
+    /* An HTTP port that requires TLS responds to plaintext with an HTTP error. */
+    events_of(link)->not_rpc(link);
+    rk_link_close(link, "the response is not msgpack-rpc");
+}
+
+static void tls_failed(struct rk_link *link)
+{
     char why[RK_CHANNEL_ERROR_MAX];
     (void)snprintf(why, sizeof(why), "%s", rk_channel_reason(link->channel));
     if (link->state == RK_LINK_READY)
@@ -357,32 +375,29 @@ static struct evbuffer *open_input(struct rk_link *link, struct bufferevent *str
         skip_mismatch(link, why);
     else
         connect_next(link, why);
-    return NULL;
 }
 
-static void on_read(struct bufferevent *stream, void *context)
+static void on_readable(evutil_socket_t fd, short what, void *context)
 {
     struct rk_link *link = context;
-    rk_watch_heard(link, rk_now_ms());
-    struct evbuffer *input = open_input(link, stream);
-    if (input == NULL) return;
-    size_t size = evbuffer_get_length(input), used = 0;
-    struct rk_slice left = rk_slice_of(evbuffer_pullup(input, -1), size);
-    while (left.size > 0) {
-        size_t one = 0;
-        enum rk_status status = read_one(link, left, &one);
-        if (link->stream != stream) return; /* closed meanwhile */
-        if (status == RK_EBUSY) break;
-        if (status != RK_OK) {
-            /* An HTTP port that requires TLS responds to plaintext with an HTTP error. */
-            events_of(link)->not_rpc(link);
-            rk_link_close(link, "the response is not msgpack-rpc");
-            return;
-        }
-        used += one;
-        left = rk_slice_of(left.data + one, left.size - one);
+    (void)fd;
+    uint64_t now = rk_now_ms(), close_count = link->close_count;
+    enum rk_input_result result = rk_input_read(&link->input, link->channel, now);
+    if (result == RK_INPUT_NONE) {
+        if (what & EV_TIMEOUT) stream_ended(link, BEV_EVENT_TIMEOUT);
+        return;
     }
-    evbuffer_drain(input, used);
+    if (result == RK_INPUT_CLOSED || result == RK_INPUT_FAILED) {
+        stream_ended(link, result == RK_INPUT_CLOSED ? BEV_EVENT_EOF : BEV_EVENT_ERROR);
+        return;
+    }
+    rk_watch_heard(link, now);
+    if (result == RK_INPUT_READ && !link->has_greeted) {
+        link->has_greeted = true;
+        send_hello(link);
+    }
+    take_messages(link);
+    if (result == RK_INPUT_TLS_FAILED && link->close_count == close_count) tls_failed(link);
 }
 
 /* --- the way to a node: all addresses that its name has, one after the other */
@@ -411,10 +426,20 @@ static void on_event(struct bufferevent *stream, short what, void *context)
                          sizeof(on));
         rk_socket_limit_unacknowledged(bufferevent_getfd(stream), SILENT_MS);
         link->state = RK_LINK_HELLO;
-        bufferevent_set_timeouts(stream, &limit, NULL);
-        begin(link, stream);
+        bufferevent_set_timeouts(stream, NULL, NULL);
+        if (rk_input_start(&link->input, link->client, bufferevent_getfd(stream), &limit,
+                           on_readable, link))
+            begin(link, stream);
+        else
+            connect_next(link, "out of memory");
         return;
     }
+    stream_ended(link, what);
+}
+
+/* what: BEV_EVENT_EOF, BEV_EVENT_TIMEOUT, or BEV_EVENT_ERROR with errno. */
+static void stream_ended(struct rk_link *link, short what)
+{
     const char *why = "connection closed by the node";
     if (what & BEV_EVENT_TIMEOUT)
         why = link->state == RK_LINK_HELLO ? "no response" : "connection timed out";
@@ -458,9 +483,9 @@ static void connect_next(struct rk_link *link, const char *why)
         why = "out of memory";
         if (stream == NULL) break;
         struct timeval limit = connect_limit(link);
-        bufferevent_setcb(stream, on_read, NULL, on_event, link);
+        bufferevent_setcb(stream, NULL, NULL, on_event, link);
         bufferevent_set_timeouts(stream, NULL, &limit);
-        bufferevent_enable(stream, EV_READ | EV_WRITE);
+        bufferevent_enable(stream, EV_WRITE);
         int failed = bufferevent_socket_connect(stream, to->ai_addr, (int)to->ai_addrlen);
         if (link->stream != stream) return; /* on_event was told already */
         if (failed == 0) {

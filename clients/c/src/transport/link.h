@@ -8,6 +8,7 @@
 #include "net/channel.h"
 #include "net/endpoint.h"
 #include "transport/failure.h"
+#include "transport/input.h"
 #include "transport/lookup.h"
 #include "transport/mismatch.h"
 #include "transport/token.h"
@@ -41,10 +42,12 @@ struct rk_link {
     bool is_second;        /* this is such a one */
     struct rk_link_bounds bounds;
     enum rk_link_state state;
-    struct rk_lookup *lookup;    /* of its addresses, while it is under way */
-    struct addrinfo *found;      /* owned; all addresses */
-    struct addrinfo *next;       /* of them, to be tried when this one fails */
-    struct bufferevent *stream;  /* NULL while idle and during the lookup */
+    struct rk_lookup *lookup;   /* of its addresses, while it is under way */
+    struct addrinfo *found;     /* owned; all addresses */
+    struct addrinfo *next;      /* of them, to be tried when this one fails */
+    struct bufferevent *stream; /* NULL while idle and during the lookup */
+    uint64_t close_count;       /* changes whenever the stream is replaced */
+    struct rk_input input;
     uint32_t socket_slot;        /* of rk_process_socket_add */
     struct rk_buf out;           /* leaves before the loop rests */
     struct rk_channel *channel;  /* NULL: plain text, or not connected */

@@ -67,6 +67,7 @@ void rk_watch_tick(struct rukun_client *client, uint64_t now)
 {
     for (uint32_t i = 0; i < client->transport->link_count; i++) {
         struct rk_link *link = client->transport->links[i];
+        rk_input_trim(&link->input, now);
         if (due(link) > now) continue;
         if (is_sending(link))
             rk_watch_heard(link, now);

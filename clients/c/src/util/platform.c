@@ -15,6 +15,7 @@
 #define USE_LINUX
 #include <linux/futex.h>
 #include <linux/sockios.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
@@ -22,6 +23,7 @@
 #include <sys/syscall.h>
 #else
 #include <openssl/rand.h>
+#include <poll.h>
 
 #include "base/alloc.h"
 #include "base/containers/list.h"
@@ -192,6 +194,109 @@ void rk_wakeup_clear(const struct rk_wakeup *wakeup)
     while (read(wakeup->fd, signals, sizeof(signals)) == (ssize_t)sizeof(signals)) {
     }
 }
+
+#ifdef USE_LINUX
+static bool watch(int set_fd, int operation, int fd, uint32_t events)
+{
+    return epoll_ctl(set_fd, operation, fd, &(struct epoll_event){.events = events}) == 0;
+}
+
+void rk_standby_init(struct rk_standby *standby)
+{
+    standby->set_fd = epoll_create1(EPOLL_CLOEXEC);
+    standby->wait_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (!watch(standby->wait_fd, EPOLL_CTL_ADD, standby->set_fd, EPOLLIN))
+        rk_standby_fini(standby);
+}
+
+void rk_standby_fini(struct rk_standby *standby)
+{
+    if (standby->set_fd >= 0) close(standby->set_fd);
+    if (standby->wait_fd >= 0) close(standby->wait_fd);
+    standby->set_fd = standby->wait_fd = -1;
+}
+
+bool rk_standby_add(struct rk_standby *standby, int fd)
+{
+    if (!watch(standby->set_fd, EPOLL_CTL_ADD, fd, EPOLLIN)) return false;
+    standby->count++;
+    return true;
+}
+
+void rk_standby_remove(struct rk_standby *standby, int fd)
+{
+    (void)watch(standby->set_fd, EPOLL_CTL_DEL, fd, 0);
+    standby->count--;
+}
+
+void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_t ms)
+{
+    struct epoll_event event;
+    pthread_mutex_unlock(mutex);
+    (void)epoll_wait(standby->wait_fd, &event, 1, (int)ms);
+    pthread_mutex_lock(mutex);
+}
+
+void rk_standby_mute(struct rk_standby *standby)
+{
+    (void)watch(standby->wait_fd, EPOLL_CTL_MOD, standby->set_fd, 0);
+}
+
+bool rk_standby_unmute(struct rk_standby *standby)
+{
+    return watch(standby->wait_fd, EPOLL_CTL_MOD, standby->set_fd, EPOLLIN);
+}
+#else
+void rk_standby_init(struct rk_standby *standby)
+{
+    atomic_init(&standby->is_muted, false);
+}
+
+void rk_standby_fini(struct rk_standby *standby)
+{
+    standby->count = 0;
+}
+
+bool rk_standby_add(struct rk_standby *standby, int fd)
+{
+    if (standby->count == RK_STANDBY_MAX) return false;
+    standby->fds[standby->count++] = fd;
+    standby->has_changed = true;
+    return true;
+}
+
+void rk_standby_remove(struct rk_standby *standby, int fd)
+{
+    for (int i = 0; i < standby->count; i++)
+        if (standby->fds[i] == fd) standby->fds[i] = standby->fds[--standby->count];
+    standby->has_changed = true;
+}
+
+/* A poll cannot be muted. The pause spares a run of calls a wake-up for each response. */
+void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_t ms)
+{
+    struct pollfd fds[RK_STANDBY_MAX];
+    int count = standby->count;
+    for (int i = 0; i < count; i++)
+        fds[i] = (struct pollfd){.fd = standby->fds[i], .events = POLLIN};
+    standby->has_changed = false;
+    pthread_mutex_unlock(mutex);
+    (void)poll(fds, (nfds_t)count, (int)ms);
+    if (atomic_load(&standby->is_muted)) (void)poll(NULL, 0, 2);
+    pthread_mutex_lock(mutex);
+}
+
+void rk_standby_mute(struct rk_standby *standby)
+{
+    atomic_store(&standby->is_muted, true);
+}
+
+bool rk_standby_unmute(struct rk_standby *standby)
+{
+    atomic_store(&standby->is_muted, false);
+    return !standby->has_changed;
+}
+#endif
 
 #ifdef USE_LINUX
 void *rk_process_memory_new(size_t size)

@@ -8,6 +8,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -52,6 +53,33 @@ bool rk_wakeup_init(struct rk_wakeup *wakeup);
 void rk_wakeup_fini(struct rk_wakeup *wakeup); /* a closed one is allowed */
 void rk_wakeup_signal(const struct rk_wakeup *wakeup);
 void rk_wakeup_clear(const struct rk_wakeup *wakeup);
+
+/* Descriptors that one thread waits for, while another may read them without waking it.
+ * Only the thread that reads them adds and removes them. */
+enum { RK_STANDBY_MAX = 32 };
+
+struct rk_standby {
+    int count;
+    int set_fd, wait_fd; /* Linux: an epoll set, and one that contains only that set */
+    /* Other systems. */
+    int fds[RK_STANDBY_MAX];
+    bool has_changed; /* since the wait began */
+    atomic_bool is_muted;
+};
+
+/* Without free descriptors, the standby accepts nothing. */
+void rk_standby_init(struct rk_standby *standby);
+void rk_standby_fini(struct rk_standby *standby);
+/* False: it is full, or the system lacks resources. */
+bool rk_standby_add(struct rk_standby *standby, int fd);
+void rk_standby_remove(struct rk_standby *standby, int fd);
+/* Unlocks the mutex until a descriptor is readable, for `ms` at most. It may return early.
+ */
+void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_t ms);
+/* In between, a readable descriptor does not end the wait. Without epoll, it does so after
+ * 2 ms. False: the wait may miss a descriptor, so the caller must end it. */
+void rk_standby_mute(struct rk_standby *standby);
+bool rk_standby_unmute(struct rk_standby *standby);
 
 /* Zeroed memory that is zeroed again in the child of a fork. Linux 4.14 and later does this
  * for every fork, other systems for forks that run fork handlers. NULL: out of memory. */
