@@ -50,7 +50,7 @@ function(rk_binding target language folder)
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
         DEPENDS rukun.i hooks.h losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
-                ${language}/hooks.i python/arguments.i python/follow_ups.i ${public_headers}
+                ${language}/hooks.i ${language}/values.i unpack.h python/arguments.i python/follow_ups.i ${public_headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
     add_library(${target} MODULE ${generated})

@@ -9,6 +9,7 @@
 #include "rukun.h"
 #include "rukun/async.h"
 #include "options.h"
+#include "unpack.h"
 %}
 
 #if !defined(SWIGPYTHON) && !defined(SWIGLUA)
@@ -27,6 +28,7 @@
 /* Releasing the GIL here would cost a worker a thread switch per job. */
 %nothread rukun_keepalive::~rukun_keepalive;
 %nothread rukun_deliveries::~rukun_deliveries;
+%nothread rukun_value::~rukun_value;
 #endif
 %nodefaultctor;
 
@@ -49,10 +51,12 @@
 %ignore rukun_list_opts;
 %ignore rukun_list_count;
 %ignore rukun_list_after;
+%ignore rukun_values_at; /* its result would outlive a collected batch */
 %ignore rukun_resource;
 %ignore rukun_header;
 %ignore rukun_follow_up;
 %ignore RUKUN_WAIT_FOREVER;
+%ignore RUKUN_LEADER_UNKNOWN; /* SWIG would make it an int */
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_init$";
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_free$";
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_text_\\w+$";
@@ -66,6 +70,7 @@ struct rukun_lock {};
 struct rukun_deliveries {};
 struct rukun_keepalive {};
 struct rukun_value {};
+struct rukun_values {};
 struct rukun_near {};
 struct rukun_completions {};
 %extend rukun_client { ~rukun_client() { rukun_client_free($self); } }
@@ -73,6 +78,7 @@ struct rukun_completions {};
 %extend rukun_deliveries { ~rukun_deliveries() { rukun_deliveries_free($self); } }
 %extend rukun_keepalive { ~rukun_keepalive() { rukun_keepalive_free($self); } }
 %extend rukun_value { ~rukun_value() { rukun_value_free($self); } }
+%extend rukun_values { ~rukun_values() { rukun_values_free($self); } }
 %extend rukun_near { ~rukun_near() { rukun_near_free($self); } }
 %extend rukun_completions { ~rukun_completions() { rukun_completions_free($self); } }
 %newobject rukun_delivery_keepalive;
@@ -82,10 +88,12 @@ struct rukun_completions {};
 %include "python/hooks.i"
 %include "python/async.i"
 %include "python/follow_ups.i"
+%include "python/values.i"
 #else
 %include "lua/lua.i"
 %include "lua/hooks.i"
 %include "lua/async.i"
+%include "lua/values.i"
 #endif
 
 %inline %{

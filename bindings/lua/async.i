@@ -61,6 +61,8 @@ static int outcome_push(lua_State *L, rukun_pending *ended)
         SWIG_NewPointerObj(L, made, SWIGTYPE_p_rukun_deliveries, 1);
     else if ((made = rukun_pending_value(ended)) != NULL)
         SWIG_NewPointerObj(L, made, SWIGTYPE_p_rukun_value, 1);
+    else if ((made = rukun_pending_values(ended)) != NULL)
+        SWIG_NewPointerObj(L, made, SWIGTYPE_p_rukun_values, 1);
     if (made != NULL) return 1;
     rukun_text *text = rukun_pending_text(ended);
     if (text != NULL) {

@@ -320,6 +320,7 @@ OPTIONS_IN(rukun_near_opts, near_options)
     rukun_options_init(&temp);
     options_take(L, $input, client_options, &temp);
     temp.interrupted = interrupted;
+    temp.unconverted_cache_values = 1;
     temp.context = main_thread(L);
     $1 = &temp; %}
 
@@ -359,6 +360,7 @@ OUT(rukun_client)
 OUT(rukun_lock)
 OUT(rukun_deliveries)
 OUT(rukun_value)
+OUT(rukun_values)
 OUT(rukun_near)
 %typemap(in, numinputs=0) rukun_value **found (rukun_value *temp = NULL) %{ $1 = &temp; %}
 %typemap(argout) rukun_value **found %{

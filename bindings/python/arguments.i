@@ -274,6 +274,7 @@ OPTIONS_IN(rukun_near_opts, near_options)
     rukun_options_init(&temp);
     if (options_take($input, client_options, &temp) != 0) SWIG_fail;
     temp.interrupted = interrupted;
+    temp.unconverted_cache_values = 1;
     $1 = &temp;
 }
 

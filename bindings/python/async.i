@@ -76,6 +76,8 @@ static PyObject *outcome_of(rukun_pending *ended)
     rukun_value *value = rukun_pending_value(ended);
     if (value != NULL)
         return object_of(value, SWIGTYPE_p_rukun_value);
+    rukun_values *values = rukun_pending_values(ended);
+    if (values != NULL) return object_of(values, SWIGTYPE_p_rukun_values);
     rukun_text *text = rukun_pending_text(ended);
     if (text != NULL) {
         PyObject *result = PyUnicode_DecodeUTF8(

@@ -129,6 +129,7 @@ OUT(rukun_client)
 OUT(rukun_lock)
 OUT(rukun_deliveries)
 OUT(rukun_value)
+OUT(rukun_values)
 OUT(rukun_near)
 %apply rukun_value **out { rukun_value **found };
 

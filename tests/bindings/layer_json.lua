@@ -2,6 +2,7 @@
 
 local json = require "rukun.json"
 local msgpack = require "rukun.msgpack"
+local values = require "rukun.values"
 
 local count = 0
 
@@ -41,6 +42,7 @@ for _, pair in ipairs(written) do
     check(json.encode(value) == text, "encode gives " .. tostring(json.encode(value)) ..
           ", not " .. text)
     check(same(json.decode(text), value), "decode of " .. text)
+    check(same(values.from_json(text), value), "decode in C of " .. text)
 end
 for _, float in ipairs { 0.1 + 0.2, 1 / 3, 5e-324, 1.7976931348623157e308, 123456789.123456789 } do
     check(json.decode(json.encode(float)) == float, "a float comes back exactly")
@@ -58,6 +60,7 @@ local read = {
 }
 for _, pair in ipairs(read) do
     check(same(json.decode(pair[1]), pair[2]), "decode of " .. pair[1])
+    check(same(values.from_json(pair[1]), pair[2]), "decode in C of " .. pair[1])
 end
 
 -- What is refused, with a place.
@@ -70,6 +73,7 @@ for _, text in ipairs {
     ("["):rep(200) .. ("]"):rep(200),
 } do
     local value, message = json.decode(text)
+    check(select(2, values.from_json(text)) == message, "refused in C: " .. text)
     check(value == nil and message:find("^json: ") ~= nil, "refused: " .. text)
 end
 local looped = {}

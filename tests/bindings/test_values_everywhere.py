@@ -60,6 +60,9 @@ class Doors:
     def get_lua(self, key):
         return self.lua(key=key)
 
+    def get_lua_many(self, key):
+        return self.lua(key=key, many=True)
+
     def post(self, operation, encoding, **fields):
         answer = self.node.post(f'/cache/{operation}', fields, encoding=encoding, accept=encoding)
         assert answer.status == 200, answer
@@ -104,7 +107,7 @@ def test_a_value_is_the_same_at_every_door(doors, put):
         key = uuid.uuid4().hex
         getattr(doors, put)(key, text)
         for get in which('get_'):
-            if get in ('get_lua', 'get_tool') and text not in VALUES[::4]:
+            if get in ('get_lua', 'get_lua_many', 'get_tool') and text not in VALUES[::4]:
                 continue
             back = getattr(doors, get)(key)
             assert same(back) == same(text), (put, get)
@@ -115,7 +118,7 @@ def test_what_one_language_cannot_hold_is_named(doors):
     doors.put_json(key, f'{{"id":{number}}}')
     for get in which('get_'):
         back = getattr(doors, get)(key)
-        if get == 'get_lua':
+        if get.startswith('get_lua'):
             assert back.startswith('refused: ') and str(number) in back
         else:
             assert json.loads(back) == {'id': number}, get
@@ -135,6 +138,7 @@ def test_digits_are_kept_at_every_door(doors):
     assert text.encode() in answer.body
     assert doors.get_msgpack(key) == json.dumps({'price': 1.1, 'hash': 6063e25})
     assert doors.client.cache().get(key) == {'price': 1.1, 'hash': 6063e25}
+    assert doors.client.cache().get_many([key]) == {key: {'price': 1.1, 'hash': 6063e25}}
 
 
 def test_values_without_a_json_form(doors):
@@ -146,3 +150,21 @@ def test_values_without_a_json_form(doors):
     cache.put(key + '-', 'text')
     assert cache.get(key) == value
     assert cache.get_many([key, key + '-', 'none']) == {key: value, key + '-': 'text'}
+
+
+def test_a_batch_read_checks_its_keys(doors):
+    cache, keys = doors.client.cache(), [uuid.uuid4().hex for _ in range(1000)]
+    cache.put_many({key: [key] for key in keys[::7]})
+    assert cache.get_many(keys) == {key: [key] for key in keys[::7]}
+    assert cache.get_many([keys[0], keys[1], keys[0]]) == {keys[0]: [keys[0]]}
+    for wrong in ([1], ['a\0b'], [None], [''], ['k' * 513], [*keys, 'more']):
+        with pytest.raises(rukun.Error) as before:
+            doors.client.call('cache.get', keys=wrong)
+        with pytest.raises(type(before.value)):
+            cache.get_many(wrong)
+
+
+def test_repeated_and_colliding_keys_of_a_document(doors):
+    rows = [{f'{"long prefix " * 2}{i}': i, f'é{i % 3}': 0, str(i): {'': None}} for i in range(300)]
+    doors.client.cache().put('rows', rows)
+    assert doors.client.cache().get('rows') == rows == json.loads(doors.get_lua('rows'))

@@ -9,6 +9,10 @@ for line in io.lines() do
     local asked = assert(rukun.json.decode(line))
     if asked.value ~= nil then assert(cache:put(asked.key, asked.value)) end
     local value, message = cache:get(asked.key)
+    if asked.many then
+        value, message = cache:get_many({ "none", asked.key })
+        value = value and value[asked.key]
+    end
     if value == nil then
         print("refused: " .. message)
     else

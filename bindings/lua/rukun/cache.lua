@@ -61,30 +61,18 @@ function Cache:add(key, delta, options)
                           values.milliseconds(options.ttl, "ttl") or 0)
 end
 
-local function get_each(self, keys)
-    local found = {}
-    for _, key in ipairs(keys) do
-        local value, message, code, details = self:get(key)
-        if value == nil and message then return nil, message, code, details end
-        found[key] = value
-    end
-    return found
-end
-
 --- A table of the values of those keys that have one; or nil, message, code.
 function Cache:get_many(keys)
     if values.length(keys, "keys") == 0 then return {} end
-    local answer, message, code, details = self:call("cache.get", {
-        keys = json.array({ versions.unpack(keys) }) })
-    if code == "not_acceptable" then return get_each(self, keys) end -- one has no JSON form
-    if not answer then return nil, message, code, details end
+    keys = { versions.unpack(keys) } -- another task may change the caller's table
+    local batch, message, code, details = core.cache_get_many(self.client.handle, self.name, keys)
+    if not batch then return nil, message, code, details end
     local found = {}
-    for _, line in ipairs(answer.entries) do
-        if line.found and line.value_base64 then
-            -- Bytes have no JSON form; one by one they come as they are.
-            found[line.key] = self:get(line.key)
-        elseif line.found then
-            found[line.key] = line.value
+    for i, key in ipairs(keys) do
+        local data, encoding = core.values_item(batch, i - 1)
+        if data then
+            found[key], message, code = values.decode(data, encoding)
+            if found[key] == nil then return nil, message, code end
         end
     end
     return found

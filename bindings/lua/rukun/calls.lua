@@ -83,7 +83,7 @@ for name, shape in pairs {
     queue_ack = done, queue_ack_publish = done, queue_fail = done, queue_extend = done,
     queue_snooze = done, queue_postpone = done, queue_publish_detailed = first,
     cache_put = same, cache_get = found, near_get = found, cache_delete = flag, cache_add = same,
-    limit_take = same, call = same,
+    cache_get_many = same, limit_take = same, call = same,
 } do
     local block, start = core[name], core[name .. "_start"]
     local function attempt(...)

@@ -19,9 +19,18 @@ function values.encode(value, raw)
     return { text, core.JSON }
 end
 
+local array_mark = getmetatable(json.array())
+
+--- json.decode, but in C for all but the texts that it rejects, and a few rare ones.
+function values.from_json(text)
+    local value = core.json_read(text, json.null, array_mark)
+    if value ~= nil then return value end
+    return json.decode(text)
+end
+
 --- The value; or nil, message, code where it cannot be read.
 function values.decode(data, encoding)
-    local decode = encoding == core.JSON and json.decode
+    local decode = encoding == core.JSON and values.from_json
         or encoding == core.MSGPACK and msgpack.decode
     if not decode then return data end
     local value, message = decode(data)

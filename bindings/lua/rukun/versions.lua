@@ -85,39 +85,4 @@ versions.utf8_char = utf8 and utf8.char or function(code)
     return string.char(0xF0 + math.floor(high / 64), 0x80 + high % 64, 0x80 + middle, 0x80 + low)
 end
 
--- numbers in bytes, the greatest first ---------------------------------------------------
-
---- size: 1, 2 or 4 bytes.
-function versions.unsigned(data, at, size)
-    local number = 0
-    for i = at, at + size - 1 do number = number * 256 + data:byte(i) end
-    return number
-end
-
--- sign, exponent and fraction as IEEE 754 has them, the fraction below 1.
-local function real(sign, exponent, exponent_max, bias, fraction)
-    local number
-    if exponent == exponent_max then
-        number = fraction == 0 and math.huge or 0 / 0
-    elseif exponent == 0 then
-        number = fraction * 2 ^ (1 - bias)
-    else
-        number = (1 + fraction) * 2 ^ (exponent - bias)
-    end
-    return sign == 1 and -number or number
-end
-
---- A float of 4 or 8 bytes.
-function versions.real(data, at, size)
-    if string.unpack then return (string.unpack(size == 4 and ">f" or ">d", data, at)) end
-    local high = versions.unsigned(data, at, 4)
-    local sign = high >= 2 ^ 31 and 1 or 0
-    high = high - sign * 2 ^ 31
-    if size == 4 then
-        return real(sign, math.floor(high / 2 ^ 23), 0xFF, 127, high % 2 ^ 23 / 2 ^ 23)
-    end
-    local fraction = (high % 2 ^ 20 * 2 ^ 32 + versions.unsigned(data, at + 4, 4)) / 2 ^ 52
-    return real(sign, math.floor(high / 2 ^ 20), 0x7FF, 1023, fraction)
-end
-
 return versions

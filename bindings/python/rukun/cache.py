@@ -45,8 +45,8 @@ class Cache:
     def get(self, key: str, default: Any = None) -> Any:
         """The value, never older than what this client has seen or written; `default` if
         there is none."""
-        found = self.entry(key)
-        return default if found is None else found.value
+        found = _rukun.cache_get(self._client._handle(), self._name, key)
+        return default if found is None else self._codec.from_json(values.of_value(found))
 
     def entry(self, key: str) -> Entry | None:
         """The value with its version, or None."""
@@ -55,7 +55,7 @@ class Cache:
     def _entry(self, value: Any) -> Entry | None:
         if value is None:
             return None
-        return Entry(self._codec.decode(_rukun.value_data(value), _rukun.value_encoding(value)),
+        return Entry(self._codec.from_json(values.of_value(value)),
                      _rukun.value_version(value), bool(_rukun.value_is_stale(value)))
 
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
@@ -63,12 +63,14 @@ class Cache:
         wanted = values.several(keys, "keys")
         if not wanted:
             return {}
-        try:
-            lines = self._call("cache.get", keys=wanted)["entries"]
-        except errors.NotConvertible:  # one of them has no JSON form
-            found = {key: self.entry(key) for key in wanted}
-            return {key: entry.value for key, entry in found.items() if entry is not None}
-        return {line["key"]: self._value_of(line) for line in lines if line["found"]}
+        return self._objects(_rukun.cache_get_many(self._client._handle(), self._name, wanted),
+                             wanted)
+
+    def _objects(self, found: Any, keys: list[str]) -> dict[str, Any]:
+        objects = values.of_values(found, keys)
+        if self._codec.serializer is None:
+            return objects
+        return {key: self._codec.from_json(value) for key, value in objects.items()}
 
     def _entries(self, keys: list[str]) -> dict[str, Entry | None]:
         if len(keys) == 1:

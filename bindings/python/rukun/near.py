@@ -95,7 +95,7 @@ class NearCache(Cache):
         if found is None:
             self._keep(key, (*marked, 1 << 63, _NOTHING, False))
             return default
-        value = values.decode(_rukun.value_data(found), _rukun.value_encoding(found))
+        value = values.of_value(found)
         if not _rukun.value_is_stale(found):
             is_packed = type(value) not in _CONSTANT or self._codec.serializer is not None
             self._keep(key, (*marked, _rukun.value_until(found),

@@ -46,12 +46,8 @@ class Cache:
         wanted = values.several(keys, "keys")
         if not wanted:
             return {}
-        try:
-            lines = (await self._call("cache.get", keys=wanted))["entries"]
-        except errors.NotConvertible:  # one of them has no JSON form
-            found = await asyncio.gather(*(self.entry(key) for key in wanted))
-            return {key: entry.value for key, entry in zip(wanted, found) if entry is not None}
-        return {line["key"]: self._inner._value_of(line) for line in lines if line["found"]}
+        return self._inner._objects(await self._calls.run(
+            _rukun.cache_get_many_start, await self._handle(), self.name, wanted), wanted)
 
     async def _entries(self, keys: list[str]) -> dict[str, _cache.Entry | None]:
         if len(keys) == 1 or isinstance(self, NearCache):
