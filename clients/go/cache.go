@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/msgpack"
 )
 
 // The writes of PutMany that are in flight together share an fsync.
@@ -52,6 +53,13 @@ func (c *Cache) Get(ctx context.Context, key string, target any) (bool, error) {
 	entry, err := c.Entry(ctx, key)
 	if !entry.Found {
 		return false, err
+	}
+	// The entry goes no further, so its bytes need no copy.
+	if bytes, ok := target.(*[]byte); ok && bytes != nil {
+		if data, err := msgpack.NewDecoder(entry.Value.RawMsgpack()).Bytes(); err == nil {
+			*bytes = data
+			return true, nil
+		}
 	}
 	return true, decodeEntry(key, entry.Value, target)
 }

@@ -71,7 +71,7 @@ func (k *call) run(ctx context.Context, response any) *Error {
 	if response == nil {
 		return nil
 	}
-	if decodeErr := msgpack.Unmarshal(result, response); decodeErr != nil {
+	if decodeErr := msgpack.UnmarshalOwned(result, response); decodeErr != nil {
 		err = newError(ErrProtocol, "%s: cannot decode the response into %T: %v", k.request.Method, response, decodeErr)
 		if k.isWrite {
 			err.Outcome = OutcomeUnknown

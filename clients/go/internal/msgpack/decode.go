@@ -23,6 +23,16 @@ func Unmarshal(data []byte, target any) error {
 	return checkEnd(d.rest)
 }
 
+// UnmarshalOwned is Unmarshal for data that nothing else changes or keeps. A raw object that fills
+// most of it is not copied. Smaller ones are, so that none keeps much more than itself alive.
+func UnmarshalOwned(data []byte, target any) error {
+	d := Decoder{rest: data, shareFrom: len(data) - len(data)/8}
+	if err := d.Decode(target); err != nil {
+		return err
+	}
+	return checkEnd(d.rest)
+}
+
 // UnmarshalValue decodes a user value. A string and bytes are interchangeable at the top level.
 func UnmarshalValue(data []byte, target any) error {
 	d := Decoder{rest: data, user: true}
@@ -157,10 +167,14 @@ func (d *Decoder) hooked(v reflect.Value, h hook) error {
 		return target.(json.Unmarshaler).UnmarshalJSON(text)
 	}
 	data, err := d.Raw()
-	if err == nil {
-		target.(RawUnmarshaler).SetRawMsgpack(clone(data))
+	if err != nil {
+		return err
 	}
-	return err
+	if d.shareFrom == 0 || len(data) < d.shareFrom {
+		data = clone(data)
+	}
+	target.(RawUnmarshaler).SetRawMsgpack(data[:len(data):len(data)])
+	return nil
 }
 
 func setScalar(v reflect.Value, p *plan, t token, payload []byte) error {

@@ -7,6 +7,8 @@ type Decoder struct {
 	rest  []byte
 	depth int
 	user  bool // Inside a user value.
+	// shareFrom is the size from which a raw object shares the input's memory. 0: never.
+	shareFrom int
 }
 
 // NewDecoder returns a Decoder at the start of data.

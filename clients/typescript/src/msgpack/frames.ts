@@ -39,6 +39,8 @@ export class FrameReader {
   /** The first `heldSize` bytes are the start of an incomplete object. */
   private held: Buffer = EMPTY;
   private heldSize = 0;
+  /** The previous `held`, until it is collected. Growing a new one costs more than a read. */
+  private spare: WeakRef<Buffer> | undefined = undefined;
   /** Where scanning resumes, from the start of the object. It may be beyond the input so far. */
   private scanned = 0;
   /** How many items remain in each open container. The first entry stands for the object. */
@@ -72,13 +74,15 @@ export class FrameReader {
       onFrame(frame);
     }
     if (start === 0 && this.heldSize > 0) return;
-    this.held = EMPTY;
     this.heldSize = 0;
-    if (start < input.length) this.hold(input.subarray(start));
+    if (start < input.length) return this.hold(input.subarray(start));
+    if (this.held !== EMPTY) this.spare = new WeakRef(this.held);
+    this.held = EMPTY;
   }
 
   private hold(bytes: Buffer): void {
     const size = this.heldSize + bytes.length;
+    if (this.held === EMPTY) this.held = this.spare?.deref() ?? EMPTY;
     if (size > this.held.length) {
       const larger = Buffer.allocUnsafe(Math.max(size, Math.min(size * 2, this.bytesMax)));
       this.held.copy(larger, 0, 0, this.heldSize);
