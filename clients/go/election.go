@@ -100,12 +100,30 @@ func (e *Election) leader(ctx context.Context, send func(context.Context, api.Re
 // It returns the first error of notify, a rejection by the cluster, or an error when ctx ends. It
 // polls five times per second, so it can miss a shorter term.
 func (e *Election) Observe(ctx context.Context, notify func(Leader) error) error {
-	for known := (Leader{}); ; {
+	return e.ObserveWithVacancies(ctx, func(leader *Leader) error {
+		if leader == nil {
+			return nil
+		}
+		return notify(*leader)
+	})
+}
+
+// ObserveWithVacancies is like Observe, but also calls notify with nil when there is no leader, at
+// the start or after one. An outage is not a vacancy.
+func (e *Election) ObserveWithVacancies(ctx context.Context, notify func(*Leader) error) error {
+	for known := (Leader{Fence: -1}); ; {
 		leader, err := e.leader(ctx, e.client.send)
-		if code := codeOf(err); code == ErrNotFound || code == ErrBusy || isOutage(err) {
+		switch code := codeOf(err); {
+		case code == ErrBusy || isOutage(err):
 			err = nil
-		} else if err == nil && leader != known { // another cluster can repeat a fencing token
-			known, err = leader, notify(leader)
+		case err != nil && code != ErrNotFound:
+		case leader == known: // another cluster can repeat a fencing token
+			err = nil
+		case code == ErrNotFound:
+			known, err = leader, notify(nil)
+		default:
+			known = leader
+			err = notify(&leader)
 		}
 		if err == nil {
 			err = e.client.sleep(ctx, observeInterval)

@@ -1,7 +1,8 @@
 """Leader election."""
 
 import pytest
-from harness.conformance.sdk import Lock, Sdk
+from harness.conformance.proxy import Reject
+from harness.conformance.sdk import Lock, Sdk, scaled
 
 pytestmark = pytest.mark.needs("elections")
 
@@ -59,6 +60,36 @@ def test_an_observer_sees_each_leader_until_it_is_cancelled(sdk: Sdk) -> None:
         leader.do("election.resign")
     observer.cancel()
     assert observer.error().code == "cancelled"
+
+
+@pytest.mark.needs("observe")
+def test_an_observer_can_learn_of_vacancies(sdk: Sdk) -> None:
+    client, election = sdk.connect(), sdk.name("election")
+    observer = sdk.connect().start("election.observe", election=election, vacancies=True)
+    for value in ("a", ""):
+        assert observer.event()["fence"] == 0
+        leader = Lock(client.start("election.campaign", election=election, value=value))
+        event = observer.event()
+        assert (event["value"], event["fence"]) == (value, leader.fence)
+        leader.do("election.resign")
+    assert observer.event()["fence"] == 0
+
+
+@pytest.mark.needs("observe")
+def test_an_outage_is_not_a_vacancy(sdk: Sdk) -> None:
+    proxy, client, election = sdk.proxy(), sdk.connect(), sdk.name("election")
+    leader = Lock(client.start("election.campaign", election=election, value="a"))
+    observer = sdk.connect(proxy, deadline_ms=scaled(1000)).start(
+        "election.observe", election=election, vacancies=True)
+    assert observer.event()["fence"] == leader.fence
+    candidate = client.start("election.campaign", election=election, value="b")
+    sdk.wait_for_waiters(f"election/{election}", 1)
+    proxy.script("lock.info", Reject("unavailable", times=float("inf")))
+    sdk.admin("lock.acquire", resource=sdk.name("timer"), owner="a", lease_ms=scaled(1500))
+    sdk.wait(lambda: not sdk.holders(sdk.name("timer")), "a poll has passed its deadline")
+    leader.do("election.resign")
+    proxy.script("lock.info")
+    assert observer.event()["fence"] == Lock(candidate).fence
 
 
 @pytest.mark.needs("loss_notification")

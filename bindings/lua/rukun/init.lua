@@ -230,14 +230,17 @@ end
 
 --- The leader, and each further one as it is elected; it ends when none came for `wait` seconds
 --- (nil: never): for value, fence in election:observe() do ... end
-function Election:observe(wait)
-    local seen = 0
+--- options.vacancies: also yield false, 0 when there is no leader.
+function Election:observe(wait, options)
+    local observe = values.check(options, values.set("vacancies")).vacancies and
+        core.election_observe_with_vacancies or core.election_observe
+    local seen = 2 ^ 53 -- RUKUN_LEADER_UNKNOWN
     return function()
-        local value, fence, code, details = core.election_observe(
+        local value, fence, code, details = observe(
             self.client.handle, self.name, seen, values.wait(wait, "wait"))
         if not value then return nil, fence, code, details end
         seen = fence
-        return value, fence
+        return fence ~= 0 and value, fence
     end
 end
 
@@ -277,7 +280,7 @@ function Client:call(operation, fields)
     if not request then error(problem, 2) end
     local answer, message, code, details = core.call(self.handle, operation, request)
     if not answer then return nil, message, code, details end
-    return json.decode(answer)
+    return values.from_json(answer)
 end
 
 --- Nodes, groups with their leaders, and the slot map.

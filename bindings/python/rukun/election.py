@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, overload
 
 from . import _rukun, errors, values
 from .grants import Grant
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 _PREFIX = "election/"  # as librukun names the locks
 _VALUE_MAX = 400
+_UNKNOWN_FENCE = 1 << 53  # RUKUN_LEADER_UNKNOWN
 
 
 class Leader(NamedTuple):
@@ -96,18 +97,29 @@ class Election:
         except errors.NotFound:
             return None
 
-    def observe(self, wait: Duration | None = None) -> Generator[Leader, None, None]:
+    @overload
+    def observe(self, wait: Duration | None = None, *,
+                vacancies: Literal[False] = False) -> Generator[Leader, None, None]: ...
+
+    @overload
+    def observe(self, wait: Duration | None = None, *,
+                vacancies: bool) -> Generator[Leader | None, None, None]: ...
+
+    def observe(self, wait: Duration | None = None, *,
+                vacancies: bool = False) -> Generator[Leader | None, None, None]:
         """Yields the current leader, then each new one. Stops after `wait` seconds without a
-        new leader (None: never). Polls five times per second, so it can miss a shorter term."""
-        fence, wait_ms = 0, values.wait_milliseconds(wait)
+        change (None: never). Polls five times per second, so it can miss a shorter term.
+
+        vacancies: also yield None when there is no leader, at the start or after one."""
+        fence, wait_ms = _UNKNOWN_FENCE, values.wait_milliseconds(wait)
+        observe = _rukun.election_observe_with_vacancies if vacancies else _rukun.election_observe
         while True:
             try:
-                leader = Leader(*waits.call(wait_ms, _rukun.election_observe,
-                                            self._client._handle(), self._name, fence, wait_ms))
+                value, fence = waits.call(wait_ms, observe, self._client._handle(), self._name,
+                                          fence, wait_ms)
             except errors.LockTimeout:
                 return
-            fence = leader.fence
-            yield leader
+            yield Leader(value, fence) if fence else None
 
     def __repr__(self) -> str:
         return f"<rukun.Election {self._name!r}>"

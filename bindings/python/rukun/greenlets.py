@@ -33,12 +33,13 @@ _STARTED: dict[str, Callable[[Any], Any]] = {
     "queue_extend": _nothing, "queue_snooze": _nothing, "queue_postpone": _nothing,
     "cache_put": lambda version: version, "cache_get": lambda value: value or None,
     "near_get": lambda value: value or None, "cache_delete": bool,
+    "cache_get_many": lambda values: values,
     "cache_add": lambda number: number, "call": lambda text: text,
 }
 #: What is several calls, or is made seldom: each has a thread of its own meanwhile.
 _IN_THREAD = ("client_open", "client_close", "client_cluster", "lock_upgrade", "lock_extend",
               "queue_reject", "queue_return", "election_leader", "election_observe",
-              "election_resign")
+              "election_observe_with_vacancies", "election_resign")
 
 _is_adapted = False
 

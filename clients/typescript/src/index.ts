@@ -20,7 +20,7 @@ export type {
 } from "./limiter";
 export type { ListOptions } from "./listing";
 export { Election, Leadership } from "./locks/election";
-export type { CampaignOptions, Leader, ResignOptions } from "./locks/election";
+export type { CampaignOptions, Leader, ObserveOptions, ResignOptions } from "./locks/election";
 export { Lock } from "./locks/lock";
 export type { LockState } from "./locks/lock";
 export type { LockOptions, LockResource, LockTarget, WaitOptions } from "./locks/options";

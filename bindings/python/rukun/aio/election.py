@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import AsyncGenerator
-from typing import Any
+from typing import Any, Literal, overload
 
 from .. import _rukun, errors
 from .. import election as _election
@@ -59,9 +59,17 @@ class Election:
             return None
         return _election.Leader(holders[0]["owner"].partition("=")[2], holders[0]["fence"])
 
-    async def observe(self, wait: Duration | None = None
-                      ) -> AsyncGenerator[_election.Leader, None]:
-        fence, began = 0, time.monotonic()
+    @overload
+    def observe(self, wait: Duration | None = None, *, vacancies: Literal[False] = False
+                ) -> AsyncGenerator[_election.Leader, None]: ...
+
+    @overload
+    def observe(self, wait: Duration | None = None, *, vacancies: bool
+                ) -> AsyncGenerator[_election.Leader | None, None]: ...
+
+    async def observe(self, wait: Duration | None = None, *, vacancies: bool = False
+                      ) -> AsyncGenerator[_election.Leader | None, None]:
+        seen, began = _election._UNKNOWN_FENCE, time.monotonic()
         seconds = None if wait is None else values.seconds(wait, "wait")
         while seconds is None or time.monotonic() - began < seconds:
             try:
@@ -70,8 +78,9 @@ class Election:
                 is_over = seconds is not None and time.monotonic() - began >= seconds
                 if is_over or not errors.is_outage(error):
                     raise
-                leader = None
-            if leader is not None and leader.fence != fence:
-                fence, began = leader.fence, time.monotonic()
-                yield leader
+            else:
+                fence = 0 if leader is None else leader.fence
+                if fence != seen and (leader is not None or vacancies):
+                    seen, began = fence, time.monotonic()
+                    yield leader
             await asyncio.sleep(_LOOK_SECONDS)

@@ -140,9 +140,9 @@ static bool pause_for(struct rukun_client *client, uint64_t ms, uint64_t interru
     return is_wanted;
 }
 
-rukun_status rukun_election_observe(rukun_client *client, const char *election,
-                                    uint64_t after, uint64_t wait_ms, char *leader,
-                                    uint64_t *fence, rukun_error *err)
+static rukun_status observe(rukun_client *client, const char *election, uint64_t after,
+                            uint64_t wait_ms, bool has_vacancies, char *leader,
+                            uint64_t *fence, rukun_error *err)
 {
     char name[RK_NAME_MAX + 1];
     enum rk_status status = name_fill(name, client, election, err);
@@ -158,7 +158,8 @@ rukun_status rukun_election_observe(rukun_client *client, const char *election,
                          (status == RK_EAUTH && rk_token_may_be_late(client));
         if (status != RK_OK && status != RK_ENOENT && !is_outage)
             return (rukun_status)status;
-        if (status == RK_OK && own != after) return RUKUN_OK;
+        bool is_result = status == RK_OK || (status == RK_ENOENT && has_vacancies);
+        if (is_result && own != after) return RUKUN_OK;
         uint64_t waited_ms = rk_now_ms() - started_ms;
         bool is_over = wait_ms != RUKUN_WAIT_FOREVER && waited_ms >= wait_ms;
         if (is_over && is_outage) return (rukun_status)status;
@@ -171,6 +172,21 @@ rukun_status rukun_election_observe(rukun_client *client, const char *election,
             return (rukun_status)rk_error_set(err, RK_ECANCELLED,
                                               "cancelled by the caller");
     }
+}
+
+rukun_status rukun_election_observe(rukun_client *client, const char *election,
+                                    uint64_t after, uint64_t wait_ms, char *leader,
+                                    uint64_t *fence, rukun_error *err)
+{
+    return observe(client, election, after, wait_ms, false, leader, fence, err);
+}
+
+rukun_status rukun_election_observe_with_vacancies(rukun_client *client,
+                                                   const char *election, uint64_t after,
+                                                   uint64_t wait_ms, char *leader,
+                                                   uint64_t *fence, rukun_error *err)
+{
+    return observe(client, election, after, wait_ms, true, leader, fence, err);
 }
 
 rukun_status rukun_election_resign(rukun_lock *leadership, const char *to, rukun_error *err)

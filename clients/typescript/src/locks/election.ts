@@ -19,6 +19,7 @@ const VALUE_BYTES_MAX = 400;
 const POLL_MS = 200;
 const CAMPAIGN_OPTIONS =
   new Set([...WAIT_OPTIONS, "priority", "minHoldMs", "maxHoldMs", "lockDelayMs"]);
+const OBSERVE_OPTIONS = new Set([...WAIT_OPTIONS, "vacancies"]);
 const RESIGN_OPTIONS = new Set([...CALL_OPTIONS, "to"]);
 
 export interface Leader {
@@ -29,6 +30,11 @@ export interface Leader {
 
 export type CampaignOptions =
   WaitOptions & Pick<LockOptions, "priority" | "minHoldMs" | "maxHoldMs" | "lockDelayMs">;
+
+export interface ObserveOptions extends WaitOptions {
+  /** Also yield undefined when there is no leader, at the start or after one. Default: false. */
+  vacancies?: boolean | undefined;
+}
 
 export interface ResignOptions extends CallOptions {
   /** The value of the candidate that leads next. Default: the one that has waited longest. */
@@ -123,22 +129,27 @@ export class Election {
   }
 
   /**
-   * Yields the current leader, then each new one. Ends after `waitMs` without a new leader. It
+   * Yields the current leader, then each new one. Ends after `waitMs` without a change. It
    * polls five times per second, so it can miss a shorter term. It continues after an outage.
    */
-  async *observe(options: WaitOptions = {}): AsyncGenerator<Leader, void, undefined> {
-    checkOptions(options, WAIT_OPTIONS);
+  observe(options?: WaitOptions & { vacancies?: false }): AsyncGenerator<Leader, void, undefined>;
+  observe(options: ObserveOptions): AsyncGenerator<Leader | undefined, void, undefined>;
+  async *observe(
+    options: ObserveOptions = {},
+  ): AsyncGenerator<Leader | undefined, void, undefined> {
+    checkOptions(options, OBSERVE_OPTIONS);
     const { signal, deadlineMs } = withHandlerSignal(options);
     const waitMs = readWaitMs(options);
     const { dispatcher } = this.locks;
-    let last: Leader | undefined;
+    let last: string | undefined;
     let endsAt = now() + waitMs;
     for (;;) {
       const leader =
         await outlast(dispatcher, endsAt, signal, () => this.leader({ signal, deadlineMs }));
       // Another cluster can repeat a fencing token.
-      if (leader && (leader.fence !== last?.fence || leader.value !== last.value)) {
-        last = { ...leader };
+      const current = leader ? `${leader.fence} ${leader.value}` : "";
+      if ((leader || options.vacancies) && current !== last) {
+        last = current;
         yield leader;
         endsAt = now() + waitMs;
       } else if (now() >= endsAt) {

@@ -51,8 +51,8 @@ class TaskCommands(Commands):
         return resumed(await message)
 
     async def election_observe(self, command: Fields) -> None:
-        async for leader in self.election(command).observe():
-            write(id=command["id"], event=leader._asdict())
+        async for leader in self.election(command).observe(**options(command, "vacancies")):
+            write(id=command["id"], event=(leader or rukun.Leader("", 0))._asdict())
 
     async def queue_consume(self, command: Fields) -> Fields:
         jobs = []

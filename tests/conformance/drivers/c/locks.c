@@ -129,11 +129,13 @@ static rukun_status election_leader(struct command *command)
 static rukun_status election_observe(struct command *command)
 {
     char value[RUKUN_LEADER_SIZE];
-    uint64_t fence = 0;
+    bool has_vacancies = flag_of(command, "vacancies");
+    uint64_t fence = has_vacancies ? RUKUN_LEADER_UNKNOWN : 0;
     for (;;) {
-        rukun_status status =
-            rukun_election_observe(command->client, text_of(command, "election"), fence,
-                                   RUKUN_WAIT_FOREVER, value, &fence, &command->err);
+        rukun_status status = (has_vacancies ? rukun_election_observe_with_vacancies
+                                             : rukun_election_observe)(
+            command->client, text_of(command, "election"), fence, RUKUN_WAIT_FOREVER, value,
+            &fence, &command->err);
         if (status != RUKUN_OK) return status;
         send_event(command,
                    json_pack("{s:s,s:I}", "value", value, "fence", (json_int_t)fence));

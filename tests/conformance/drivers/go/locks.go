@@ -79,9 +79,18 @@ var lockHandlers = map[string]handler{
 		return fields{"found": true, "value": leader.Value, "fence": leader.Fence}, err
 	},
 	"election.observe": func(ctx context.Context, c *command) (fields, error) {
-		return nil, c.election().Observe(ctx, func(leader rukun.Leader) error {
+		notify := func(leader rukun.Leader) error {
 			write(fields{"id": c.ID, "event": fields{"value": leader.Value, "fence": leader.Fence}})
 			return nil
+		}
+		if !c.Vacancies {
+			return nil, c.election().Observe(ctx, notify)
+		}
+		return nil, c.election().ObserveWithVacancies(ctx, func(leader *rukun.Leader) error {
+			if leader == nil {
+				return notify(rukun.Leader{})
+			}
+			return notify(*leader)
 		})
 	},
 }

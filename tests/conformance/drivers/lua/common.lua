@@ -43,6 +43,18 @@ operations["lock.state"] = function(command)
              fence = lock.fence }
 end
 
+local function election_of(command) return clients[command.client]:election(command.election) end
+common.election_of = election_of
+
+operations["election.resign"] = function(command) check(locks[command.lock]:resign(command.to)) end
+
+operations["election.leader"] = function(command)
+    local value, fence, code, details = election_of(command):leader()
+    if code == "not_found" then return { found = false } end
+    check(value, fence, code, details)
+    return { found = true, value = value, fence = fence }
+end
+
 -- queues ---------------------------------------------------------------------------------
 
 function common.queue_of(command)

@@ -85,32 +85,23 @@ operations["lock.wait_lost"] = function(command)
     end)
 end
 
-local function election_of(command) return clients[command.client]:election(command.election) end
+local election_of = common.election_of
 
 operations["election.campaign"] = function(command)
     local options = { wait = seconds(command.wait_ms), on_lost = on_lost }
     return common.granted(command, election_of(command):campaign(command.value, options))
 end
 
-operations["election.resign"] = function(command) check(locks[command.lock]:resign(command.to)) end
-
-operations["election.leader"] = function(command)
-    local value, fence, code, details = election_of(command):leader()
-    if code == "not_found" then return { found = false } end
-    check(value, fence, code, details)
-    return { found = true, value = value, fence = fence }
-end
-
 -- A waiting observer would block the other tasks, so this one polls.
 operations["election.observe"] = function(command)
-    local next_leader = election_of(command):observe(0)
+    local next_leader = election_of(command):observe(0, { vacancies = command.vacancies })
     wait_until(command, function()
         local value, fence, code, details = next_leader()
         -- Without a wait, observe reports an outage instead of outlasting it.
         local is_outage = code == "connect" or code == "unavailable" or code == "not_leader"
         if code == "wait_timeout" or is_outage then return end
-        check(value, fence, code, details)
-        protocol.send_event(command, { value = value, fence = fence })
+        check(value ~= nil or nil, fence, code, details)
+        protocol.send_event(command, { value = value or "", fence = fence })
     end)
 end
 

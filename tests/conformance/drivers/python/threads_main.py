@@ -58,8 +58,8 @@ class ThreadCommands(Commands):
         return resumed(message)
 
     async def election_observe(self, command: Fields) -> None:
-        for leader in self.election(command).observe():
-            write(id=command["id"], event=leader._asdict())
+        for leader in self.election(command).observe(**options(command, "vacancies")):
+            write(id=command["id"], event=(leader or rukun.Leader("", 0))._asdict())
 
     async def queue_consume(self, command: Fields) -> Fields:
         jobs = []

@@ -74,7 +74,8 @@ export const lockHandlers: Handlers = {
   },
 
   async "election.observe"(c, task) {
-    const leaders = task.client.election(c.election).observe({ signal: task.signal });
-    for await (const leader of leaders) task.emit(leader);
+    const options = { signal: task.signal, vacancies: c.vacancies };
+    const leaders = task.client.election(c.election).observe(options);
+    for await (const leader of leaders) task.emit(leader ?? { value: "", fence: 0 });
   },
 };
