@@ -92,6 +92,7 @@ target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIR
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
     init.lua async.lua cache.lua calls.lua failures.lua handlers.lua held.lua hooks.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
+    resty_election.lua resty_http.lua resty_json.lua
     resty_calls.lua resty_cluster.lua resty_leases.lua stale.lua values.lua versions.lua)
 endif()
 

@@ -16,7 +16,7 @@ local function refused(code, result, message, got, details)
     same(type(message) == "string" and details.outcome, "not_done")
 end
 
-local pages = {}
+local pages = setmetatable({}, { __index = require "resty_features" })
 
 function pages.locks()
     local lock = assert(client:lock("r", { wait = 5, lease = 10 }))
@@ -170,6 +170,6 @@ end
 
 return function(endpoints)
     client = client or resty.new({ endpoints = endpoints, deadline = 20 })
-    pages[ngx.var.uri:sub(2)]()
+    pages[ngx.var.uri:sub(2)](client)
     ngx.say("done")
 end

@@ -58,6 +58,7 @@ class Nginx:
         self.port = free_ports(1)[0]
         shutil.copy(HERE / "resty.lua", folder / "resty_pages.lua")
         shutil.copy(HERE / "job_features.lua", folder)
+        shutil.copy(HERE / "resty_features.lua", folder)
         nodes = ",".join(node.http for node in cluster)
         guide = (ROOT / "docs/clients/openresty.md").read_text()
         module, example = re.findall(r"^```\w+\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)

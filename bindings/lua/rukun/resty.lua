@@ -15,6 +15,7 @@
 local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local new_calls = require "rukun.resty_calls"
+local new_election = require "rukun.resty_election"
 local options_of = require "rukun.options"
 local shared = require "rukun.jobs"
 
@@ -62,6 +63,7 @@ end
 
 --- Gives the lock back: true, or nil, message, code (not_owner: it was lost before).
 function Lock:release()
+    self.is_released = true
     local answer, message, code, details = self.calls:call("lock.release", "", fields_of(self))
     if not answer then return nil, message, code, details end
     return true
@@ -265,7 +267,8 @@ end
 --- The value, its version and whether it is stale; nil alone if there is none; or nil,
 --- message, code.
 function Cache:get(key)
-    local answer, message, code, details = ask(self, "cache.get", key, {})
+    local fields = { key = key, cache = self.name ~= "" and self.name or nil }
+    local answer, message, code, details = self.calls:get_entry("c/" .. key, fields)
     if not answer then return nil, message, code, details end
     if not answer.found then return nil end
     return take_value(answer, "value"), answer.version, answer.stale == true
@@ -332,6 +335,32 @@ function Client:lock(name, options)
     end
     return nil, message, code, details
 end
+
+local function finish_locked(lock, has_returned, ...)
+    local is_lost = false
+    if not lock.is_released then
+        local was_held = lock:check()
+        local ok, _, code = lock:release()
+        is_lost = code == "not_owner" or not ok and not was_held
+    end
+    if not has_returned then error((...), 0) end
+    if not is_lost then return ... end
+    return nil, "lock " .. lock.name .. " was lost before its release", "lost",
+        { outcome = "unknown", retryable = false }
+end
+
+--- Calls work(lock) while holding the lock, and releases it, also if work raises an error. Returns
+--- the results of work; or nil, message, code: those of lock, or lost. options may be left out.
+function Client:with_lock(name, options, work)
+    if work == nil and type(options) == "function" then options, work = nil, options end
+    options_of.callable(work, "work")
+    local lock, message, code, details = self:lock(name, options)
+    if not lock then return nil, message, code, details end
+    return finish_locked(lock, pcall(work, lock))
+end
+
+--- An election that the SDKs share: campaign, leader, observe. No I/O.
+Client.election = new_election
 
 --- The queue of a topic. No I/O.
 function Client:queue(topic)

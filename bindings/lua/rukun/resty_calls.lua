@@ -1,6 +1,8 @@
 -- The way of a call of rukun.resty: HTTP over cosockets, to the leader where it is known, and
 -- again at another node, under the same number, where an answer was lost.
 
+local decode = require "rukun.resty_json"
+local http = require "rukun.resty_http"
 local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local new_cluster = require "rukun.resty_cluster"
@@ -9,13 +11,12 @@ local ngx = ngx
 local now = leases.now
 
 local HOPS_MAX = 4 -- from one who says that another leads, to that one
+local NAME_MAX = 512 -- bytes
 local NAMES_MAX = 10000 -- whose group is remembered
 local DOWN_SECONDS = 2 -- for which a node that did not answer is left out
-local CONNECT_MS = 1000
 local DEADLINE_MAX_MS = 600000 -- nodes reject a longer one
 local RECOVERY_SECONDS = 1 -- between the attempts to recover unreceived deliveries
 local UNRECEIVED_MAX = 1000 -- consumes that one worker process has yet to recover
-local MARGIN_MS = 500 -- the node gives up first, and says why
 local ABANDONED_SECONDS = 60 -- after its deadline, a call that never returned counts as over
 
 local HEAD = "Content-Type: application/json\r\nAccept: application/json\r\n"
@@ -23,118 +24,29 @@ local HEAD = "Content-Type: application/json\r\nAccept: application/json\r\n"
 local Calls = {}
 Calls.__index = Calls
 
--- one request -----------------------------------------------------------------------------
-
-local function read_chunks(socket)
-    local parts = {}
-    while true do
-        local line, problem = socket:receive("*l")
-        if not line then return nil, problem end
-        local size = tonumber(line:match("^%x+"), 16)
-        if not size then return nil, "invalid HTTP chunk size" end
-        if size > 0 then
-            parts[#parts + 1], problem = socket:receive(size)
-            if problem then return nil, problem end
-        end
-        local after
-        after, problem = socket:receive("*l")
-        if not after then return nil, problem end
-        if size == 0 then return table.concat(parts) end
-    end
-end
-
--- Status, headers with names in lower case, body; or nil, what went wrong.
-local function read_answer(socket)
-    local line, problem = socket:receive("*l")
-    if not line then return nil, problem end
-    local status = tonumber(line:match("^HTTP/1%.%d (%d%d%d)"))
-    if not status then return nil, "the response is not HTTP" end
-    local headers = {}
-    while true do
-        line, problem = socket:receive("*l")
-        if not line then return nil, problem end
-        if line == "" then break end
-        local name, value = line:match("^([^:]+):%s*(.-)%s*$")
-        if name then headers[name:lower()] = value end
-    end
-    local body
-    if (headers["transfer-encoding"] or ""):lower() == "chunked" then
-        body, problem = read_chunks(socket)
-    elseif headers["content-length"] then
-        local size = tonumber(headers["content-length"])
-        body = ""
-        if size > 0 then body, problem = socket:receive(size) end
-    else
-        body, problem = socket:receive("*a")
-        headers.connection = "close"
-    end
-    if not body then return nil, problem end
-    return status, headers, body
-end
-
--- ngx.worker.pid is only updated by the forks of nginx itself.
-local has_ffi, ffi = pcall(require, "ffi")
-if has_ffi then pcall(ffi.cdef, "int getpid(void);") end
-local function process_id()
-    if has_ffi then return ffi.C.getpid() end
-    return type(ngx.worker) == "table" and ngx.worker.pid() or 0 -- 0: a test double of nginx
-end
-
-local function connect(self, address)
-    local host, port = address:match("^(.+):(%d+)$")
-    local socket = ngx.socket.tcp()
-    socket:settimeouts(CONNECT_MS, self.deadline_ms, self.deadline_ms)
-    local name = self.is_tls and (self.server_name or host)
-    local ok, problem = socket:connect(host, tonumber(port), {
-        -- What was kept is taken as it is, so only by who wants the same name of it.
-        pool = table.concat({ "rukun", process_id(), address, tostring(name),
-                              self.pools[address] or 0 }, "/"),
-        pool_size = self.pool_size })
-    if ok and name then
-        ok, problem = socket:sslhandshake(nil, name, true)
-        if not ok then socket:close() end
-    end
-    if not ok then return nil, problem end
-    return socket
-end
-
--- Status, headers, body; or nil, what went wrong, and a table: whether the request may have been
--- received, and whether the connection was one that had been kept.
-local function ask(self, address, head, body, left_ms)
-    local socket, problem = connect(self, address)
-    if not socket then return nil, problem, {} end
-    local loss = { is_lost = true, is_kept = socket:getreusedtimes() > 0 }
-    socket:settimeouts(CONNECT_MS, left_ms, left_ms + MARGIN_MS)
-    local sent
-    sent, problem = socket:send({ head, "Host: ", address, "\r\n\r\n", body })
-    if not sent then
-        socket:close()
-        return nil, problem, loss
-    end
-    local status, headers, answer = read_answer(socket)
-    if not status then
-        socket:close()
-        return nil, headers, loss
-    end
-    if headers.connection == "close" then
-        socket:close()
-    else
-        socket:setkeepalive(self.idle_ms, self.pool_size)
-    end
-    return status, headers, answer
-end
-
 -- where to --------------------------------------------------------------------------------
 
+local function probe(is_exiting, self, address)
+    if not is_exiting and http.ping(self, address) then self.silent[address] = nil end
+end
+
+-- A node that has timed out may be frozen, and each call to it would wait again. It therefore
+-- stays out until it responds to a ping, which a timer sends. `silent` has the time of the next.
 local function is_down(self, address)
-    return (self.down[address] or 0) > now()
+    local ping_at = self.silent[address]
+    if ping_at and ping_at <= now() then
+        self.silent[address] = now() + DOWN_SECONDS
+        ngx.timer.at(0, probe, self, address)
+    end
+    return ping_at ~= nil or (self.down[address] or 0) > now()
 end
 
 -- The node is avoided for a while, and no longer counts as the leader of any group. A new pool of
 -- connections lets a load balancer pick another node. Further failures do not extend the period,
 -- so the pool is replaced again if the load balancer has picked the same node.
-local function avoid(self, address)
-    if not is_down(self, address) then
+local function avoid(self, address, is_silent)
+    if is_silent then self.silent[address] = self.silent[address] or now() + DOWN_SECONDS end
+    if (self.down[address] or 0) <= now() then
         self.pools[address] = (self.pools[address] or 0) + 1
         self.down[address] = now() + DOWN_SECONDS
     end
@@ -151,6 +63,10 @@ local function choose(self, name)
         self.turn = self.turn % #self.nodes + 1
         local address = self.nodes[self.turn]
         if not is_down(self, address) then return address end
+    end
+    for _ = 1, #self.nodes do -- one that rejects requests costs less time than a silent one
+        self.turn = self.turn % #self.nodes + 1
+        if not self.silent[self.nodes[self.turn]] then return self.nodes[self.turn] end
     end
     self.turn = self.turn % #self.nodes + 1
     return self.nodes[self.turn]
@@ -181,7 +97,7 @@ end
 -- so each process creates its own on first use. The master keeps none: a later worker may get
 -- the PID that the master had before it became a daemon.
 local function identity_of(self)
-    local pid = process_id()
+    local pid = http.process_id()
     if self.identity and self.identity.pid == pid then return self.identity end
     local identity = { pid = pid, id = "resty-" .. random_text(), owners = 0,
                        last = 0, first = 1, unanswered = {}, unreceived = {} }
@@ -263,10 +179,41 @@ local function take_problem(answer, address, is_lost)
     })
 end
 
+-- A route has the start of a request, and a function that turns the response into a table.
+local function json_route(operation)
+    return { start = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n" .. HEAD,
+             read = function(_, _, text) return decode(text) end }
+end
+
+-- The response of a /raw route as that of cache.get. Asking for JSON by name would also mark
+-- bytes that look like JSON as a document. `is_msgpack`: the node did not convert the value.
+local function read_entry(status, headers, text)
+    if status ~= 200 then
+        local problem, why = decode(text)
+        local is_miss = status == 404 and type(problem) == "table" and problem.field == "key"
+        return is_miss and { found = false } or problem, why
+    end
+    local kind, why = headers["content-type"] or "", nil
+    local entry = { found = true, value = text, version = tonumber(headers["rukun-version"]),
+                    stale = headers["rukun-stale"] == "true",
+                    is_msgpack = kind:find("msgpack", 1, true) ~= nil }
+    if not entry.version then return nil, "the response has no Rukun-Version header" end
+    if kind:find("^application/json") then entry.value, why = decode(text) end
+    return entry.value ~= nil and entry or nil, why
+end
+
+local function escape(name)
+    return (name:gsub("[^A-Za-z0-9_]", function(char) return ("%%%02X"):format(char:byte()) end))
+end
+
+local function entry_route(fields)
+    return { start = "GET /raw/cache/" .. (fields.cache and escape(fields.cache) or "-") .. "/" ..
+             escape(fields.key) .. " HTTP/1.1\r\nAccept: */*\r\n", read = read_entry }
+end
+
 -- The answer of the first node that can give one; a problem document is one, too.
--- next_body returns the body of each attempt.
-local function travel(self, operation, name, next_body, ends)
-    local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
+-- next_body returns the body of each attempt, and its wait_ms if it has one.
+local function travel(self, route, name, next_body, ends)
     local hops, is_forwarding, is_lost, problem = 0, not name, false, "no node responded"
     local has_renewed = false -- a token that expires also cancels the wait that it was used for
     if self.get_token and self.authorization == "" then renew_token(self) end
@@ -274,27 +221,30 @@ local function travel(self, operation, name, next_body, ends)
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
         local left_ms = math.floor((ends - now()) * 1000)
         if left_ms <= 0 then break end
-        local address, body, authorization = choose(self, name), next_body(), self.authorization
+        local address, authorization, body, wait_ms = choose(self, name), self.authorization,
+            next_body()
         local expected = self.cluster:expected()
         local head = table.concat({
-            path, HEAD, self.authorization, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ",
+            route.start, self.authorization, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ",
             math.min(left_ms, DEADLINE_MAX_MS), "\r\nRukun-Cluster: ", expected, "\r\n",
             is_forwarding and "" or "Rukun-Forward: off\r\n" })
-        local status, headers, text = ask(self, address, head, body, left_ms)
-        local answer = status and json.decode(text)
+        local status, headers, text = http.ask(self, address, head, body, left_ms, wait_ms or 0)
+        local answer, why
+        if status then
+            self.silent[address], answer, why = nil, route.read(status, headers, text)
+        end
         if status and self.cluster:responded(address, headers["rukun-cluster"], expected) then
             self.down, self.groups, self.group_count, self.leaders = {}, {}, 0, {}
-        elseif not status and text.is_kept then
+        elseif not status and text.is_kept and headers ~= "timeout" then
             is_lost = true -- it had ended meanwhile, which says nothing of the node: again
         elseif not status then
             is_lost = is_lost or text.is_lost
             problem = address .. ": " .. tostring(headers)
-            avoid(self, address)
+            avoid(self, address, headers == "timeout")
             self.cluster:failed(address, problem, headers == "timeout")
             is_forwarding = true
             ngx.sleep(0.02)
         elseif not answer then
-            local _, why = json.decode(text)
             return failure(why, "not_acceptable", { node = address, outcome = "unknown" })
         elseif answer.code == "not_leader" and answer.leader and hops < HOPS_MAX then
             hops = hops + 1
@@ -314,8 +264,10 @@ local function travel(self, operation, name, next_body, ends)
             has_renewed = true
         else
             self.cluster:served()
-            if not is_forwarding and status < 400 then learn(self, name, headers, address) end
-            if status >= 400 then return take_problem(answer, address, is_lost) end
+            if status >= 400 and answer.found ~= false then
+                return take_problem(answer, address, is_lost)
+            end
+            if not is_forwarding then learn(self, name, headers, address) end
             return answer
         end
     end
@@ -337,7 +289,7 @@ end
 -- Sends a request for one deadline. Returns whether the cluster has decided, and any response.
 local function insist(self, operation, request)
     local body = json.encode(request)
-    local answer, _, code = travel(self, operation, false, function() return body end,
+    local answer, _, code = travel(self, json_route(operation), false, function() return body end,
                                    now() + self.deadline_ms / 1000)
     return code ~= "unknown_outcome" and code ~= "connect", answer
 end
@@ -377,6 +329,19 @@ function recover_later(self, identity, seconds)
     end
 end
 
+local function read_failed(code, details)
+    details.outcome = "not_done"
+    return code == "unknown_outcome" and "unavailable" or code
+end
+
+local function report(self, operation, started, code, details)
+    if not self.on_call then return end
+    local ok, problem = pcall(self.on_call, {
+        operation = operation, duration = now() - started, code = code,
+        outcome = details and details.outcome or "done" })
+    if not ok then ngx.log(ngx.ERR, "rukun: on_call failed: ", tostring(problem)) end
+end
+
 --- Like call, and returns as a fifth value the request's change: see rukun.resty_leases.
 --- ends_at: the deadline, if this request continues an earlier one.
 function Calls:change(operation, name, fields, wait_ms, ends_at)
@@ -396,9 +361,10 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
     local function next_body() -- A retry that waited in full again would outlast the deadline.
         if not waits then return body end
         request.wait_ms = wait_left_ms(fields.wait_ms, started)
-        return request.wait_ms == fields.wait_ms and body or json.encode(request)
+        return request.wait_ms == fields.wait_ms and body or json.encode(request), request.wait_ms
     end
-    local answer, message, code, details = travel(self, operation, name, next_body, ends)
+    local answer, message, code, details =
+        travel(self, json_route(operation), name, next_body, ends)
     if operation == "queue.consume" and code == "unknown_outcome" and
         #identity.unreceived < UNRECEIVED_MAX then
         identity.unanswered[seq], request.wait_ms = math.huge, nil
@@ -412,18 +378,10 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
         request.wait_ms = wait_left_ms(fields.wait_ms, started)
         return self:change(operation, name, request, wait_ms, ends)
     end
-    if details and reads[operation] then
-        details.outcome = "not_done"
-        if code == "unknown_outcome" then code = "unavailable" end
-    end
+    if details and reads[operation] then code = read_failed(code, details) end
     if change and (answer or details.outcome ~= "unknown") then leases.resolve(change) end
     if details then details.request_id = seq end
-    if self.on_call then
-        local ok, problem = pcall(self.on_call, {
-            operation = operation, duration = now() - started, code = code,
-            outcome = details and details.outcome or "done" })
-        if not ok then ngx.log(ngx.ERR, "rukun: on_call failed: ", tostring(problem)) end
-    end
+    report(self, operation, started, code, details)
     return answer, message, code, details, change
 end
 
@@ -433,6 +391,26 @@ end
 function Calls:call(operation, name, fields, wait_ms)
     local answer, message, code, details = self:change(operation, name, fields, wait_ms)
     return answer, message, code, details
+end
+
+local function no_body() return "" end
+
+local function is_name(text) return type(text) == "string" and #text > 0 and #text <= NAME_MAX end
+
+--- Like call for cache.get, but over the /raw route, which needs neither base64 nor JSON around
+--- the value. The JSON route remains for what the other cannot name or convert.
+function Calls:get_entry(name, fields)
+    local key, cache = fields.key, fields.cache
+    if not is_name(key) or cache ~= nil and (cache == "-" or not is_name(cache)) then
+        return self:call("cache.get", name, fields)
+    end
+    local started = now()
+    local entry, message, code, details =
+        travel(self, entry_route(fields), name, no_body, started + self.deadline_ms / 1000)
+    if entry and entry.is_msgpack then return self:call("cache.get", name, fields) end
+    if details then code, details.request_id = read_failed(code, details), 0 end
+    report(self, "cache.get", started, code, details)
+    return entry, message, code, details
 end
 
 --- nodes: a list of "host:port". options: deadline_ms, idle_ms, pool_size, token (a string or a
@@ -452,6 +430,6 @@ return function(nodes, options)
         pool_size = options.pool_size,
         is_tls = options.is_tls,
         server_name = options.server_name,
-        down = {}, pools = {}, groups = {}, group_count = 0, leaders = {},
+        down = {}, silent = {}, pools = {}, groups = {}, group_count = 0, leaders = {},
     }, Calls)
 end

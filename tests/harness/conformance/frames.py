@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import json
 import re
+import urllib.parse
 from collections.abc import AsyncIterator
 
 import msgpack
@@ -65,7 +66,11 @@ class HttpFraming:
             fields = json.loads(body) if body.startswith(b"{") else {}
             first, second = head.decode().split()[:2]
             if first.startswith("HTTP/"):
-                yield Frame(head + body, 0, "", fields, int(second) >= 400)
+                is_miss = second == "404" and fields.get("field") == "key"  # of a /raw read
+                yield Frame(head + body, 0, "", fields, int(second) >= 400 and not is_miss)
+            elif first == "GET" and second.startswith("/raw/cache/"):
+                cache, key = map(urllib.parse.unquote, second.split("/", 4)[3:])
+                yield Frame(head + body, 0, "cache.get", {"cache": cache, "key": key})
             else:
                 yield Frame(head + body, 0, second.strip("/").replace("/", "."), fields)
 

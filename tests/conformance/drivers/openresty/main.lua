@@ -28,6 +28,20 @@ end
 
 operations["lock.semaphore"] = operations["lock.acquire"]
 
+operations["election.campaign"] = function(command)
+    local options = { wait = protocol.seconds(command.wait_ms) }
+    return common.granted(command, common.election_of(command):campaign(command.value, options))
+end
+
+operations["election.observe"] = function(command)
+    local next_leader = common.election_of(command):observe(nil, { vacancies = command.vacancies })
+    while true do
+        local value, fence, code, details = next_leader()
+        protocol.check(value ~= nil or nil, fence, code, details)
+        protocol.send_event(command, { value = value or "", fence = fence })
+    end
+end
+
 ffi.cdef [[
     struct pollfd { int fd; short events; short revents; };
     int poll(struct pollfd *fds, unsigned long count, int timeout_ms);
