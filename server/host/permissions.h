@@ -2,7 +2,8 @@
  *
  * The copy is part of group 0. It is confirmed as of the moment at which the node sent a
  * ReadIndex request, once it has every permission change up to the returned index. A
- * confirmation expires after RK_PERMISSIONS_TTL_MS. Only the node's own clock is used. */
+ * confirmation expires after RK_PERMISSIONS_TTL_MS. A member's confirmation also counts for
+ * a node that has the same changes. The nodes' clocks need not agree. */
 #ifndef RK_HOST_PERMISSIONS_H
 #define RK_HOST_PERMISSIONS_H
 

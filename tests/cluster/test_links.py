@@ -40,7 +40,7 @@ def terms(node):
     return [line["term"] for line in node.raft()["groups"]]
 
 
-def settled(cluster):
+def settled(cluster, timeout=40):
     """Until all agree, and leaders have stopped moving to where they are wanted."""
     names = [node.name for node in cluster]
     wanted = [names[number % len(names)] for number in range(len(view(cluster.nodes[0])))]
@@ -49,7 +49,7 @@ def settled(cluster):
         views = [view(node) for node in cluster]
         return all(one == views[0] for one in views) and [name for name, _ in views[0]] == wanted
 
-    wait_until(agree, 40, "leaders where they are wanted")
+    wait_until(agree, timeout, "leaders where they are wanted")
     return cluster
 
 
@@ -126,6 +126,7 @@ def test_a_third_node_passes_calls_on(net, way):
     far, _ = all_but(cluster, leader)
     with healed(cluster):
         CUTS[way](cluster, far, leader)
+        time.sleep(5)  # until the leader's last confirmation of the permissions has expired
         lock = {"resource": "a", "owner": "o", "lease_ms": 60000}
         fence = far.post("/lock/acquire", lock)["fence"]
         for key in range(20):
@@ -200,7 +201,7 @@ def test_halves_and_bridge_of_five(net):
         assert [terms(node) for node in few] == alone
     cluster.wait_ready()
     assert view(many[0]) == before == view(few[0])
-    settled(cluster)
+    settled(cluster, 120 + 40)  # A node that lost an election gets no group for two minutes.
     middle, left, right = cluster.nodes[0], cluster.nodes[1:3], cluster.nodes[3:]
     before = view(middle)
     with healed(cluster):

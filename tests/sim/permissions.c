@@ -20,7 +20,7 @@ enum {
     BURST = 3, /* entries per step, which fill the queue of a hung disk */
 };
 
-enum impairment { HUNG_DISK, SLOW_DISK, CUT_OFF, DEAF, FROZEN, IMPAIRMENTS };
+enum impairment { HUNG_DISK, SLOW_DISK, LEADER_LINK, CUT_OFF, DEAF, FROZEN, IMPAIRMENTS };
 
 struct run {
     struct sim *sim;
@@ -126,8 +126,16 @@ static void impair(struct run *run)
 {
     struct sim *sim = run->sim;
     struct sim_node *node = &sim->nodes[sim_below(sim, sim->config.nodes)];
-    run->impaired = node;
     run->impairment = (enum impairment)(sim->seed % IMPAIRMENTS);
+    if (run->impairment == LEADER_LINK) {
+        uint32_t leader = 0;
+        while (!sim->nodes[leader].views[0].is_leader)
+            if (++leader == sim->config.nodes) sim_fail(sim, "group 0 has no leader");
+        node = &sim->nodes[(leader + 1) % sim->config.nodes];
+        sim_net_cut(sim, node->at, leader, true);
+        sim_net_cut(sim, leader, node->at, true);
+    }
+    run->impaired = node;
     sim_say(sim, "%s is impaired in way %d", node->name, (int)run->impairment);
     if (run->impairment == SLOW_DISK) node->disk_min_us = node->disk_max_us = 1500000;
     if (run->impairment == FROZEN) sim_node_pause(node);
@@ -161,7 +169,7 @@ void sim_permissions_run(struct sim *sim)
     impair(&run);
     struct sim_node *node = run.impaired;
     phase(&run, false);
-    if (run.impairment <= SLOW_DISK && !run.is_trusted[node->at])
+    if (run.impairment <= LEADER_LINK && !run.is_trusted[node->at])
         sim_fail(sim, "%s distrusts its permissions although none has changed", node->name);
     phase(&run, true);
     if (node->is_paused) sim_node_resume(node);

@@ -464,6 +464,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_witness_encode(node, to, out);
     rk_permissions_encode(node, out);
     rk_demand_encode(node, out);
+    rk_permissions_encode_expiry(node, to, out);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -501,6 +502,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     if (loop->is_dead) return;
     rk_permissions_receive(node, from, &in);
     rk_demand_receive(from, &in);
+    rk_permissions_receive_expiry(node, from, &in);
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

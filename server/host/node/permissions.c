@@ -2,7 +2,8 @@
  *
  * A node that cannot apply entries, for example because its disk hangs, may still have the
  * current permissions. Members therefore report their applied index and the index of the
- * last permission change before it. A copy that has this change is as good as theirs. */
+ * last permission change before it. A copy that has this change is as good as theirs. They
+ * also report when their confirmation expires, for a node that cannot reach the leader. */
 #include "host/node/permissions.h"
 
 #include "base/mutant.h"
@@ -51,6 +52,31 @@ bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_membe
     return rk_machine_rights_version(machine_of(node)) > member->permissions_index;
 }
 
+void rk_permissions_encode_expiry(const struct rk_node *node, const struct rk_member *to,
+                                  struct rk_buf *out)
+{
+    const struct rk_member_latency *clock = &to->latency;
+    uint64_t until_ms = node->permissions.until_ms, now = rk_loop_now(node->loop);
+    /* The timestamp was taken before it arrived, so the converted time is never too late.
+     * An old one is not used, because the clocks drift apart. */
+    bool is_known = clock->stamp_ms != 0 && now < until_ms &&
+                    now - clock->received_ms < RK_PERMISSIONS_TTL_MS;
+    rk_buf_varint(out, is_known ? clock->stamp_ms + (until_ms - clock->received_ms) : 0);
+}
+
+void rk_permissions_receive_expiry(struct rk_node *node, const struct rk_member *from,
+                                   struct rk_reader *in)
+{
+    struct rk_permissions *own = &node->permissions;
+    if (rk_reader_left(in) == 0 || !node->loop->is_running) return;
+    uint64_t until_ms = rk_read_varint(in);
+    /* A later time is based on a timestamp from before a reboot. */
+    if (in->is_failed || until_ms > rk_loop_now(node->loop) + RK_PERMISSIONS_TTL_MS) return;
+    if (until_ms > own->until_ms && rk_machine_history(machine_of(node)) != 0 &&
+        rk_permissions_index(node) >= from->permissions_index)
+        own->until_ms = until_ms;
+}
+
 void rk_permissions_confirmed(struct rk_node *node, const struct rk_raft_read_state *read)
 {
     struct rk_permissions *own = &node->permissions;
@@ -66,7 +92,8 @@ static void extend(struct rk_node *node)
     uint64_t index = rk_permissions_index(node);
     while (own->oldest.index != 0 &&
            (own->oldest.index <= index || RK_MUTANT(permissions_unapplied))) {
-        own->until_ms = own->oldest.asked_ms + RK_PERMISSIONS_TTL_MS;
+        uint64_t until_ms = own->oldest.asked_ms + RK_PERMISSIONS_TTL_MS;
+        if (until_ms > own->until_ms) own->until_ms = until_ms;
         if (own->oldest.asked_ms == own->newest.asked_ms) own->newest.index = 0;
         own->oldest = own->newest;
     }

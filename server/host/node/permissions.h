@@ -37,6 +37,11 @@ void rk_permissions_confirmed(struct rk_node *node, const struct rk_raft_read_st
 void rk_permissions_encode(const struct rk_node *node, struct rk_buf *out);
 void rk_permissions_receive(struct rk_node *node, struct rk_member *from,
                             struct rk_reader *in);
+/* Its last field: the end of the sender's confirmation, on the receiver's clock. */
+void rk_permissions_encode_expiry(const struct rk_node *node, const struct rk_member *to,
+                                  struct rk_buf *out);
+void rk_permissions_receive_expiry(struct rk_node *node, const struct rk_member *from,
+                                   struct rk_reader *in);
 /* Whether this node has a permission change that the member has not reported. */
 bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_member *member);
 #endif
