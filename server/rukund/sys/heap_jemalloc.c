@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 enum { GROWTH_SIZE = 64 << 20, SMALL_SPACE_GIB = 2 };
 
@@ -71,11 +70,13 @@ void rk_heap_decay(uint64_t now_us)
 static uint64_t dirty_size(void)
 {
     uint64_t epoch = 1;
-    size_t pages = 0, size = sizeof(pages);
+    /* jemalloc's page size is fixed when it is built, and may exceed the kernel's. */
+    size_t pages = 0, page_size = 0, size = sizeof(pages);
     if (mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch)) != 0 ||
-        mallctl("stats.arenas.0.pdirty", &pages, &size, NULL, 0) != 0)
+        mallctl("stats.arenas.0.pdirty", &pages, &size, NULL, 0) != 0 ||
+        mallctl("arenas.page", &page_size, &size, NULL, 0) != 0)
         return UINT64_MAX;
-    return (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    return (uint64_t)pages * page_size;
 }
 
 void rk_heap_purge(uint64_t now_us, uint64_t keep_size)
