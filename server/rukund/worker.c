@@ -7,6 +7,7 @@
 #include "rukund/runtime/end_sync.h"
 #include "rukund/sys/crash_loop.h"
 #include "rukund/sys/log_output.h"
+#include "rukund/sys/readiness.h"
 #include "rukund/sys/stop.h"
 
 #include <event2/dns.h>
@@ -133,7 +134,10 @@ int rk_worker_run(const struct rk_config *config)
                    rk_worker_open_data(&worker) && open_loop(&worker) == RK_OK &&
                    rk_secure_open(worker.listeners) &&
                    rk_worker_open_services(&worker) == RK_OK && open_listeners(&worker);
-    if (is_open) rk_worker_loop(&worker);
+    if (is_open) {
+        rk_readiness_report(&worker.log);
+        rk_worker_loop(&worker);
+    }
     close_all(&worker);
     rk_log_output_flush();
     return is_open ? 0 : 1;
