@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"os"
 	"sync"
 	"time"
 
@@ -115,7 +116,11 @@ func (c *Client) discover(ctx context.Context) error {
 	case ctx.Err() == context.Canceled:
 		return contextError(ctx)
 	}
-	err := newError(ErrConnect, "cannot connect within %d ms: %s", time.Since(started).Milliseconds(), failure.Reason)
+	reason := failure.Reason
+	if list, isSet := os.LookupEnv("RUKUN_ENDPOINTS"); isSet && list == "" && c.config.endpoints == "" {
+		reason += "; RUKUN_ENDPOINTS is empty, so the client tried the default ports"
+	}
+	err := newError(ErrConnect, "cannot connect within %d ms: %s", time.Since(started).Milliseconds(), reason)
 	err.cause = ctx.Err()
 	return err
 }

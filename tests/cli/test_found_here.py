@@ -39,3 +39,8 @@ def test_never_two_clusters_at_once(tmp_path):
     """The package's node and one of `./dev up`: the same one answers each time."""
     said = run(tmp_path, "node tried 01; node installed 00; for i in 1 2 3 4 5; do ask; done")
     assert said == ['"name":"installed"'] * 5
+
+
+def test_an_error_mentions_an_empty_variable(tmp_path):
+    ask = "rukun --timeout 200ms cluster info 2>&1 | grep -c 'RUKUN_ENDPOINTS is empty' || true"
+    assert run(tmp_path, f"{ask}; export RUKUN_ENDPOINTS=; {ask}") == ["0", "1"]

@@ -28,3 +28,11 @@ def copy_sdk(name: str, directory: pathlib.Path) -> pathlib.Path:
     """Copies clients/NAME without build output, so that it cannot use the rest of the checkout."""
     ignored = shutil.ignore_patterns("build", "dist", "node_modules")
     return shutil.copytree(ROOT / "clients" / name, directory / name, ignore=ignored)
+
+
+def assert_reports_empty_variable(*command: str | pathlib.Path, cwd: pathlib.Path) -> None:
+    """The command prints its error. It has its own network, so it reaches no default port."""
+    isolated = ("unshare", "--map-root-user", "--net", *command)
+    assert "RUKUN_ENDPOINTS is empty" in run(*isolated, cwd=cwd, RUKUN_ENDPOINTS="")
+    error = run(*isolated, cwd=cwd)
+    assert "cannot connect" in error and "is empty" not in error

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from commands import VERSION, copy_sdk, run
+from commands import VERSION, assert_reports_empty_variable, copy_sdk, run
 from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
                       run_example)
 from harness.rukun_cluster import ROOT, Node
@@ -131,3 +131,12 @@ def test_fuzz_target(target: str, package: str) -> None:
     output = run("go", "test", "-run=^$", f"-fuzz=^{target}$", f"-fuzztime={10 * SCALE}s",
                  cwd=SDK / package)
     assert "execs:" in output, output
+
+
+def test_an_error_mentions_an_empty_variable(application: pathlib.Path) -> None:
+    code = ("func main() { _, err := rukun.Connect(context.Background(), "
+            "rukun.WithDeadline(200*time.Millisecond)); fmt.Println(err) }\n")
+    (application / "connect").mkdir()
+    (application / "connect/main.go").write_text(go_file("main", code))
+    run("go", "build", "-o", "connect/main", "./connect", cwd=application, CGO_ENABLED="0")
+    assert_reports_empty_variable("connect/main", cwd=application)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from commands import VERSION, copy_sdk, run
+from commands import VERSION, assert_reports_empty_variable, copy_sdk, run
 from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
                       run_example)
 from harness.rukun_cluster import ROOT, Node
@@ -158,3 +158,8 @@ def test_the_declarations_need_no_node_types(project: pathlib.Path, resolution: 
             }
             """)
     run(*TSC, "--module", resolution, "--noEmit", "--skipDefaultLibCheck", *files, cwd=project)
+
+
+def test_an_error_mentions_an_empty_variable(project: pathlib.Path) -> None:
+    program = 'require("rukun").connect({deadlineMs: 200}).catch((e) => console.log(e.message))'
+    assert_reports_empty_variable("node", "-e", program, cwd=project)

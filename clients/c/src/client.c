@@ -125,8 +125,13 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     if (pin == NULL) return rk_error_set(err, RK_EINVAL, RK_CLUSTER_PIN_INVALID);
     (void)snprintf(client->discovery->pin, sizeof(client->discovery->pin), "%s", pin);
     const char *endpoints = opts->endpoints;
-    if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
-    if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();
+    const char *variable = getenv("RUKUN_ENDPOINTS");
+    if (endpoints == NULL) endpoints = variable;
+    if (endpoints == NULL || *endpoints == '\0') {
+        endpoints = rk_endpoints_here();
+        client->transport->failure.has_empty_variable =
+            variable != NULL && *variable == '\0';
+    }
     bool said[RK_TLS_NO + 1] = {false};
     status = endpoints_take(client, endpoints, said, err);
     return status == RK_OK ? trust_take(client, opts, said, err) : status;

@@ -40,6 +40,8 @@ const RESERVED_FIELDS = ["client", "seq", "first_unanswered", "deadline_ms", "fo
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   const settings = readSettings(options, process.env);
+  const hint = settings.endpoints.length === 0 && process.env.RUKUN_ENDPOINTS === "" ?
+    "; RUKUN_ENDPOINTS is empty, so the client tried the default ports" : "";
   if (settings.endpoints.length === 0) settings.endpoints = await defaultEndpoints();
   if (options.signal?.aborted) throw abortError(options.signal);
   const { onStateChange } = settings;
@@ -57,7 +59,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
     await wait(deadlineMs, options.signal, closing, cluster.open());
     if (!cluster.topology.isKnown) {
       throw new RukunError("connect", `cannot connect within ${deadlineMs} ms: ` +
-        (cluster.lastFailure ?? `${settings.endpoints[0].address}: no response`));
+        (cluster.lastFailure ?? `${settings.endpoints[0].address}: no response`) + hint);
     }
   } catch (error) {
     await dispatcher.close();

@@ -42,6 +42,12 @@ enum rk_status rk_failure_report(const struct rk_failure *failure, uint64_t wait
         return rk_error_set(err, status, "%.220s; set RUKUN_TOKEN to a valid token", why);
     if (status == RK_EAUTH || status == RK_EPROTO || failure->has_only_mismatches)
         return rk_error_set(err, status, "%s", why);
+    if (failure->has_empty_variable)
+        return rk_error_set(
+            err, status,
+            "cannot connect within %llu ms: %.140s; RUKUN_ENDPOINTS is empty, "
+            "so the client tried the default ports",
+            (unsigned long long)waited_ms, why);
     return rk_error_set(err, status, "cannot connect within %llu ms: %s",
                         (unsigned long long)waited_ms, why);
 }

@@ -10,6 +10,7 @@ struct rk_failure { /* written by the I/O thread (lock) */
     bool has_cluster;
     enum rk_status status;    /* of a rejected handshake, or RK_OK */
     bool has_mismatch;        /* the text describes a TLS mismatch, see mismatch.h */
+    bool has_empty_variable;  /* RUKUN_ENDPOINTS is "", so the endpoints are the default */
     bool has_only_mismatches; /* every endpoint has one */
     uint64_t final_ms;        /* when a node last confirmed a cause that needs the user */
 };
