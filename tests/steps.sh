@@ -43,6 +43,7 @@ check          1800 full    back
 inventory      1800 full    back  build
 simulationfull 1800 full    back  build
 rules          600  full    front
+docs           900  full    front
 build-bench    900  full    front build
 conformancefull 900 full    front drivers
 extended       2400 full    front drivers build-bench
@@ -188,6 +189,7 @@ step_engines() {
 step_build-bench() { compile "$build" tests/bench/all; }
 step_simulationfull() { run_ctest "$build" -L full; }
 step_check() { cmd_check; }
+step_docs() { workers=0 run_pytest tests/docs; }
 step_rules() { run_pytest tests/check; }
 step_sdks() { run_pytest tests/sdk -m 'not slow'; }
 step_released() { tests/released/run "$build"; }
@@ -426,16 +428,16 @@ cmd_test() {
         case $1 in
         --full)
             [[ $tier == all ]] || tier=full
-            sections+=(test-full)
+            sections+=(test-full docs)
             ;;
-        --all) tier=all options+=(--resume) sections+=(test-full test-all release) ;;
+        --all) tier=all options+=(--resume) sections+=(test-full docs test-all release) ;;
         --resume) options+=(--resume) ;;
         -*) die "test: unknown option $1; see ./dev help" ;;
         *)
             step_tier=$(tier_of "$1")
             [[ -n $step_tier ]] ||
                 die "test: unknown step $1; the steps are: $(steps | awk '{print $1}' | paste -sd' ')"
-            [[ $step_tier == default ]] || sections+=(test-full)
+            [[ $step_tier == default ]] || sections+=(test-full docs)
             [[ $step_tier != all ]] || sections+=(test-all release)
             options+=("$1")
             ;;

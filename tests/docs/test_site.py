@@ -1,0 +1,90 @@
+"""The site that `./dev docs` builds: its links, its search and the references of the SDKs."""
+
+import functools
+import html
+import http.server
+import json
+import re
+import subprocess
+import sys
+import threading
+import urllib.parse
+
+import pytest
+from harness.browser import CHROMIUM, Browser
+from harness.paths import ROOT
+
+SITE = ROOT / "build/site"
+sys.path.insert(0, str(ROOT / "manual"))
+import pages  # noqa: E402
+
+
+@pytest.fixture(scope="module")
+def site():
+    subprocess.run([ROOT / "dev", "docs"], check=True)
+    return {path: path.read_text() for path in SITE.rglob("*.html") if path.name != "404.html"}
+
+
+def anchors(text):
+    return set(re.findall(r' id="([^"]+)"', text))
+
+
+def test_every_link_and_asset_is_in_the_site(site):
+    known = {path: anchors(text) for path, text in site.items()}
+    broken = set()
+    for path, text in site.items():
+        assert not re.search(r'<(script|link|img)[^>]* (src|href)="(https?:)?//', text), path
+        for link in set(re.findall(r' (?:href|src)="(?![a-z]+:)([^"]+)"', text)):
+            name, _, anchor = urllib.parse.unquote(html.unescape(link)).partition("#")
+            target = (path.parent / name).resolve() if name else path
+            if not target.exists() or anchor and anchor not in known.get(target, ()):
+                broken.add(f"{path.relative_to(SITE)}: {link}")
+    assert not broken
+
+
+def test_no_markdown_is_left_unrendered(site):
+    for path, text in site.items():
+        prose = re.sub(r"(?s)<(pre|code|script)\b.*?</\1>", "", text)
+        assert not re.search(r"```|\|-{2,}|\]\([\w./#-]+\)", prose), path
+
+
+def test_the_search_index_has_every_page(site):
+    index = json.loads((SITE / "search/search_index.json").read_text())
+    indexed = {SITE / entry["location"].partition("#")[0] for entry in index["docs"]}
+    assert indexed == set(site)
+
+
+def test_the_c_reference_has_every_function(site):
+    headers = "".join(path.read_text() for path in (ROOT / "clients/c/include").rglob("*.h"))
+    functions = set(re.findall(r"^RUKUN_API [^(;]*?(\w+)\(", headers, re.MULTILINE))
+    assert len(functions) > 100 and functions <= anchors(site[SITE / "reference/c.html"])
+
+
+@pytest.mark.parametrize("page, anchor, text", [
+    ("python", "rukun.client.Client.lock", "Durations|wait"),
+    ("python", "rukun.worker.Worker", "handler"),
+    ("typescript", "clientlock", "Keeps trying unreachable endpoints"),
+    ("c", "rukun_lock_opts", "RUKUN_EDEADLOCK: waiting would close a cycle")])
+def test_the_references_have_signatures_and_comments(site, page, anchor, text):
+    reference = site[SITE / f"reference/{page}.html"]
+    assert anchor in anchors(reference) and re.search(text, reference)
+
+
+def test_a_block_stays_in_its_list_item():
+    written = "Steps:\n1. Run:\n\n   ```sh\n   - a\n     b\n   ```\n2. Check:\n   - one\n     two\n"
+    converted = "Steps:\n\n1. Run:\n\n    ```sh\n    - a\n      b\n    ```\n\n2. Check:\n" \
+        "    - one\n        two\n"
+    assert pages.convert(written, "page.md", lambda path: path) == converted
+
+
+@pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
+def test_a_search_in_the_browser_finds_the_page(site):
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=SITE)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server, Browser() as browser:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            page = browser.open(f"http://127.0.0.1:{server.server_port}/index.html?q=stampede")
+            result = '.md-search-result a[href*="concepts/caches"]'
+            page.wait(f"document.querySelector('{result}') !== null", 600)
+        finally:
+            server.shutdown()
