@@ -115,7 +115,7 @@ def test_concurrent_clears_on_a_small_cluster_write_no_rules() -> None:
 
 
 def test_concurrent_clears_share_their_scripts() -> None:
-    """One request gives up while it sends the rules of the others. Two exceed the limit of tasks."""
+    """One client leaves while its request sends the rules of all. Two requests get no task."""
     store = Cluster(replicas=0, layout=Cluster.even_layout(2))
     with (large(store, key_count=260_000) as redis, redis.nodes["n1"].connect(timeout=120) as rpc):
         keys = [f"user/{user}/{number}" for user in range(11) for number in range(30)]
