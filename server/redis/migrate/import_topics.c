@@ -43,8 +43,10 @@ enum rk_status rk_import_list(struct rk_import *import, struct rk_slice name, bo
         rk_args_set(&args, RK_NAMED_TOPIC, name);
         rk_args_number(&args, RK_NAMED_TOPICS_MAX, RK_STORE_TOPICS_MAX);
     }
-    return rk_import_eval(import, is_watch ? &import->watch : &import->list, &keys, &args,
-                          rk_import_on_number);
+    /* Nobody waits for a watch, so its response could replace a later topic's number. */
+    return is_watch
+               ? rk_import_eval(import, &import->watch, &keys, &args, NULL)
+               : rk_import_eval(import, &import->list, &keys, &args, rk_import_on_number);
 }
 
 static enum rk_status topic_number(struct rk_import *import, struct rk_slice name,
