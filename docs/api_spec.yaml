@@ -4220,7 +4220,7 @@ paths:
     post:
       operationId: "jobset.open"
       summary: "Create a job set"
-      description: "Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the permission `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.\n\nPermission: `jobset.open`. Built-in roles: `admin`, `app`."
+      description: "Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the permission `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.\n\nPermission: `jobset.open`. Built-in roles: `admin`, `app`."
       tags:
         - "jobset"
       parameters:
@@ -4343,7 +4343,7 @@ paths:
     post:
       operationId: "jobset.cancel"
       summary: "Cancel a job set"
-      description: "Ends a set without publishing a next step, and removes its pending jobs, including those in flight. In a large set, the removal continues after the response. A complete set changes only if it has dead jobs, whose redrive then no longer leads to `on_success`.\n\nPermission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Ends a set, removes its pending jobs, including those in flight, and publishes only `on_abort`. In a large set, the removal continues after the response. A complete set changes only if it has dead jobs, whose redrive then no longer leads to `on_success`.\n\nPermission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "jobset"
       parameters:
@@ -4463,7 +4463,7 @@ paths:
     post:
       operationId: "jobset.results"
       summary: "List the results of a job set"
-      description: "Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1 MiB, and can be short or empty although it has `after`.\n\nPermission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`."
+      description: "Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1 MiB, and can be short or empty although it has `after`. The request fails with `gone` if the set is `shrunk`.\n\nPermission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "jobset"
       parameters:
@@ -4515,7 +4515,7 @@ paths:
     post:
       operationId: "jobset.list"
       summary: "List job sets"
-      description: "Lists job sets in order of topic and name.\n\nPermission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`."
+      description: "Lists job sets in order of topic and name. With `state` or `search`, a page can be short or empty although it has `after`.\n\nPermission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "jobset"
       parameters:
@@ -7666,6 +7666,15 @@ components:
           minimum: 1
           maximum: 9007199254740991
           description: "Fail with `not_found` unless the set has this `incarnation`."
+        jobset_keys:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`."
         client:
           type: "string"
           minLength: 1
@@ -7747,6 +7756,10 @@ components:
               - "id"
               - "duplicate"
           description: "With `report_duplicates` and `messages`: one result per message."
+        added:
+          type: "integer"
+          format: "int64"
+          description: "With `jobset_keys`: the set's `added` afterwards."
       required:
         - "ok"
     queue.consume:
@@ -8140,6 +8153,15 @@ components:
           type: "boolean"
           description: "Fail with `stale_delivery` if the visibility timeout has expired."
           default: false
+        json_values:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes."
         client:
           type: "string"
           minLength: 1
@@ -9355,6 +9377,15 @@ components:
             minLength: 1
             maxLength: 512
           description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately."
+        data:
+          description: "New body for the one dead letter in `ids`. The job keeps its ID and its job set. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+        data_base64:
+          type: "string"
+          contentEncoding: "base64"
+          description: "Raw bytes in place of `data`. JSON only."
+        data_json:
+          type: "string"
+          description: "JSON text in place of `data`. msgpack only."
         client:
           type: "string"
           minLength: 1
@@ -13663,6 +13694,110 @@ components:
           maximum: 31536000000
           description: "Milliseconds to keep the set and its results after it has ended."
           default: 604800000
+        on_abort:
+          type: "object"
+          properties:
+            topic:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Destination of the next step."
+            data:
+              description: "Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+            data_base64:
+              type: "string"
+              contentEncoding: "base64"
+              description: "Raw bytes in place of `data`. JSON only."
+            data_json:
+              type: "string"
+              description: "JSON text in place of `data`. msgpack only."
+            publish_id:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+            unique:
+              type: "object"
+              properties:
+                key:
+                  type: "string"
+                  minLength: 1
+                  maxLength: 512
+                  description: "Uniqueness key within the topic."
+                scope:
+                  type: "string"
+                  enum:
+                    - "queued"
+                    - "acked"
+                    - "window"
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  default: "queued"
+              additionalProperties: false
+              required:
+                - "key"
+              description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
+            delay_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 2592000000
+              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+            deliver_at:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9007199254740991
+              description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
+            priority:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 9
+              description: "Messages with a higher priority are delivered first. Default: 0."
+            group:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Ordering group. Its messages are delivered in order, one at a time."
+            ttl_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 0
+              maximum: 31536000000
+              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+            headers:
+              type: "object"
+              maxProperties: 57
+              propertyNames:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+              additionalProperties:
+                type: "string"
+                minLength: 0
+                maxLength: 4096
+              description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+            tenant:
+              type: "string"
+              minLength: 1
+              maxLength: 512
+              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          additionalProperties: false
+          required:
+            - "topic"
+          allOf:
+            -
+              oneOf:
+                -
+                  required:
+                    - "data"
+                -
+                  required:
+                    - "data_base64"
+                -
+                  required:
+                    - "data_json"
+          description: "Message to publish once, when the set is cancelled or has expired and its pending jobs are removed. It has the same fields as `on_complete`."
         client:
           type: "string"
           minLength: 1
@@ -13732,7 +13867,7 @@ components:
         added:
           type: "integer"
           format: "int64"
-          description: "Messages published with `jobset_offset`, including duplicates."
+          description: "Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including duplicates."
         checksum:
           type: "integer"
           format: "int64"
@@ -13752,11 +13887,43 @@ components:
         expires_at:
           type: "integer"
           format: "int64"
-          description: "When an open set expires, or an ended set is deleted."
+          description: "When an open set expires, or an ended set is deleted unless it has dead letters or unacknowledged steps."
         bytes:
           type: "integer"
           format: "int64"
           description: "Approximate memory use of the set and its results, without messages."
+        keyed:
+          type: "boolean"
+          description: "True if the set is open and accepts `jobset_keys`."
+        digest:
+          type: "integer"
+          format: "int64"
+          description: "The `digest` that the set was sealed with, if any."
+        shrunk:
+          type: "boolean"
+          description: "True if the results were evicted to free memory."
+        idle_ms:
+          type: "integer"
+          format: "int64"
+          description: "In a read: milliseconds since the last addition to an open set."
+        on_complete:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_complete_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_success:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_success_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_abort:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_abort_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
         created:
           type: "boolean"
           description: "False if the set already existed."
@@ -13800,6 +13967,12 @@ components:
           minimum: 1
           maximum: 9007199254740991
           description: "Fail with `not_found` unless the set has this `incarnation`."
+        digest:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "A checksum of the creator's jobs that ignores their order. The first seal stores it, so that a repeat can recognize its list after the keys are forgotten."
         client:
           type: "string"
           minLength: 1
@@ -13869,7 +14042,7 @@ components:
         added:
           type: "integer"
           format: "int64"
-          description: "Messages published with `jobset_offset`, including duplicates."
+          description: "Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including duplicates."
         checksum:
           type: "integer"
           format: "int64"
@@ -13889,11 +14062,43 @@ components:
         expires_at:
           type: "integer"
           format: "int64"
-          description: "When an open set expires, or an ended set is deleted."
+          description: "When an open set expires, or an ended set is deleted unless it has dead letters or unacknowledged steps."
         bytes:
           type: "integer"
           format: "int64"
           description: "Approximate memory use of the set and its results, without messages."
+        keyed:
+          type: "boolean"
+          description: "True if the set is open and accepts `jobset_keys`."
+        digest:
+          type: "integer"
+          format: "int64"
+          description: "The `digest` that the set was sealed with, if any."
+        shrunk:
+          type: "boolean"
+          description: "True if the results were evicted to free memory."
+        idle_ms:
+          type: "integer"
+          format: "int64"
+          description: "In a read: milliseconds since the last addition to an open set."
+        on_complete:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_complete_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_success:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_success_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_abort:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_abort_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
       required:
         - "topic"
         - "name"
@@ -13926,7 +14131,7 @@ components:
           format: "int64"
           minimum: 100
           maximum: 31536000000
-          description: "Delete the set and its results this many milliseconds from now, even if it had already ended. Use this to free their memory."
+          description: "Delete the set and its results this many milliseconds from now, even if it had already ended or has unacknowledged steps. Use this to free their memory."
         client:
           type: "string"
           minLength: 1
@@ -13996,7 +14201,7 @@ components:
         added:
           type: "integer"
           format: "int64"
-          description: "Messages published with `jobset_offset`, including duplicates."
+          description: "Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including duplicates."
         checksum:
           type: "integer"
           format: "int64"
@@ -14016,11 +14221,43 @@ components:
         expires_at:
           type: "integer"
           format: "int64"
-          description: "When an open set expires, or an ended set is deleted."
+          description: "When an open set expires, or an ended set is deleted unless it has dead letters or unacknowledged steps."
         bytes:
           type: "integer"
           format: "int64"
           description: "Approximate memory use of the set and its results, without messages."
+        keyed:
+          type: "boolean"
+          description: "True if the set is open and accepts `jobset_keys`."
+        digest:
+          type: "integer"
+          format: "int64"
+          description: "The `digest` that the set was sealed with, if any."
+        shrunk:
+          type: "boolean"
+          description: "True if the results were evicted to free memory."
+        idle_ms:
+          type: "integer"
+          format: "int64"
+          description: "In a read: milliseconds since the last addition to an open set."
+        on_complete:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_complete_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_success:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_success_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_abort:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_abort_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
       required:
         - "topic"
         - "name"
@@ -14123,7 +14360,7 @@ components:
         added:
           type: "integer"
           format: "int64"
-          description: "Messages published with `jobset_offset`, including duplicates."
+          description: "Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including duplicates."
         checksum:
           type: "integer"
           format: "int64"
@@ -14143,11 +14380,43 @@ components:
         expires_at:
           type: "integer"
           format: "int64"
-          description: "When an open set expires, or an ended set is deleted."
+          description: "When an open set expires, or an ended set is deleted unless it has dead letters or unacknowledged steps."
         bytes:
           type: "integer"
           format: "int64"
           description: "Approximate memory use of the set and its results, without messages."
+        keyed:
+          type: "boolean"
+          description: "True if the set is open and accepts `jobset_keys`."
+        digest:
+          type: "integer"
+          format: "int64"
+          description: "The `digest` that the set was sealed with, if any."
+        shrunk:
+          type: "boolean"
+          description: "True if the results were evicted to free memory."
+        idle_ms:
+          type: "integer"
+          format: "int64"
+          description: "In a read: milliseconds since the last addition to an open set."
+        on_complete:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_complete_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_success:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_success_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
+        on_abort:
+          type: "string"
+          description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+        on_abort_topic:
+          type: "string"
+          description: "In `jobset.info`: the destination of a waiting step."
       required:
         - "topic"
         - "name"
@@ -14181,7 +14450,8 @@ components:
             - "done"
             - "dead"
             - "removed"
-          description: "Return only jobs in this state."
+            - "pending"
+          description: "Return only jobs in this state. `pending` lists those that have not ended."
         limit:
           type: "integer"
           format: "int64"
@@ -14242,10 +14512,10 @@ components:
               index:
                 type: "integer"
                 format: "int64"
-                description: "Position in the creator's list, or -1 without `jobset_offset`."
+                description: "The set's `added` when the job joined, or -1 without `jobset_offset` and `jobset_keys`."
               state:
                 type: "string"
-                description: "`done`, `dead` or `removed`."
+                description: "`done`, `dead`, `removed` or `pending`."
               result:
                 description: "The `value` from `queue.ack`, if any."
               result_base64:
@@ -14290,6 +14560,21 @@ components:
           minLength: 1
           maxLength: 1025
           description: "Cursor: the `after` value of the previous response."
+        state:
+          type: "string"
+          enum:
+            - "open"
+            - "running"
+            - "complete"
+            - "cancelled"
+            - "expired"
+            - "failed"
+          description: "Return only sets in this state. `failed` means `complete` with dead jobs."
+        search:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only sets whose name or topic contains this text."
         client:
           type: "string"
           minLength: 1
@@ -14361,7 +14646,7 @@ components:
               added:
                 type: "integer"
                 format: "int64"
-                description: "Messages published with `jobset_offset`, including duplicates."
+                description: "Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including duplicates."
               checksum:
                 type: "integer"
                 format: "int64"
@@ -14381,11 +14666,43 @@ components:
               expires_at:
                 type: "integer"
                 format: "int64"
-                description: "When an open set expires, or an ended set is deleted."
+                description: "When an open set expires, or an ended set is deleted unless it has dead letters or unacknowledged steps."
               bytes:
                 type: "integer"
                 format: "int64"
                 description: "Approximate memory use of the set and its results, without messages."
+              keyed:
+                type: "boolean"
+                description: "True if the set is open and accepts `jobset_keys`."
+              digest:
+                type: "integer"
+                format: "int64"
+                description: "The `digest` that the set was sealed with, if any."
+              shrunk:
+                type: "boolean"
+                description: "True if the results were evicted to free memory."
+              idle_ms:
+                type: "integer"
+                format: "int64"
+                description: "In a read: milliseconds since the last addition to an open set."
+              on_complete:
+                type: "string"
+                description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+              on_complete_topic:
+                type: "string"
+                description: "In `jobset.info`: the destination of a waiting step."
+              on_success:
+                type: "string"
+                description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+              on_success_topic:
+                type: "string"
+                description: "In `jobset.info`: the destination of a waiting step."
+              on_abort:
+                type: "string"
+                description: "In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`. Absent without this step."
+              on_abort_topic:
+                type: "string"
+                description: "In `jobset.info`: the destination of a waiting step."
             required:
               - "topic"
               - "name"

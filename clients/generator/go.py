@@ -6,7 +6,7 @@ from comments import HEADER, wrap
 from model import EFFECTS, ROUTE_FIELDS, Field, Model, Struct, Type
 
 INITIALISMS = {"id": "ID", "ids": "IDs", "ttl": "TTL", "ok": "OK", "http": "HTTP", "rpc": "RPC",
-               "io": "IO", "sqs": "SQS"}
+               "io": "IO", "sqs": "SQS", "json": "JSON"}
 ERROR_NAMES = {"held": "LockHeld", "lost": "LockLost"}
 SCALARS = {"string": "string", "boolean": "bool", "integer": "int64", "wide_integer": "int64",
            "headers": "map[string]string"}

@@ -25,6 +25,7 @@ TYPE_NAMES = {
     "QueuePublishUnique": "Unique",
     "MessageUnique": "Unique",
     "FollowUpUnique": "Unique",
+    "JobsetOpenOnAbort": "NextStep",
     "JobsetOpenOnComplete": "NextStep",
     "JobsetOpenOnSucces": "NextStep",
     "NextStepUnique": "Unique",

@@ -43,6 +43,37 @@ struct rk_slice rk_jobset_state_text(enum rk_jobset_state state)
     return rk_slice_of_string(texts[state]);
 }
 
+const struct rk_message_in *rk_jobset_step_of(const struct rk_request *request, int step)
+{
+    return step == RK_ON_COMPLETE  ? request->on_complete
+           : step == RK_ON_SUCCESS ? request->on_success
+                                   : request->on_abort;
+}
+
+const char *rk_jobset_event(int step)
+{
+    static const char *const events[RK_JOBSET_STEPS] = {"complete", "success", "abort"};
+    RK_ASSERT(step >= 0 && step < RK_JOBSET_STEPS);
+    return events[step];
+}
+
+struct rk_slice rk_step_state_text(enum rk_step_state state)
+{
+    static const char *const texts[] = {"", "published", "finished", "skipped", "waiting"};
+    RK_ASSERT(state <= RK_STEP_WAITING);
+    return rk_slice_of_string(texts[state]);
+}
+
+struct rk_member_key rk_member_key_of(struct rk_slice key)
+{
+    return (struct rk_member_key){rk_hash_seeded(key, 1), rk_hash_seeded(key, 2)};
+}
+
+struct rk_slice rk_member_state_text(enum rk_ending ending)
+{
+    return rk_ending_text(ending == RK_ENDING_NONE ? RK_ENDING_PENDING : ending);
+}
+
 /* SDKs add these by themselves, with other values in each run. */
 static bool is_trace_header(struct rk_slice name)
 {
@@ -73,9 +104,13 @@ static uint64_t step_hash(const struct rk_message_in *step)
 
 uint64_t rk_jobset_fingerprint(const struct rk_request *request)
 {
-    if (request->on_complete == NULL && request->on_success == NULL) return 0;
-    uint64_t first = rk_hash_mix(step_hash(request->on_complete), 1);
-    return (rk_hash_mix(first, step_hash(request->on_success)) & RK_EXACT_MAX) | 1;
+    if (request->on_complete == NULL && request->on_success == NULL &&
+        request->on_abort == NULL)
+        return 0;
+    uint64_t hash = rk_hash_mix(step_hash(request->on_complete), 1);
+    hash = rk_hash_mix(hash, step_hash(request->on_success));
+    if (request->on_abort != NULL) hash = rk_hash_mix(hash, step_hash(request->on_abort));
+    return (hash & RK_EXACT_MAX) | 1;
 }
 
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name)
@@ -93,7 +128,23 @@ static int by_key(const void *a, const void *b)
                             rk_jobset_key(keys[1], right->topic, right->name));
 }
 
-void rk_jobset_lines_sort(struct rk_jobset_line *lines, uint32_t count)
+static struct rk_slice key_at(uint8_t out[RK_JOBSET_KEY_MAX], const struct rk_reply *page,
+                              uint32_t at)
 {
-    if (count != 0) qsort(lines, count, sizeof(*lines), by_key);
+    return rk_jobset_key(out, page->jobsets[at].topic, page->jobsets[at].name);
+}
+
+void rk_jobset_pages_merge(struct rk_reply *whole, uint64_t limit,
+                           uint8_t cursor[RK_JOBSET_KEY_MAX])
+{
+    uint32_t *count = &whole->jobset_count;
+    if (*count == 0) return;
+    qsort(whole->jobsets, *count, sizeof(*whole->jobsets), by_key);
+    /* Some group has not looked beyond the cursor. */
+    while (*count != 0 && whole->after.size != 0 &&
+           rk_slice_compare(key_at(cursor, whole, *count - 1), whole->after) > 0)
+        --*count;
+    if (limit == 0 || *count <= limit) return;
+    *count = (uint32_t)limit;
+    whole->after = key_at(cursor, whole, *count - 1);
 }

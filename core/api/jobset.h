@@ -17,11 +17,18 @@ enum {
     RK_JOBSET_RESULTS_SIZE = 1 << 20,    /* of the values in a page, after the first */
     RK_JOBSET_SEPARATOR = 0x1f,
     RK_JOBSET_KEY_MAX = 2 * RK_NAME_MAX + 1,
+    RK_JOBSET_EXAMINED_MAX = 8192, /* sets that one page of jobset.list examines */
+    /* Eviction spares this many of the newest sets, as far as they fit the size. */
+    RK_JOBSET_KEPT = 16,
+    RK_JOBSET_KEPT_SIZE = 16 << 10,
     RK_JOBSET_TAG_HEAD = 12,
     RK_JOBSET_TAG_MAX = RK_JOBSET_TAG_HEAD + RK_NAME_MAX,
 };
 
-/* The values of these two are stored. */
+/* A set waits at most this long after its end for the acks of its steps. */
+#define RK_JOBSET_STEP_WAIT_MS UINT64_C(2592000000) /* 30 days */
+
+/* The values of these three are stored. */
 enum rk_jobset_state {
     RK_JOBSET_OPEN,
     RK_JOBSET_RUNNING,
@@ -29,13 +36,35 @@ enum rk_jobset_state {
     RK_JOBSET_CANCELLED,
     RK_JOBSET_EXPIRED,
 };
-enum rk_jobset_step { RK_ON_COMPLETE, RK_ON_SUCCESS, RK_JOBSET_STEPS };
+enum rk_jobset_step { RK_ON_COMPLETE, RK_ON_SUCCESS, RK_ON_ABORT, RK_JOBSET_STEPS };
+enum rk_step_state {
+    RK_STEP_NONE,
+    RK_STEP_PUBLISHED,
+    RK_STEP_FINISHED, /* it was acked or removed at its destination */
+    RK_STEP_SKIPPED,
+    RK_STEP_WAITING, /* not stored: the set still has the message */
+};
+
+/* `state` of jobset.list. The values in between are 1 + enum rk_jobset_state. */
+enum rk_jobset_filter { RK_FILTER_ANY, RK_FILTER_FAILED = RK_JOBSET_EXPIRED + 2 };
+
+/* What a set remembers of a member's key. */
+struct rk_member_key {
+    uint64_t a, b;
+};
 
 /* The names of the headers that a next step gets start with this. */
 #define RK_JOBSET_HEADER_PREFIX "rukun-jobset"
 
 /* Hidden; see dead_letter.h. Its value is a tag: u64 incarnation, u32 ordinal, name. */
 #define RK_HEADER_JOBSET RK_SLICE_LITERAL("\0set")
+/* Hidden, and the first header of a next step from machine version 20 on. Its tag has the
+ * step as the ordinal, and the set's topic as the name. When the message ends, a notice
+ * releases the set. */
+#define RK_HEADER_STEP RK_SLICE_LITERAL("\0step")
+
+/* In a notice, a number with this bit is no job. It is incarnation * 4 + step. */
+#define RK_NOTICE_STEP_BIT (UINT64_C(1) << 63)
 
 struct rk_jobset_tag {
     uint64_t incarnation; /* 0: none */
@@ -62,6 +91,16 @@ struct rk_slice rk_jobset_tag_print(uint8_t out[RK_JOBSET_TAG_MAX],
 struct rk_slice rk_jobset_key(uint8_t out[RK_JOBSET_KEY_MAX], struct rk_slice topic,
                               struct rk_slice name);
 
+/* The step of a jobset.open, or NULL. */
+const struct rk_message_in *rk_jobset_step_of(const struct rk_request *request, int step);
+/* The value of the header rukun-jobset-event. */
+const char *rk_jobset_event(int step);
+struct rk_slice rk_step_state_text(enum rk_step_state state);
+/* It is stored, so the function never changes. */
+struct rk_member_key rk_member_key_of(struct rk_slice key);
+/* The `state` of a row in jobset.results. */
+struct rk_slice rk_member_state_text(enum rk_ending ending);
+
 /* Whether a topic with this name can have sets. */
 bool rk_jobset_topic_is_valid(struct rk_slice topic);
 struct rk_slice rk_jobset_state_text(enum rk_jobset_state state);
@@ -70,6 +109,8 @@ struct rk_slice rk_jobset_state_text(enum rk_jobset_state state);
 uint64_t rk_jobset_fingerprint(const struct rk_request *request);
 /* An engine reports the end of a set like that of a job with this ID. */
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name);
-/* Sorts lines by their keys. */
-void rk_jobset_lines_sort(struct rk_jobset_line *lines, uint32_t count);
+/* Makes one page of the pages of several groups. `whole` has all their lines, and the
+ * lowest of their cursors. Its new cursor may point into `cursor`. */
+void rk_jobset_pages_merge(struct rk_reply *whole, uint64_t limit,
+                           uint8_t cursor[RK_JOBSET_KEY_MAX]);
 #endif

@@ -10,14 +10,15 @@
 #include "api/topic_settings.h"
 
 enum {
-    RK_NAME_MAX = 512,          /* bytes of UTF-8 in any name */
-    RK_BATCH_MAX = 1000,        /* ids, keys, messages, resources in one call */
-    RK_VALUE_MAX = 3145728,     /* bytes of a value; a node may allow fewer */
-    RK_DEPTH_MAX = 64,          /* nesting of a value, and of a JSON text */
-    RK_FRAME_DEPTH = 8,         /* what a msgpack message may nest around a value */
-    RK_MSGPACK_MAX = 16777216,  /* bytes of a call */
-    RK_ANSWER_MAX = 67108864,   /* bytes of an answer that clients read */
-    RK_DEADLINE_MAX_MS = 600000 /* a request is dropped after this in any case */
+    RK_NAME_MAX = 512,           /* bytes of UTF-8 in any name */
+    RK_BATCH_MAX = 1000,         /* ids, keys, messages, resources in one call */
+    RK_VALUE_MAX = 3145728,      /* bytes of a value; a node may allow fewer */
+    RK_BATCHED_RESULT_MAX = 256, /* bytes of each of an ack's `results` */
+    RK_DEPTH_MAX = 64,           /* nesting of a value, and of a JSON text */
+    RK_FRAME_DEPTH = 8,          /* what a msgpack message may nest around a value */
+    RK_MSGPACK_MAX = 16777216,   /* bytes of a call */
+    RK_ANSWER_MAX = 67108864,    /* bytes of an answer that clients read */
+    RK_DEADLINE_MAX_MS = 600000  /* a request is dropped after this in any case */
 };
 
 enum rk_encoding {
@@ -63,7 +64,8 @@ enum rk_ending {
     RK_ENDING_DONE,
     RK_ENDING_DEAD,
     RK_ENDING_REMOVED,
-    RK_ENDINGS
+    RK_ENDINGS,
+    RK_ENDING_PENDING = RK_ENDINGS /* only in jobset.results, for RK_ENDING_NONE */
 };
 
 static inline struct rk_slice rk_ending_text(enum rk_ending ending)
@@ -212,6 +214,8 @@ struct rk_request {
     struct rk_strings keys;  /* likewise `key` for cache.get and cache.delete */
     struct rk_strings rules; /* of a role (rights.h), or the logged scope of a redrive */
     struct rk_strings topics;
+    struct rk_strings jobset_keys; /* one for each message */
+    struct rk_strings results;     /* of an ack: JSON texts, one for each ID */
     /* Topic prefixes to which the node restricts queue.find and calls by message id; empty:
      * no restriction. Set from the caller's role; never on the wire or in the log. */
     struct rk_strings scope;
@@ -226,7 +230,7 @@ struct rk_request {
 
     struct rk_value value;
     struct rk_value filter;
-    struct rk_message_in *on_complete, *on_success; /* or NULL */
+    struct rk_message_in *on_complete, *on_success, *on_abort; /* or NULL */
 
     /* Numbers. Other operations also use ttl_ms, visibility_ms and bytes_max. */
     RK_TOPIC_SETTINGS(RK_TOPIC_SETTING_MEMBER)
@@ -249,7 +253,7 @@ struct rk_request {
     uint64_t history;
     uint64_t fence_floor;
     struct rk_slice reason;
-    struct rk_slice search;   /* queue.peek */
+    struct rk_slice search;   /* queue.peek and jobset.list */
     struct rk_slice contains; /* of searches, as are below and sort */
     struct rk_slice below;
     uint64_t objects_max;
@@ -260,7 +264,7 @@ struct rk_request {
     uint64_t cost;
     uint64_t added;       /* also jobset_offset */
     uint64_t incarnation; /* also jobset_incarnation */
-    uint64_t checksum;
+    uint64_t checksum;    /* also digest */
     int64_t delta;
     int64_t initial;
     int32_t priority;
@@ -272,6 +276,7 @@ struct rk_request {
     uint8_t missed;      /* enum rk_missed */
     uint8_t overlap;     /* enum rk_overlap */
     uint8_t ending;      /* enum rk_ending */
+    uint8_t set_state;   /* enum rk_jobset_filter */
     bool if_absent;
     bool reentrant;
     bool dead;
@@ -283,4 +288,11 @@ struct rk_request {
     bool report_failures;
     bool report_duplicates;
 };
+
+/* Whether it is a redrive that gives its dead letter new data. */
+static inline bool rk_request_repairs(const struct rk_request *request)
+{
+    return request->op == RK_OP_QUEUE_REDRIVE &&
+           request->value.encoding != RK_ENCODING_NONE;
+}
 #endif

@@ -17,7 +17,10 @@ static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delay
                                             "dead", "bytes", NULL};
 static const char *const rk_words_order[] = {"strict", "round_robin", "rotate", NULL};
 static const char *const rk_words_state[] = {"", "ready", "delayed", "in_flight", NULL};
-static const char *const rk_words_ending[] = {"", "done", "dead", "removed", NULL};
+static const char *const rk_words_ending[] = {"",        "done",    "dead",
+                                              "removed", "pending", NULL};
+static const char *const rk_words_set_state[] = {
+    "", "open", "running", "complete", "cancelled", "expired", "failed", NULL};
 static const char *const rk_words_missed[] = {"once", "skip", "all", NULL};
 static const char *const rk_words_overlap[] = {"allow", "skip", NULL};
 /* In the order of enum rk_cache_policy. */

@@ -1,5 +1,6 @@
 #include "api/rights.h"
 
+#include "api/jobset.h"
 #include "api/fault.h"
 #include "base/alloc.h"
 #include "base/slot.h"
@@ -433,10 +434,14 @@ bool rk_rights_cover_destinations(const struct rk_rights *rights,
     case RK_OP_SCHEDULE_SET: return may_publish(rights, request->topic, topic);
     case RK_OP_SCHEDULE_RUN: return rk_rights_have(rights->some, RK_OP_QUEUE_PUBLISH);
     case RK_OP_JOBSET_OPEN:
-        return (request->on_complete == NULL ||
-                may_publish(rights, request->on_complete->topic, topic)) &&
-               (request->on_success == NULL ||
-                may_publish(rights, request->on_success->topic, topic));
+        for (int i = 0; i < RK_JOBSET_STEPS; i++) {
+            const struct rk_message_in *step = rk_jobset_step_of(request, i);
+            if (step != NULL && !may_publish(rights, step->topic, topic)) return false;
+        }
+        return true;
+    case RK_OP_QUEUE_REDRIVE:
+        /* Without `to`, the engine finds the destination, and checks it against `scope`. */
+        return !rk_request_repairs(request) || may_publish(rights, request->to, topic);
     case RK_OP_QUEUE_ACK:
         for (uint32_t i = 0; i < request->message_count; i++)
             if (!may_publish(rights, request->messages[i].topic, topic)) return false;

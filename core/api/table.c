@@ -284,8 +284,9 @@ uint32_t rk_request_version(const struct rk_request *request)
     const struct rk_op_info *info = &op_infos[request->op];
     uint32_t version = version_of(request, (struct rk_rules){info->rules, info->rule_count},
                                   info->version);
-    /* Older nodes cannot decode this word, although they know its field. */
-    enum { ROTATE_VERSION = 17 };
+    /* Older nodes cannot decode these words, although they know their fields. */
+    enum { ROTATE_VERSION = 17, PENDING_VERSION = 20 };
+    if (request->ending == RK_ENDING_PENDING) version = PENDING_VERSION;
     if (request->order == RK_ORDER_ROTATE && version < ROTATE_VERSION)
         version = ROTATE_VERSION;
     if (!RK_HAS(request, PUBLISH)) return version;

@@ -14,6 +14,7 @@ enum {
     STUCK_MS = 60000,
     OUTBOX_SLOW_MS = 5000,
     QUOTA_HIGH_PERCENT = 90,
+    JOBSET_IDLE_MS = 600000,
     JOBSETS_PERCENT = 10, /* of the used memory, from which job sets are named */
 };
 
@@ -23,6 +24,7 @@ static const struct {
 } checks[SCAN_CHECK_COUNT] = {
     [SCAN_QUOTAS] = {"quotas", "quotas", SCAN_RANKED_MAX},
     [SCAN_JOBSETS] = {"jobsets", "the memory of job sets", SCAN_WARNINGS_MAX},
+    [SCAN_ABANDONED_SETS] = {"abandoned_jobsets", "abandoned job sets", SCAN_WARNINGS_MAX},
     [SCAN_OUTBOXES] = {"outboxes", "outboxes", SCAN_RANKED_MAX},
     [SCAN_DEAD_LETTERS] = {"dead_letters", "dead letters", SCAN_WARNINGS_MAX},
     [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
@@ -110,7 +112,7 @@ static void count_jobset(struct rk_scan *scan, const struct rk_jobset_line *set)
 static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
 {
     static const char advice[] =
-        "A set keeps its results until it expires. List the sets with rukun jobset list. "
+        "Only successful sets are evicted. List the sets with rukun jobset list. "
         "Store smaller results, or keep finished sets for less time.";
     char all[RK_FIGURE_TEXT_SIZE], largest[RK_FIGURE_TEXT_SIZE];
     struct rk_slice prefix = scan_name_slice(&budget->prefix);
@@ -123,6 +125,36 @@ static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
            rk_bytes_text(all, budget->sets_size),
            prefix.size > 0 ? "the quota of prefix " : "each node's memory", TEXT(prefix),
            TEXT(name), TEXT(topic), rk_bytes_text(largest, budget->largest_size));
+}
+
+void rk_data_check_abandoned(struct rk_scan *scan, const struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->jobset_count; i++) {
+        const struct rk_jobset_line *set = &reply->jobsets[i];
+        /* Open sets come first, because they can still be resumed. */
+        struct finding finding = {SCAN_ABANDONED_SETS,
+                                  (double)set->idle_ms,
+                                  false,
+                                  "topic",
+                                  set->topic,
+                                  "Its creator may have died. Submit the jobs again to "
+                                  "resume it, or run rukun jobset cancel."};
+        char span[RK_FIGURE_TEXT_SIZE];
+        if (set->ended_at != 0) {
+            finding.advice =
+                "Its creator never sealed it. Submit the jobs under another name, and "
+                "delete this set with rukun jobset cancel --keep 1s.";
+            report(scan, finding,
+                   "job set %.*s in topic %.*s has expired unsealed, with %" PRIu64
+                   " of %" PRIu64 " jobs done",
+                   TEXT(set->name), TEXT(set->topic), set->done, set->total);
+        } else if (set->idle_ms >= JOBSET_IDLE_MS) {
+            report(scan, finding,
+                   "job set %.*s in topic %.*s is not sealed, and no job was added for %s",
+                   TEXT(set->name), TEXT(set->topic),
+                   rk_span_text(span, (double)set->idle_ms));
+        }
+    }
 }
 
 /* A quota has two accounts, each with the same limits. */

@@ -1,6 +1,7 @@
 /* The order of a scan's requests, and its limits. */
 #include "diagnosis/scan_internal.h"
 
+#include "api/jobset.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 
@@ -8,24 +9,30 @@
 
 enum {
     PAGE_ROWS = 250,
-    QUICK_PAGES_MAX = 8, /* full pages of each list */
-    LISTS_PERCENT = 70,  /* of the time; the rest is for queue.top and lookups */
-    JOBS_VERSION = 8,    /* the state machine version that has these operations */
-    WAITS_VERSION = 13,  /* and the one that reports lock waits and blocked schedules */
+    QUICK_PAGES_MAX = 8,     /* full pages of each list */
+    LISTS_PERCENT = 70,      /* of the time; the rest is for queue.top and lookups */
+    JOBS_VERSION = 8,        /* the state machine version that has these operations */
+    WAITS_VERSION = 13,      /* and the one that reports lock waits and blocked schedules */
+    SET_FILTER_VERSION = 20, /* and the one that lists job sets by state */
 };
 
 static const struct list {
     enum rk_op op;
     enum scan_check check;
-    bool is_fallback; /* it is read only if the previous list was not enough */
+    bool is_fallback;  /* it is read only if the previous list was not enough */
+    uint8_t set_state; /* enum rk_jobset_filter */
 } lists[] = {
-    {RK_OP_QUOTA_LIST, SCAN_QUOTAS, false},
-    {RK_OP_SCHEDULE_LIST, SCAN_SCHEDULES, false},
-    {RK_OP_LOCK_TOP, SCAN_LOCKS, false},
-    {RK_OP_LOCK_LIST, SCAN_LOCKS, true}, /* lock.top needs permission for all locks */
-    {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false},
-    {RK_OP_QUEUE_TOP, SCAN_TOPICS, true}, /* the largest of the topics that remain */
-    {RK_OP_JOBSET_LIST, SCAN_JOBSETS, false},
+    {RK_OP_QUOTA_LIST, SCAN_QUOTAS, false, RK_FILTER_ANY},
+    {RK_OP_SCHEDULE_LIST, SCAN_SCHEDULES, false, RK_FILTER_ANY},
+    {RK_OP_LOCK_TOP, SCAN_LOCKS, false, RK_FILTER_ANY},
+    {RK_OP_LOCK_LIST, SCAN_LOCKS, true,
+     RK_FILTER_ANY}, /* lock.top needs permission for all locks */
+    {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false, RK_FILTER_ANY},
+    {RK_OP_QUEUE_TOP, SCAN_TOPICS, true,
+     RK_FILTER_ANY}, /* the largest of the topics that remain */
+    {RK_OP_JOBSET_LIST, SCAN_ABANDONED_SETS, false, 1 + RK_JOBSET_OPEN},
+    {RK_OP_JOBSET_LIST, SCAN_ABANDONED_SETS, false, 1 + RK_JOBSET_EXPIRED},
+    {RK_OP_JOBSET_LIST, SCAN_JOBSETS, false, RK_FILTER_ANY},
 };
 enum { LIST_COUNT = sizeof(lists) / sizeof(lists[0]) };
 
@@ -40,7 +47,8 @@ static const struct scan_lookup *next_lookup(const struct rk_scan *scan)
 
 static bool is_needless(const struct rk_scan *scan, const struct list *list)
 {
-    return list->is_fallback || (list->check == SCAN_JOBSETS && scan->budget_count == 0);
+    return list->is_fallback || (list->check == SCAN_JOBSETS && scan->budget_count == 0) ||
+           (list->check == SCAN_ABANDONED_SETS && scan->lacks_set_filter);
 }
 
 static void next_check(struct rk_scan *scan)
@@ -103,6 +111,7 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_init(&scan->rankings[i].kept);
     rk_data_begin(scan, options->cluster);
+    scan->lacks_set_filter = has_node_below(options->cluster, SET_FILTER_VERSION);
     if (!options->has_quorum)
         skip_lists(scan, "unavailable", "the cluster is unavailable");
     else if (has_node_below(options->cluster, JOBS_VERSION))
@@ -142,6 +151,7 @@ static bool build_request(struct rk_request *out, const struct rk_scan *scan)
     }
     if (scan->list == LIST_COUNT) return false;
     rk_request_init(out, lists[scan->list].op);
+    out->set_state = lists[scan->list].set_state;
     out->limit = RK_BATCH_MAX;
     if (is_paged(out->op)) out->limit = PAGE_ROWS;
     if (is_paged(out->op) && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
@@ -201,7 +211,10 @@ static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
             next_check(scan);
         return;
     }
-    rk_data_check_page(scan, reply);
+    if (check == SCAN_ABANDONED_SETS)
+        rk_data_check_abandoned(scan, reply);
+    else
+        rk_data_check_page(scan, reply);
     if (reply->op == RK_OP_LOCK_TOP && reply->listed_count == RK_BATCH_MAX)
         rk_data_skip(scan, check, "limit", "only the most contended locks were examined");
     scan->row_count += reply->quota_count + reply->schedule_count + reply->listed_count +

@@ -14,6 +14,7 @@ enum {
 enum scan_check {
     SCAN_QUOTAS,
     SCAN_JOBSETS,
+    SCAN_ABANDONED_SETS,
     SCAN_OUTBOXES,
     SCAN_DEAD_LETTERS,
     SCAN_BACKLOGS,
@@ -66,6 +67,7 @@ struct rk_scan {
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;
+    bool lacks_set_filter; /* a node cannot list job sets by state */
     uint64_t dead_count;
     uint64_t waiting_count, growth_size; /* in Redis, if all those messages fail */
     json_t *counted; /* as keys: topics with dead letters whose TOPIC/dead is yet to come */
@@ -79,6 +81,8 @@ static inline struct rk_slice scan_name_slice(const struct scan_name *name)
 /* data.c */
 void rk_data_begin(struct rk_scan *scan, const json_t *cluster);
 void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply);
+/* For a page of the open or the expired job sets. */
+void rk_data_check_abandoned(struct rk_scan *scan, const struct rk_reply *reply);
 void rk_data_check_lookup(struct rk_scan *scan, const struct scan_lookup *lookup,
                           const struct rk_reply *reply);
 /* Only a check's first reason is reported. */

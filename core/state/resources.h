@@ -98,5 +98,9 @@ bool rk_machine_evict_spare_jobs(struct rk_machine *machine, uint64_t bytes,
 /* The oldest job records of an eligible topic that has many. */
 bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
                            rk_name_filter *is_eligible, void *context, struct rk_buf *out);
+/* The oldest successful job sets. With `retain` they shrink, and otherwise shrunk ones go.
+ */
+bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
+                           struct rk_buf *out);
 
 #endif

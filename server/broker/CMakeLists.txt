@@ -7,5 +7,5 @@ rk_library(rk_broker
         multi_topic/consume.c multi_topic/module.c multi_topic/order.c multi_topic/probe.c
         multi_topic/response.c
         quotas/admission.c quotas/claims.c quotas/costs.c quotas/lookups.c
-        quotas/memory.c quotas/quota_calls.c quotas/quotas.c
+        quotas/memory.c quotas/quota_calls.c quotas/quotas.c quotas/relief.c
     DEPENDS rk_base rk_policy rk_api rk_cron rk_state rk_host)

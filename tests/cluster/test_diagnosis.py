@@ -17,7 +17,7 @@ from test_doctor_outages import doctor, expect
 
 Document = dict[str, Any]
 Fresh = Callable[..., Cluster]
-DATA_CHECKS = "quotas", "schedules", "locks", "topics"
+DATA_CHECKS = "quotas", "schedules", "locks", "topics", "abandoned_jobsets"
 
 
 @pytest.fixture(scope="module")
@@ -62,7 +62,7 @@ def test_a_team_sees_only_its_own_dead_letters(node: Node) -> None:
     for topic, count in {"a/orders": 3, "a/mail": 2, "a/kombu.expiry": 1, "hidden": 4}.items():
         fail_jobs(node, topic, count)
     ok(node, "quota.set", prefix="hidden", objects_max=1)
-    token = team(node, "a", "queue.* a/", "quota.list a/", "lock.* a/")
+    token = team(node, "a", "queue.* a/", "jobset.list a/", "quota.list a/", "lock.* a/")
     wait_until(lambda: diagnose(node, token).get("dead_letters") == 5)
     wait_until(lambda: "prefix hidden is full" in str(diagnose(node)))
     report = diagnose(node, token)
@@ -115,6 +115,15 @@ def test_job_sets_that_fill_a_quota_are_named(node: Node) -> None:
     ok(node, "quota.set", prefix="sets/", bytes_max=20000)
     [text] = wait_until(lambda: texts(diagnose(node), "jobsets"))
     assert "of the quota of prefix sets/; the largest is import in topic sets/t" in text
+
+
+def test_an_expired_job_set_is_named(node: Node) -> None:
+    ok(node, "jobset.open", topic="left/t", name="filling")
+    ok(node, "jobset.open", topic="left/t", name="march", ttl_ms=100)
+    [text] = wait_until(lambda: texts(diagnose(node), "abandoned_jobsets"))
+    assert "march" in text and "expired" in text and "filling" not in text
+    ok(node, "queue.drop", topic="left/t")
+    wait_until(lambda: not texts(diagnose(node), "abandoned_jobsets"))
 
 
 def test_bookkeeping_has_no_age_in_the_metrics(node: Node) -> None:

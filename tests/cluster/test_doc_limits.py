@@ -132,6 +132,8 @@ def from_job_constants():
         "Jobs in a job set": jobset("RK_JOBSET_JOBS_MAX"),
         "Next step of": [*jobset("RK_JOBSET_STEP_SIZE_MAX"),
                          table("RK_HEADERS_MAX")[0] - jobset("RK_JOBSET_STEP_HEADERS")[0]],
+        "Result in `json_values`": request("RK_BATCHED_RESULT_MAX"),
+        "Sets that a page": jobset("RK_JOBSET_EXAMINED_MAX"),
         "Results in a page": jobset("RK_JOBSET_RESULTS_SIZE"),
         "ID of a job": [constant("core/api/contracts/dead_letter.h", "RK_DEAD_JOB_MS")],
         "Late ack": [constant("core/api/contracts/dead_letter.h", "RK_LATE_ACK_MS")],

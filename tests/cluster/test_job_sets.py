@@ -273,9 +273,9 @@ def test_an_unsealed_set_expires(rpc: Rpc) -> None:
 
 
 def test_a_dead_letter_does_not_count_in_a_later_set_of_that_name(rpc: Rpc) -> None:
-    jobs = JobSet(rpc, 1, keep_ms=100)
+    jobs = JobSet(rpc, 1)
     jobs.queue("nack", id=jobs.take(), dead=True)
-    jobs.call("seal")
+    jobs.call("cancel", keep_ms=100)
     wait_until(lambda: jobs.call("open")["created"])
     jobs.add(0)
     jobs.queue("nack", id=jobs.take(), dead=True)
@@ -325,7 +325,7 @@ def test_results_count_against_a_quota(rpc: Rpc) -> None:
     jobs.queue("ack", id=first, value="x" * 150_000)
     wait_until(lambda: rpc.call("quota.list", prefix=prefix)["quotas"][0]["bytes"] > 150_000)
     last = jobs.take()
-    assert error(jobs.queue, "ack", id=last, value="x" * 150_000)[0] == "full"
+    assert error(jobs.queue, "ack", id=last, value="x" * 150_000) == ("full", "value")
     assert error(jobs.queue, "ack", ids=[first, last], value="x" * 150_000)[0] == "full"
     assert error(jobs.add, 1)[0] == error(jobs.call, "open", name="other")[0] == "full"
     assert not jobs.call("open", **jobs.steps)["created"]

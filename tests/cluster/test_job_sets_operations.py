@@ -21,18 +21,31 @@ def test_a_token_sees_and_reaches_only_its_own_topics() -> None:
         team = caller(guard(nodes.wait_ready()), "team", "jobset.* a/", "jobset.* c/", "queue.* a/")
         for topic in ("a/1", "b/1", "c/1"):
             admin(nodes, "jobset.open", topic=topic, name="a/s")
-        for step in ("on_complete", "on_success"):
+        for step in ("on_complete", "on_success", "on_abort"):
             own, foreign = ({step: {"topic": topic, "data": 1}} for topic in ("a/2", "b/2"))
             assert lacks(team("jobset.open", topic="a/1", name=step, **foreign),
                          "queue.publish b/2")
             assert team("jobset.open", topic="a/1", name=step, **own)["created"]
         assert team("jobset.list", topic="b/1", prefix="a/").status == 403
         assert team("jobset.list", topic="b/1").status == 403
-        pages = [team("jobset.list", limit=2).data]
-        while "after" in pages[-1]:
-            pages.append(team("jobset.list", limit=2, after=pages[-1]["after"]).data)
-        assert [line["topic"] for page in pages for line in page["jobsets"]] == [
-            "a/1", "a/1", "a/1", "c/1"]
+
+        def topics(**fields: str) -> list[str]:
+            page = team("jobset.list", limit=2, **fields).data
+            rest = topics(**fields | {"after": page["after"]}) if "after" in page else []
+            return [line["topic"] for line in page["jobsets"]] + rest
+
+        assert topics() == ["a/1", "a/1", "a/1", "a/1", "c/1"]
+        assert topics(search="a/s", state="open") == ["a/1", "c/1"]
+
+
+def test_a_repair_needs_the_permission_to_publish() -> None:
+    with Cluster(size=1, flags=FLAGS) as nodes:
+        operator = caller(guard(nodes.wait_ready()), "operator", "queue.redrive a/",
+                          "queue.publish b/")
+        id = admin(nodes, "queue.publish", topic="a/1", data=1)["id"]
+        admin(nodes, "queue.nack", id=admin(nodes, "queue.consume", topic="a/1")["id"], dead=True)
+        assert lacks(operator("queue.redrive", topic="a/1", ids=[id], data=2), "queue.publish")
+        assert operator("queue.redrive", topic="a/1", ids=[id])["count"] == 1
 
 
 def test_an_sqs_consumer_completes_a_set_after_a_restart() -> None:
@@ -96,6 +109,20 @@ def test_a_set_with_results_completes_on_a_full_node() -> None:
         for _ in range(20):
             jobs.queue("ack", id=jobs.take(), value="x" * 2000)
         assert jobs.counts() == ("complete", 0, 21, 0, 0)
+
+
+@pytest.mark.full
+@pytest.mark.embedded("it fills the memory of a node")
+def test_results_that_cannot_fit_are_rejected_for_good() -> None:
+    """A worker waits for space after any other `full`, which would block the set forever."""
+    with (Cluster(size=1, flags=["--memory-bytes", "96MB", "--groups", "1"]) as nodes,
+          nodes.wait_ready()["n1"].connect() as rpc):
+        jobs = JobSet(rpc, 200)
+        with pytest.raises(RpcError) as caught:
+            for _ in range(200):
+                jobs.queue("ack", id=(last := jobs.take()), value="x" * 900_000)
+        assert (caught.value.code, caught.value.problem["field"]) == ("full", "value")
+        jobs.queue("nack", id=last, dead=True)
 
 
 def work(nodes: Cluster, topic: str, acks: bool) -> None:

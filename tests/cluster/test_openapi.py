@@ -93,7 +93,7 @@ def comparable(value, name, key=""):
     if isinstance(value, list):
         return [comparable(item, name, key) for item in value]
     if re.fullmatch(r"(message_)?ids?|fence|version|session|token|hash|after|detail|.*_at|"
-                    r".*ttl_ms|(oldest|held)_ms|bytes|incarnation", key):
+                    r".*ttl_ms|(oldest|held|idle)_ms|bytes|incarnation", key):
         return type(value)
     if key == "lease_left_ms":
         return value > LONG_MS / 2
@@ -311,13 +311,20 @@ def use_reports(api):
     api.do("queue.peek", topic=topic, report_failures=True)
 
 
+SET_STEPS = "on_complete", "on_success", "on_abort"
+
+
 def use_job_sets(api):
     topic = next(api.names)
     api.do("queue.configure", topic=topic, keep_ms=LONG_MS)
     for name in "ab":
-        api.do("jobset.open", topic=topic, name=name)
-    api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3)
-    api.do("jobset.seal", topic=topic, name="a")
+        api.do("jobset.open", topic=topic, name=name,
+               **dict.fromkeys(SET_STEPS, {"topic": next(api.names), "data": 1}))
+    api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3,
+           jobset_keys=list("xyz"))
+    api.do("jobset.seal", topic=topic, name="a", digest=1)
+    wait_until(lambda: "idle_ms" in api.do("jobset.info", topic=topic, name="b"))
+    api.do("jobset.info", topic=topic, name="a")
     for verb in "stats", "info", "peek":
         api.do(f"queue.{verb}", topic=topic)
     api.do("queue.ack", id=api.do("queue.consume", topic=topic)["id"], value=1)
@@ -329,6 +336,7 @@ def use_job_sets(api):
         api.do("jobset.results", topic=topic, name="a", limit=limit)
         api.do("jobset.list", topic=topic, limit=limit)
         api.do("queue.finished", topic=topic, limit=limit)
+    api.do("jobset.cancel", topic=topic, name="a")
 
 
 def consume_without_json_form(api):
@@ -529,6 +537,12 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # Findings about these objects need a lasting fault, as in test_page_search.py.
         faults = {f"node.diagnosis:findings:{name}"
                   for name in ("command", "lock", "prefix", "schedule")}
+        # All operations on job sets share one shape. test_job_set_life.py checks `shrunk`.
+        of_info = [step + suffix for step in SET_STEPS for suffix in ("", "_topic")]
+        faults |= {f"jobset.{verb}:{name}" for verb in ("open", "seal", "cancel")
+                   for name in (*of_info, "idle_ms", "shrunk")}
+        faults |= {f"jobset.list:jobsets:{name}" for name in (*of_info, "shrunk")}
+        faults |= {"jobset.info:shrunk", "jobset.seal:keyed", "jobset.cancel:keyed"}
         assert api.unseen() <= {*faults, "cache.delete:results:code", "node.health:reason",
                                 "cluster.info:restored_at", "cluster.info:nodes:impaired",
                                 "cluster.info:nodes:inodes_low",

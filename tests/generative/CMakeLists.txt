@@ -22,6 +22,7 @@ rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
 
 # Every way in which a member of a job set can end.
 rk_test(generative_job_sets SOURCES job_sets.c DEPENDS rk_cold_bench rk_jobset_check)
+rk_test(generative_set_submits SOURCES set_submits.c DEPENDS rk_cold_bench rk_jobset_check)
 
 # The differential test of cold messages.
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)

@@ -142,6 +142,7 @@ static void check_set(struct model *model, struct set *set)
     }
     assert_int_equal(set->published[RK_ON_COMPLETE], set->is_due[RK_ON_COMPLETE]);
     assert_int_equal(set->published[RK_ON_SUCCESS], set->is_due[RK_ON_SUCCESS]);
+    assert_int_equal(set->published[RK_ON_ABORT], is_stopped(set));
     const struct rk_jobset_line *line = on_set(model, RK_OP_JOBSET_INFO, set)->jobset;
     assert_int_equal(line->total, line->pending + line->done + line->dead + line->removed);
     assert_int_equal(line->pending, set->counts[RK_ENDING_NONE]);
@@ -202,12 +203,14 @@ static void observe(struct model *model, enum fate cause)
 
 static enum fate do_open(struct model *model)
 {
-    uint32_t number = model->set_count++;
+    uint32_t number = model->set_count++, first = number * RK_JOBSET_STEPS;
     assert_true(q_json(model->bench, RK_OP_JOBSET_OPEN,
                        "{'topic':'t','name':'%u','ttl_ms':%d,'keep_ms':31536000000,"
                        "'on_complete':{'topic':'next','data':%u},"
-                       "'on_success':{'topic':'next','data':%u}}",
-                       number, TTL_MS, 2 * number, 2 * number + 1)
+                       "'on_success':{'topic':'next','data':%u},"
+                       "'on_abort':{'topic':'next','data':%u}}",
+                       number, TTL_MS, first + RK_ON_COMPLETE, first + RK_ON_SUCCESS,
+                       first + RK_ON_ABORT)
                     ->created);
     return FATES;
 }

@@ -88,7 +88,8 @@ void workload_broker_request(struct rk_request *out, struct workload *workload,
     out->name = RK_SLICE_LITERAL("source");
     out->objects_max = 2;
     out->delta = is_first_kind ? -3000 : 2000;
-    if (op == RK_OP_EVICT || op == RK_OP_OUTBOX_CONVERT) out->number = 500;
+    if (op == RK_OP_EVICT || op == RK_OP_OUTBOX_CONVERT || op == RK_OP_SETS_RECLAIM)
+        out->number = 500;
     if (op == RK_OP_DELIVER) put_deliveries(out, workload);
     if (op == RK_OP_ROUTES) put_routes(&value, &workload->random);
     if (op == RK_OP_SCHEDULE_ADVANCE) put_advances(&value, workload);

@@ -136,7 +136,7 @@ class Topics:
 
     def later_args(self, objects_max):
         """The same for the row ENTER."""
-        return "", objects_max
+        return "", "", objects_max
 
     def execute(self, keys, args):
         return self.evaluate(self.texts[self.SCRIPTS[args[0]]], keys, args)
@@ -185,8 +185,8 @@ class Topics:
                value="", allowance="", **call):
         flat = [part for delivery in deliveries for part in delivery]
         flags = ("d" if op == "delete" else "b") if dead else ""
-        out = self.run(op, topic, flags, delay, visibility, 0, allowance, reason, value, *flat,
-                       **call)
+        out = self.run(op, topic, flags, delay, visibility, 0, allowance, reason, "", value,
+                       *flat, **call)
         return out[0] if len(out) == 1 else out
 
     def configure(self, topic, **settings):

@@ -65,11 +65,11 @@ def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
 
 @pytest.mark.full
 @pytest.mark.parametrize("op, last_name, position", [
-    ("publish", "RK_ARG_GRACE_ID", 12), ("publish", "RK_ENTER_OBJECTS_MAX", 26),
-    ("publish", "RK_MSG_TENANT", 38), ("consume", "RK_CONSUME_NODE", 19),
-    ("ack", "RK_SETTLE_VALUE", 19), ("deliver", "RK_ARG_GRACE_ID", 12),
-    ("deliver", "RK_ENTER_OBJECTS_MAX", 26), ("deliver", "RK_MSG_TENANT", 38),
-    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 42)])
+    ("publish", "RK_ARG_GRACE_ID", 12), ("publish", "RK_ENTER_OBJECTS_MAX", 27),
+    ("publish", "RK_MSG_TENANT", 39), ("consume", "RK_CONSUME_NODE", 19),
+    ("ack", "RK_SETTLE_VALUE", 20), ("deliver", "RK_ARG_GRACE_ID", 12),
+    ("deliver", "RK_ENTER_OBJECTS_MAX", 27), ("deliver", "RK_MSG_TENANT", 39),
+    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 43)])
 def test_a_new_argument_takes_the_general_path_if_it_is_set(
         tmp_path: pathlib.Path, connection: Connection, op: str, last_name: str,
         position: int) -> None:

@@ -23,7 +23,7 @@ def fill(node: Node) -> None:
         ok(node, "/jobset/open", topic=TOPIC, name=name, **STEPS)
         ok(node, "/queue/publish", topic=TOPIC, jobset=name, jobset_offset=0, jobset_checksum=77,
            messages=[{"data": i} for i in range(count)])
-        ok(node, "/jobset/seal", topic=TOPIC, name=name)
+        ok(node, "/jobset/seal", topic=TOPIC, name=name, digest=78)
     ok(node, "/jobset/cancel", topic=TOPIC, name="cancelled")
     ok(node, "/queue/nack", id=take(node)["id"], dead=True, reason="bad row")
     ok(node, "/queue/ack", id=take(node, "next")["id"])
@@ -38,7 +38,8 @@ def results(node: Node, name: str) -> Any:
 
 def shown(node: Node) -> list[Any]:
     wait_until(lambda: node.post("/jobset/list", {}).status == 200)
-    return [(one | {"bytes": None}, [{**row, "id": None} for row in results(node, one["name"])])
+    return [(one | {"bytes": None, "idle_ms": None},
+             [{**row, "id": None} for row in results(node, one["name"])])
             for one in ok(node, "/jobset/list")["jobsets"]]
 
 

@@ -150,9 +150,9 @@ def test_no_script_appends_to_a_topic_that_is_not_watched(topics):
     topics.routes("t", "a", dead_topic="d")
     follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "next", "")
     for op, *args in (("consume", 1, "", 1 << 20, "c", ""),
-                      ("nack", "b", "", "", 0, "", "", "", *delivery),
-                      ("extend", "", "", 100, 0, "", "", "", *delivery),
-                      ("ack", "", "", "", 1, "", "", "", *follow_up, *delivery),
+                      ("nack", "b", "", "", 0, "", "", "", "", *delivery),
+                      ("extend", "", "", 100, 0, "", "", "", "", *delivery),
+                      ("ack", "", "", "", 1, "", "", "", "", *follow_up, *delivery),
                       ("redrive", "far", "", HISTORY, "nf", 10)):
         topics.run(op, "t", *args, keys=["q:{t}"] if op == "redrive" else [])
         assert topics.status == UNWATCHED, op
@@ -229,7 +229,7 @@ def test_a_full_redis_takes_follow_ups_until_the_outboxes_hold_much(topics):
     topics.publish("t", BODY, BODY)
     topics.watch("t")
     topics.redis("CONFIG", "SET", "maxmemory", 1)
-    ack = ("ack", "t", "", "", "", 1, "", "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0,
+    ack = ("ack", "t", "", "", "", 1, "", "", "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0,
            "", "", "next", "")
     first, second = topics.take("t"), topics.take("t")
     assert topics.run(*ack, *first) == [0]

@@ -126,8 +126,14 @@ static void any_message(struct dice *dice, struct rk_message_in *in,
     in->headers = (struct rk_headers){header, 1};
 }
 
+static bool has_set_keys(const struct dice *dice)
+{
+    return rk_machine_version(dice->bench->machine) >= RK_SET_KEYS_VERSION;
+}
+
 static void do_publish(struct dice *dice)
 {
+    struct rk_slice keys[BATCH];
     struct rk_message_in messages[BATCH];
     struct rk_header headers[BATCH];
     struct rk_request request = request_of(dice, RK_OP_QUEUE_PUBLISH);
@@ -150,6 +156,12 @@ static void do_publish(struct dice *dice)
             request.added = pick(dice, 2) * pick(dice, 4);
             request.checksum = pick(dice, 99);
             RK_SET(&request, JOBSET_OFFSET);
+        }
+        if (has_set_keys(dice) && once_in(dice, 2)) {
+            for (uint32_t i = 0; i < request.message_count; i++)
+                keys[i] = any_name(dice);
+            request.jobset_keys = (struct rk_strings){keys, request.message_count};
+            RK_SET(&request, JOBSET_KEYS);
         }
     }
     if (once_in(dice, 6)) {
@@ -309,6 +321,9 @@ static void do_rule(struct dice *dice)
             some = text_slice(dice->ids[pick(dice, dice->id_count) % IDS_MAX]);
             request.ids = (struct rk_strings){&some, 1};
             RK_SET(&request, IDS);
+            if (has_set_keys(dice))
+                MAYBE(value, NEW_DATA,
+                      ((struct rk_value){any_name(dice), RK_ENCODING_RAW}));
         }
         /* Only topics of the same tag, which slots that meet by chance do not tell. */
         bool is_tagged = request.topic.data[0] == 'b' || request.topic.data[0] == 'c';
@@ -363,29 +378,35 @@ static void do_set(struct dice *dice)
         RK_OP_JOBSET_INFO, RK_OP_JOBSET_LIST, RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS};
     struct rk_request request =
         request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 8)]);
-    struct rk_message_in steps[2];
-    struct rk_header headers[2];
+    struct rk_message_in steps[RK_JOBSET_STEPS];
+    struct rk_header headers[RK_JOBSET_STEPS];
+    bool is_new = has_set_keys(dice);
     if (request.op != RK_OP_JOBSET_LIST) request.name = any_name(dice);
     if (request.op == RK_OP_JOBSET_OPEN) {
-        for (int i = 0; i < 2; i++) {
+        for (int i = 0; i < RK_JOBSET_STEPS; i++) {
             any_message(dice, &steps[i], &headers[i]);
             steps[i].topic = text_slice(topics[0]);
             steps[i].ttl_ms = 0; /* Redis counts it from when it runs a late timer */
         }
         if (!once_in(dice, 4)) request.on_complete = &steps[0];
         if (!once_in(dice, 4)) request.on_success = &steps[1];
+        if (is_new && once_in(dice, 2)) request.on_abort = &steps[2];
         request.ttl_ms = 100 + pick(dice, 1500);
         request.keep_ms = 100 + pick(dice, 600);
     } else if (request.op == RK_OP_JOBSET_SEAL) {
         MAYBE(added, ADDED, pick(dice, 2));
+        if (is_new) MAYBE(checksum, DIGEST, 1 + pick(dice, 9));
     } else if (request.op == RK_OP_JOBSET_RESULTS) {
-        MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 3)));
+        MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 3 + is_new)));
         MAYBE(after, AFTER, text_slice(once_in(dice, 9) ? "x" : "2"));
         MAYBE(limit, LIMIT, 1 + pick(dice, 3));
     } else if (request.op == RK_OP_JOBSET_LIST) {
         if (once_in(dice, 2)) request.topic = RK_SLICE_EMPTY;
         MAYBE(prefix, PREFIX, text_slice(once_in(dice, 2) ? "b:" : "k2"));
         MAYBE(after, AFTER, text_slice("b:{x}\037k1"));
+        if (is_new)
+            MAYBE(set_state, SET_STATE, (uint8_t)(1 + pick(dice, RK_FILTER_FAILED)));
+        if (is_new) MAYBE(search, SEARCH, text_slice(once_in(dice, 2) ? "{x" : "2"));
         MAYBE(limit, LIMIT, 1 + pick(dice, 3));
     }
     if (rk_op_info(request.op)->is_write)

@@ -238,6 +238,12 @@ static bool on_has_identities(void *context)
     return rk_machine_version(bench->machine) >= RK_IDENTITY_VERSION;
 }
 
+static bool on_has_set_keys(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_SET_KEYS_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -277,7 +283,8 @@ static void twin_open(struct bench *bench)
                .has_tables = on_has_tables,
                .has_lifecycle = on_has_lifecycle,
                .has_jobsets = on_has_jobsets,
-               .has_identities = on_has_identities},
+               .has_identities = on_has_identities,
+               .has_set_keys = on_has_set_keys},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -362,8 +369,11 @@ static struct rk_slice notice_across(struct rk_slice topic, struct rk_slice numb
     struct rk_buf out;
     rk_buf_init(&out);
     for (size_t at = 0; at < numbers.size; at += sizeof(uint64_t)) {
-        id.message = number_across(rk_take_u64(numbers.data + at), 0);
-        rk_buf_append_slice(&out, id_print(&id));
+        uint64_t number = rk_take_u64(numbers.data + at);
+        if (!twin_step_token(&out, number)) {
+            id.message = number_across(number, 0);
+            rk_buf_append_slice(&out, id_print(&id));
+        }
         rk_buf_u8(&out, ' ');
     }
     const struct rk_slice ids = rk_arena_copy(&twin->arena, rk_buf_slice(&out));

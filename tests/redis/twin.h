@@ -20,6 +20,8 @@ void twin_sets_reset(void);
 /* The store's incarnation for that of the machine. */
 uint64_t twin_incarnation(uint64_t machine);
 /* The same in the header of a member, which is changed in place. */
+/* Appends the store's form of a step in a notice. False: the number is that of a job. */
+bool twin_step_token(struct rk_buf *out, uint64_t number);
 void twin_tag_across(struct rk_headers headers, struct rk_arena *arena);
 /* Rewrites the incarnations and the IDs of members in a response of the store. */
 void twin_sets_reply(const struct rk_reply *expected, struct rk_reply *reply,

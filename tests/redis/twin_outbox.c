@@ -80,14 +80,19 @@ static void hidden_key_across(struct rk_slice expected, struct rk_slice *seen)
 static void notice_across(struct rk_slice numbers, struct rk_slice *ids)
 {
     uint64_t sum = 0;
-    for (size_t at = 0; at < numbers.size; at += sizeof(uint64_t))
-        sum += rk_hash_mix(rk_take_u64(numbers.data + at), 1);
+    for (size_t at = 0; at < numbers.size; at += sizeof(uint64_t)) {
+        uint64_t number = rk_take_u64(numbers.data + at);
+        struct rk_buf token = {0};
+        sum += twin_step_token(&token, number) ? rk_hash(rk_buf_slice(&token))
+                                               : rk_hash_mix(number, 1);
+        rk_buf_fini(&token);
+    }
     for (size_t start = 0, end = 0; end <= ids->size; end++) {
         struct rk_delivery_id id;
         if (end < ids->size && ids->data[end] != ' ') continue;
-        RK_ASSERT(rk_delivery_id_parse(&id, rk_slice_of(ids->data + start, end - start)) ==
-                  RK_OK);
-        sum -= rk_hash_mix(id.message, 1);
+        const struct rk_slice text = rk_slice_of(ids->data + start, end - start);
+        bool is_job = rk_delivery_id_parse(&id, text) == RK_OK;
+        sum -= is_job ? rk_hash_mix(id.message, 1) : rk_hash(text);
         start = end + 1;
     }
     if (sum == 0) *ids = numbers;

@@ -25,9 +25,19 @@ uint64_t twin_incarnation(uint64_t machine)
     return machine;
 }
 
+bool twin_step_token(struct rk_buf *out, uint64_t number)
+{
+    if ((number & RK_NOTICE_STEP_BIT) == 0) return false;
+    rk_buf_printf(out, "s%u%llu", (unsigned)(number % 4),
+                  (unsigned long long)twin_incarnation((number & ~RK_NOTICE_STEP_BIT) / 4));
+    return true;
+}
+
 void twin_tag_across(struct rk_headers headers, struct rk_arena *arena)
 {
-    if (headers.count == 0 || !rk_slice_is_equal(headers.items[0].name, RK_HEADER_JOBSET))
+    if (headers.count == 0 ||
+        (!rk_slice_is_equal(headers.items[0].name, RK_HEADER_JOBSET) &&
+         !rk_slice_is_equal(headers.items[0].name, RK_HEADER_STEP)))
         return;
     struct rk_jobset_tag tag = rk_jobset_tag_parse(headers.items[0].value);
     tag.incarnation = twin_incarnation(tag.incarnation);

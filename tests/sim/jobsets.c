@@ -52,6 +52,12 @@ static bool has_dead_topic(const struct sim *sim)
     return sim->seed % 16 == 0;
 }
 
+/* The other seeds may run an older machine version. */
+static bool has_abort_step(const struct sim *sim)
+{
+    return sim->seed % 8 == 0;
+}
+
 static struct sim_op *set_op(struct sim_client *client, enum rk_op kind, uint32_t set,
                              op_done done)
 {
@@ -106,6 +112,7 @@ static void fill_steps(struct sim_op *op)
                                    .data = {TOPIC, RK_ENCODING_RAW}};
     op->request.on_complete = &steps[RK_ON_COMPLETE];
     op->request.on_success = &steps[RK_ON_SUCCESS];
+    if (has_abort_step(op->client->sim)) op->request.on_abort = &steps[RK_ON_ABORT];
 }
 
 static void fill_batch(struct sim_op *op, uint32_t offset)
@@ -291,6 +298,8 @@ void jobsets_left(struct sim *sim)
         bool has_succeeded = reply.jobset->done == JOB_COUNT;
         check_step(sim, at, RK_ON_COMPLETE, set->was_complete, true);
         check_step(sim, at, RK_ON_SUCCESS, has_succeeded, has_succeeded);
+        bool has_aborted = has_abort_step(sim) && is_in(reply.jobset, RK_JOBSET_CANCELLED);
+        check_step(sim, at, RK_ON_ABORT, has_aborted, has_aborted);
     }
     const char *problem = jobsets_problem(machine);
     if (problem != NULL) sim_fail(sim, "%s", problem);

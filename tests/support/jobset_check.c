@@ -28,6 +28,8 @@ static const char *state_problem(const struct rk_jobset *set)
     if (set->state == RK_JOBSET_RUNNING)
         return has_pending ? NULL : "a set runs without a pending job";
     if (!rk_timer_is_armed(&set->object)) return "a set stays forever";
+    if (rk_jobset_is_stopped(set) && !has_pending && set->steps[RK_ON_ABORT].size != 0)
+        return "a stopped set still holds on_abort";
     if (set->state != RK_JOBSET_COMPLETE) return NULL;
     if (has_pending) return "a complete set has a pending job";
     if (set->steps[RK_ON_COMPLETE].size != 0 ||

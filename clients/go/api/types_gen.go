@@ -815,9 +815,9 @@ type ClusterTransferResponse struct {
 
 // JobsetCancelRequest is the request of `jobset.cancel`.
 //
-// Ends a set without publishing a next step, and removes its pending jobs, including those in
-// flight. In a large set, the removal continues after the response. A complete set changes only if
-// it has dead jobs, whose redrive then no longer leads to `on_success`.
+// Ends a set, removes its pending jobs, including those in flight, and publishes only `on_abort`.
+// In a large set, the removal continues after the response. A complete set changes only if it has
+// dead jobs, whose redrive then no longer leads to `on_success`.
 //
 // Permission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type JobsetCancelRequest struct {
@@ -825,8 +825,8 @@ type JobsetCancelRequest struct {
 	Topic string `msgpack:"topic"`
 	// Name of the set.
 	Name string `msgpack:"name"`
-	// Delete the set and its results this many milliseconds from now, even if it had already ended.
-	// Use this to free their memory.
+	// Delete the set and its results this many milliseconds from now, even if it had already ended or
+	// has unacknowledged steps. Use this to free their memory.
 	KeepMs int64 `msgpack:"keep_ms,omitempty"`
 }
 
@@ -851,7 +851,8 @@ type JobsetCancelResponse struct {
 	Dead int64 `msgpack:"dead"`
 	// Jobs that were cancelled or purged, or that expired.
 	Removed int64 `msgpack:"removed"`
-	// Messages published with `jobset_offset`, including duplicates.
+	// Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including
+	// duplicates.
 	Added int64 `msgpack:"added"`
 	// The latest `jobset_checksum`.
 	Checksum int64 `msgpack:"checksum"`
@@ -861,10 +862,34 @@ type JobsetCancelResponse struct {
 	CreatedAt int64 `msgpack:"created_at"`
 	// When the set ended, in Unix milliseconds. Absent until then.
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
-	// When an open set expires, or an ended set is deleted.
+	// When an open set expires, or an ended set is deleted unless it has dead letters or
+	// unacknowledged steps.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
 	// Approximate memory use of the set and its results, without messages.
 	Bytes int64 `msgpack:"bytes"`
+	// True if the set is open and accepts `jobset_keys`.
+	Keyed bool `msgpack:"keyed,omitempty"`
+	// The `digest` that the set was sealed with, if any.
+	Digest int64 `msgpack:"digest,omitempty"`
+	// True if the results were evicted to free memory.
+	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// In a read: milliseconds since the last addition to an open set.
+	IdleMs int64 `msgpack:"idle_ms,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnComplete string `msgpack:"on_complete,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnCompleteTopic string `msgpack:"on_complete_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnSuccess string `msgpack:"on_success,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnSuccessTopic string `msgpack:"on_success_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnAbort string `msgpack:"on_abort,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -905,7 +930,8 @@ type JobsetInfoResponse struct {
 	Dead int64 `msgpack:"dead"`
 	// Jobs that were cancelled or purged, or that expired.
 	Removed int64 `msgpack:"removed"`
-	// Messages published with `jobset_offset`, including duplicates.
+	// Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including
+	// duplicates.
 	Added int64 `msgpack:"added"`
 	// The latest `jobset_checksum`.
 	Checksum int64 `msgpack:"checksum"`
@@ -915,17 +941,42 @@ type JobsetInfoResponse struct {
 	CreatedAt int64 `msgpack:"created_at"`
 	// When the set ended, in Unix milliseconds. Absent until then.
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
-	// When an open set expires, or an ended set is deleted.
+	// When an open set expires, or an ended set is deleted unless it has dead letters or
+	// unacknowledged steps.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
 	// Approximate memory use of the set and its results, without messages.
 	Bytes int64 `msgpack:"bytes"`
+	// True if the set is open and accepts `jobset_keys`.
+	Keyed bool `msgpack:"keyed,omitempty"`
+	// The `digest` that the set was sealed with, if any.
+	Digest int64 `msgpack:"digest,omitempty"`
+	// True if the results were evicted to free memory.
+	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// In a read: milliseconds since the last addition to an open set.
+	IdleMs int64 `msgpack:"idle_ms,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnComplete string `msgpack:"on_complete,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnCompleteTopic string `msgpack:"on_complete_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnSuccess string `msgpack:"on_success,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnSuccessTopic string `msgpack:"on_success_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnAbort string `msgpack:"on_abort,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
 
 // JobsetListRequest is the request of `jobset.list`.
 //
-// Lists job sets in order of topic and name.
+// Lists job sets in order of topic and name. With `state` or `search`, a page can be short or empty
+// although it has `after`.
 //
 // Permission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`.
 type JobsetListRequest struct {
@@ -938,6 +989,11 @@ type JobsetListRequest struct {
 	Limit int64 `msgpack:"limit,omitempty"`
 	// Cursor: the `after` value of the previous response.
 	After string `msgpack:"after,omitempty"`
+	// Return only sets in this state. `failed` means `complete` with dead jobs. Values: `open`,
+	// `running`, `complete`, `cancelled`, `expired`, `failed`.
+	State string `msgpack:"state,omitempty"`
+	// Return only sets whose name or topic contains this text.
+	Search string `msgpack:"search,omitempty"`
 }
 
 // Method returns "jobset.list".
@@ -971,7 +1027,8 @@ type JobsetSummary struct {
 	Dead int64 `msgpack:"dead"`
 	// Jobs that were cancelled or purged, or that expired.
 	Removed int64 `msgpack:"removed"`
-	// Messages published with `jobset_offset`, including duplicates.
+	// Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including
+	// duplicates.
 	Added int64 `msgpack:"added"`
 	// The latest `jobset_checksum`.
 	Checksum int64 `msgpack:"checksum"`
@@ -981,10 +1038,34 @@ type JobsetSummary struct {
 	CreatedAt int64 `msgpack:"created_at"`
 	// When the set ended, in Unix milliseconds. Absent until then.
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
-	// When an open set expires, or an ended set is deleted.
+	// When an open set expires, or an ended set is deleted unless it has dead letters or
+	// unacknowledged steps.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
 	// Approximate memory use of the set and its results, without messages.
 	Bytes int64 `msgpack:"bytes"`
+	// True if the set is open and accepts `jobset_keys`.
+	Keyed bool `msgpack:"keyed,omitempty"`
+	// The `digest` that the set was sealed with, if any.
+	Digest int64 `msgpack:"digest,omitempty"`
+	// True if the results were evicted to free memory.
+	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// In a read: milliseconds since the last addition to an open set.
+	IdleMs int64 `msgpack:"idle_ms,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnComplete string `msgpack:"on_complete,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnCompleteTopic string `msgpack:"on_complete_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnSuccess string `msgpack:"on_success,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnSuccessTopic string `msgpack:"on_success_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnAbort string `msgpack:"on_abort,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 }
 
 // JobsetOpenRequest is the request of `jobset.open`.
@@ -993,8 +1074,8 @@ type JobsetSummary struct {
 // `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
 // differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the
 // permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
-// `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`,
-// `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+// `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`),
+// `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
 //
 // Permission: `jobset.open`. Built-in roles: `admin`, `app`.
 type JobsetOpenRequest struct {
@@ -1013,6 +1094,9 @@ type JobsetOpenRequest struct {
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
 	// Milliseconds to keep the set and its results after it has ended. Default: 604800000.
 	KeepMs int64 `msgpack:"keep_ms,omitempty"`
+	// Message to publish once, when the set is cancelled or has expired and its pending jobs are
+	// removed. It has the same fields as `on_complete`.
+	OnAbort *NextStep `msgpack:"on_abort,omitempty"`
 }
 
 // Method returns "jobset.open".
@@ -1079,7 +1163,8 @@ type JobsetOpenResponse struct {
 	Dead int64 `msgpack:"dead"`
 	// Jobs that were cancelled or purged, or that expired.
 	Removed int64 `msgpack:"removed"`
-	// Messages published with `jobset_offset`, including duplicates.
+	// Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including
+	// duplicates.
 	Added int64 `msgpack:"added"`
 	// The latest `jobset_checksum`.
 	Checksum int64 `msgpack:"checksum"`
@@ -1089,10 +1174,34 @@ type JobsetOpenResponse struct {
 	CreatedAt int64 `msgpack:"created_at"`
 	// When the set ended, in Unix milliseconds. Absent until then.
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
-	// When an open set expires, or an ended set is deleted.
+	// When an open set expires, or an ended set is deleted unless it has dead letters or
+	// unacknowledged steps.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
 	// Approximate memory use of the set and its results, without messages.
 	Bytes int64 `msgpack:"bytes"`
+	// True if the set is open and accepts `jobset_keys`.
+	Keyed bool `msgpack:"keyed,omitempty"`
+	// The `digest` that the set was sealed with, if any.
+	Digest int64 `msgpack:"digest,omitempty"`
+	// True if the results were evicted to free memory.
+	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// In a read: milliseconds since the last addition to an open set.
+	IdleMs int64 `msgpack:"idle_ms,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnComplete string `msgpack:"on_complete,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnCompleteTopic string `msgpack:"on_complete_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnSuccess string `msgpack:"on_success,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnSuccessTopic string `msgpack:"on_success_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnAbort string `msgpack:"on_abort,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// False if the set already existed.
 	Created bool `msgpack:"created"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1102,7 +1211,8 @@ type JobsetOpenResponse struct {
 // JobsetResultsRequest is the request of `jobset.results`.
 //
 // Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1
-// MiB, and can be short or empty although it has `after`.
+// MiB, and can be short or empty although it has `after`. The request fails with `gone` if the set
+// is `shrunk`.
 //
 // Permission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`.
 type JobsetResultsRequest struct {
@@ -1110,7 +1220,8 @@ type JobsetResultsRequest struct {
 	Topic string `msgpack:"topic"`
 	// Name of the set.
 	Name string `msgpack:"name"`
-	// Return only jobs in this state. Values: `done`, `dead`, `removed`.
+	// Return only jobs in this state. `pending` lists those that have not ended. Values: `done`,
+	// `dead`, `removed`, `pending`.
 	State string `msgpack:"state,omitempty"`
 	// Maximum number of jobs to return. Default: 100.
 	Limit int64 `msgpack:"limit,omitempty"`
@@ -1135,9 +1246,9 @@ type JobsetResultsResponse struct {
 type JobsetResult struct {
 	// Message ID. Pass it to `queue.redrive` to retry a dead job.
 	ID string `msgpack:"id"`
-	// Position in the creator's list, or -1 without `jobset_offset`.
+	// The set's `added` when the job joined, or -1 without `jobset_offset` and `jobset_keys`.
 	Index int64 `msgpack:"index"`
-	// `done`, `dead` or `removed`.
+	// `done`, `dead`, `removed` or `pending`.
 	State string `msgpack:"state"`
 	// The `value` from `queue.ack`, if any.
 	Result Value `msgpack:"result,omitempty"`
@@ -1161,6 +1272,9 @@ type JobsetSealRequest struct {
 	Added *int64 `msgpack:"added,omitempty"`
 	// Fail with `not_found` unless the set has this `incarnation`.
 	Incarnation int64 `msgpack:"incarnation,omitempty"`
+	// A checksum of the creator's jobs that ignores their order. The first seal stores it, so that a
+	// repeat can recognize its list after the keys are forgotten.
+	Digest int64 `msgpack:"digest,omitempty"`
 }
 
 // Method returns "jobset.seal".
@@ -1184,7 +1298,8 @@ type JobsetSealResponse struct {
 	Dead int64 `msgpack:"dead"`
 	// Jobs that were cancelled or purged, or that expired.
 	Removed int64 `msgpack:"removed"`
-	// Messages published with `jobset_offset`, including duplicates.
+	// Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`, including
+	// duplicates.
 	Added int64 `msgpack:"added"`
 	// The latest `jobset_checksum`.
 	Checksum int64 `msgpack:"checksum"`
@@ -1194,10 +1309,34 @@ type JobsetSealResponse struct {
 	CreatedAt int64 `msgpack:"created_at"`
 	// When the set ended, in Unix milliseconds. Absent until then.
 	EndedAt int64 `msgpack:"ended_at,omitempty"`
-	// When an open set expires, or an ended set is deleted.
+	// When an open set expires, or an ended set is deleted unless it has dead letters or
+	// unacknowledged steps.
 	ExpiresAt int64 `msgpack:"expires_at,omitempty"`
 	// Approximate memory use of the set and its results, without messages.
 	Bytes int64 `msgpack:"bytes"`
+	// True if the set is open and accepts `jobset_keys`.
+	Keyed bool `msgpack:"keyed,omitempty"`
+	// The `digest` that the set was sealed with, if any.
+	Digest int64 `msgpack:"digest,omitempty"`
+	// True if the results were evicted to free memory.
+	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// In a read: milliseconds since the last addition to an open set.
+	IdleMs int64 `msgpack:"idle_ms,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnComplete string `msgpack:"on_complete,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnCompleteTopic string `msgpack:"on_complete_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnSuccess string `msgpack:"on_success,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnSuccessTopic string `msgpack:"on_success_topic,omitempty"`
+	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+	// Absent without this step.
+	OnAbort string `msgpack:"on_abort,omitempty"`
+	// In `jobset.info`: the destination of a waiting step.
+	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -1642,6 +1781,8 @@ type QueueAckRequest struct {
 	Publish []FollowUp `msgpack:"publish,omitempty"`
 	// Fail with `stale_delivery` if the visibility timeout has expired.
 	IfInFlight bool `msgpack:"if_in_flight,omitempty"`
+	// Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes.
+	JSONValues []string `msgpack:"json_values,omitempty"`
 }
 
 // Method returns "queue.ack".
@@ -2693,6 +2834,9 @@ type QueuePublishRequest struct {
 	JobsetChecksum int64 `msgpack:"jobset_checksum,omitempty"`
 	// Fail with `not_found` unless the set has this `incarnation`.
 	JobsetIncarnation int64 `msgpack:"jobset_incarnation,omitempty"`
+	// One key for each message. A message is a duplicate if the set has a job with its key. The set
+	// must be `keyed`, and its `added` may exceed `jobset_offset`.
+	JobsetKeys []string `msgpack:"jobset_keys,omitempty"`
 }
 
 // Method returns "queue.publish".
@@ -2742,6 +2886,8 @@ type QueuePublishResponse struct {
 	Duplicate bool `msgpack:"duplicate,omitempty"`
 	// With `report_duplicates` and `messages`: one result per message.
 	Results []QueuePublishResult `msgpack:"results,omitempty"`
+	// With `jobset_keys`: the set's `added` afterwards.
+	Added int64 `msgpack:"added,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -2800,6 +2946,10 @@ type QueueRedriveRequest struct {
 	// Move only these messages. An ID of a delayed message in the topic itself makes that message
 	// ready immediately.
 	IDs []string `msgpack:"ids,omitempty"`
+	// New body for the one dead letter in `ids`. The job keeps its ID and its job set. This also needs
+	// the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's
+	// --max-value-bytes (1 MiB by default) if that is less.
+	Data any `msgpack:"data,omitempty"`
 }
 
 // Method returns "queue.redrive".

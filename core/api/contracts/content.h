@@ -81,7 +81,10 @@ struct rk_content_watermark {
 /* `key` is the name of the set. Its counts follow from its rows. */
 struct rk_content_jobset {
     uint64_t incarnation, fingerprint;
-    uint64_t added, checksum;
+    uint64_t added, checksum, digest;
+    uint64_t
+        shrunk_total; /* with is_shrunk: its jobs, which were all done. It has no rows. */
+    bool is_shrunk;
     uint64_t ttl_ms, keep_ms;
     uint64_t created_at, ended_at, expires_at;
     /* In the form of rk_message_encode. Empty: there is none, or it was published. */

@@ -53,7 +53,8 @@ enum {
 #define RK_HEADER_RECALL RK_SLICE_LITERAL("\0recall")
 
 /* Precedes RK_HEADER_RETRACT, whose key is then a single NUL, in a notice. Its data has a
- * u64 number for each job whose dead letter has ended in the way that the value names. */
+ * u64 number for each job whose dead letter has ended in the way that the value names, and
+ * for each next step that has ended: see RK_NOTICE_STEP_BIT. */
 #define RK_HEADER_NOTICE  RK_SLICE_LITERAL("\0notice")
 #define RK_NOTICE_REMOVED RK_SLICE_LITERAL("removed") /* deleted, purged or expired */
 #define RK_NOTICE_HANDLED RK_SLICE_LITERAL("handled") /* acked, copied or moved on */
@@ -146,6 +147,7 @@ static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery
         line->headers.items++;
         line->headers.count--;
     }
+    (void)rk_headers_take(&line->headers, RK_HEADER_STEP);
     const struct rk_slice letter = rk_headers_take(&line->headers, RK_HEADER_LETTER);
     const struct rk_slice digits = rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS);
     uint32_t earlier = 0;
@@ -153,6 +155,14 @@ static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery
         earlier = earlier * 10 + (uint8_t)(digits.data[i] - '0');
     if (earlier <= line->attempt) line->attempt -= earlier;
     if (!is_delivery) line->failed_at = rk_letter_parse(letter).failed_at;
+}
+
+/* The tag of a next step, or a zeroed one. */
+static inline struct rk_jobset_tag rk_step_tag(struct rk_headers headers)
+{
+    bool is_step =
+        headers.count != 0 && rk_slice_is_equal(headers.items[0].name, RK_HEADER_STEP);
+    return rk_jobset_tag_parse(is_step ? headers.items[0].value : RK_SLICE_EMPTY);
 }
 
 static inline bool rk_is_recall(const struct rk_message_in *message)

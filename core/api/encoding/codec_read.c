@@ -242,7 +242,8 @@ RK_TEMPLATE const uint8_t *take_field(void *out, struct input *input,
         measure = *(const uint64_t *)out;
         break;
     case RK_KIND_VALUE:
-        at = take_value(out, input, at, rule->field == RK_FIELD_DATA);
+        at = take_value(out, input, at,
+                        rule->field == RK_FIELD_DATA || rule->field == RK_FIELD_NEW_DATA);
         measure = ((const struct rk_value *)out)->bytes.size;
         break;
     case RK_KIND_BOOL:

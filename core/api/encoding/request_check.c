@@ -2,6 +2,7 @@
 #include "api/request_parts.h"
 
 #include "api/contracts/outbox.h"
+#include "api/encoding/json.h"
 #include "base/hash.h"
 
 #include <inttypes.h>
@@ -393,6 +394,47 @@ static enum rk_status check_duplicates(const struct rk_place *place,
     return RK_OK;
 }
 
+static enum rk_status check_results(const struct rk_place *place,
+                                    const struct rk_request *request)
+{
+    const char *name = rk_field_info(RK_FIELD_RESULTS)->name;
+    if (request->results.count != request->ids.count || !request->is_bulk ||
+        request->value.encoding != RK_ENCODING_NONE)
+        return rk_fault(
+            place, RK_EINVAL, name,
+            "needs one item for each of ids, and cannot be combined with value");
+    for (uint32_t i = 0; i < request->results.count; i++) {
+        struct rk_json json;
+        const struct rk_slice text = request->results.items[i];
+        if (text.size > RK_BATCHED_RESULT_MAX)
+            return rk_fault(place, RK_ERANGE, name,
+                            "item %u has %zu bytes, but at most %d are allowed; use value",
+                            i, text.size, RK_BATCHED_RESULT_MAX);
+        enum rk_status status = rk_json_open(&json, text);
+        rk_json_close(&json);
+        if (status != RK_OK) return rk_fault(place, status, name, "item %u is not JSON", i);
+    }
+    return RK_OK;
+}
+
+static enum rk_status check_jobs(const struct rk_place *place,
+                                 const struct rk_request *request)
+{
+    uint32_t key_count = request->jobset_keys.count;
+    if (request->op == RK_OP_QUEUE_PUBLISH && request->jobset.size == 0 &&
+        (RK_HAS(request, JOBSET_OFFSET) || request->checksum != 0 ||
+         RK_HAS(request, JOBSET_INCARNATION) || key_count != 0))
+        return rk_fault(place, RK_EINVAL, "jobset",
+                        "required field is missing; the other jobset fields need it");
+    if (key_count != 0 && key_count != request->message_count)
+        return rk_fault(place, RK_EINVAL, "jobset_keys",
+                        "%u keys given for %u messages; pass one for each", key_count,
+                        request->message_count);
+    if (rk_request_repairs(request) && request->ids.count != 1)
+        return rk_fault(place, RK_EINVAL, "data", "needs exactly one ID in ids");
+    return request->results.count != 0 ? check_results(place, request) : RK_OK;
+}
+
 /* What is about more than one field. */
 enum rk_status rk_check_together(const struct rk_place *place, struct rk_request *request)
 {
@@ -417,11 +459,8 @@ enum rk_status rk_check_together(const struct rk_place *place, struct rk_request
     if (request->op == RK_OP_QUEUE_ACK && request->message_count > 0 && request->is_bulk)
         return rk_fault(place, RK_EINVAL, "publish",
                         "cannot be combined with ids; pass a single id");
-    if ((RK_HAS(request, JOBSET_OFFSET) || request->checksum != 0 ||
-         RK_HAS(request, JOBSET_INCARNATION)) &&
-        request->jobset.size == 0)
-        return rk_fault(place, RK_EINVAL, "jobset",
-                        "required field is missing; the other jobset fields need it");
+    enum rk_status status = check_jobs(place, request);
+    if (status != RK_OK) return status;
     if (request->op == RK_OP_SCHEDULE_SET)
         return request->message_count == 1
                    ? check_message(place, rk_rules_message, request->messages)

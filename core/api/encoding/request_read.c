@@ -291,7 +291,8 @@ static enum rk_status read_field(struct read *read, const struct rk_field_rule *
         return RK_OK;
     case RK_KIND_WORD: return read_word(read, info, in, base);
     case RK_KIND_VALUE:
-        if (rule->field == RK_FIELD_DATA) return read_data(read, in, at);
+        if (rule->field == RK_FIELD_DATA || rule->field == RK_FIELD_NEW_DATA)
+            return read_data(read, in, at);
         read_value(in, at);
         return RK_OK;
     case RK_KIND_STRINGS: return read_strings(read, rule, in, at);

@@ -20,6 +20,7 @@ enum {
     RK_SET_PAGE_BYTES = 192,
     RK_ROW_BYTES = 24,
     RK_SET_VALUE_BYTES = 176,
+    RK_SET_KEY_BYTES = 40, /* with its part of the index */
 };
 
 /* The start of a page and of a large value. */
@@ -57,22 +58,45 @@ struct rk_set_page {
     uint16_t counts[RK_ENDINGS]; /* derived */
 };
 
+struct rk_set_keys; /* see keys.c */
+
+/* The index that has a set, besides `names` and `ties`. */
+enum rk_shelf {
+    RK_SHELF_NONE,
+    RK_SHELF_UNFINISHED, /* it is not complete, or has dead jobs */
+    RK_SHELF_SPARE,      /* it has succeeded, and its steps are finished */
+    RK_SHELF_SHRUNK,
+};
+
 struct rk_jobset {
     struct rk_object object; /* first */
     struct rk_name_node name_node;
     struct rk_tree_node tie_node;
+    union { /* depending on `shelf` */
+        struct rk_name_node unfinished_node;
+        struct {
+            struct rk_tree_node age_node, topic_node;
+        };
+    };
     uint64_t topic_id; /* 0: it is deleted, and its pages are being freed */
     uint64_t incarnation, fingerprint;
-    uint64_t added, checksum;
+    uint64_t added, checksum, digest;
     uint64_t ttl_ms, keep_ms;
     uint64_t created_ms, ended_ms, expires_ms; /* group time; the last two may be 0 */
     struct rk_slice steps[RK_JOBSET_STEPS]; /* held blobs; see struct rk_content_jobset */
     uint8_t state;                          /* enum rk_jobset_state */
+    uint8_t step_states[RK_JOBSET_STEPS]; /* enum rk_step_state, once the message is gone */
+    bool is_released : 1; /* jobset.cancel has set its expiry, so it waits for no step */
+    bool is_shrunk : 1;   /* its rows are freed, or being freed */
+    unsigned shelf : 2;   /* enum rk_shelf; derived */
+    unsigned shrunk_total : 28; /* its jobs, which were all done */
+    uint32_t letters_from;      /* no row before this ordinal still has a dead letter */
 
     /* Derived. */
-    struct rk_set_page **pages; /* owned; the capacity is a power of two */
     uint32_t total, counts[RK_ENDINGS];
-    uint64_t value_bytes; /* logical */
+    struct rk_set_keys *keys;   /* owned, or NULL */
+    struct rk_set_page **pages; /* owned; the capacity is a power of two */
+    uint64_t value_bytes;       /* logical */
     uint64_t topic_hash;
     struct rk_slice topic, name; /* in the key */
     uint8_t key[];
@@ -81,6 +105,8 @@ struct rk_jobset {
 struct rk_jobsets {
     struct rk_names names; /* by rk_jobset_key */
     struct rk_tree ties;   /* by incarnation and topic_hash */
+    struct rk_names unfinished;
+    struct rk_tree by_age, by_topic; /* the spare and the shrunk sets, oldest first */
 };
 
 /* A row of a set. */
@@ -105,8 +131,61 @@ static inline bool rk_jobset_is_stopped(const struct rk_jobset *set)
     return set->state >= RK_JOBSET_CANCELLED;
 }
 
+/* One entry can work on many sets, so they share a budget. False: it is used up. */
+static inline bool rk_jobset_take_steps(const struct rk_machine *machine,
+                                        struct rk_apply *apply, uint32_t count)
+{
+    if (apply->set_steps >= rk_machine_step(machine, RK_PURGE_SLICE)) return false;
+    apply->set_steps += count;
+    return true;
+}
+
+/* --- keys.c: the keys of an open set's members, since machine version 20 */
+
+uint32_t rk_set_key_count(const struct rk_jobset *set);
+/* Whether the set can be resumed by key. */
+bool rk_jobset_is_keyed(const struct rk_machine *machine, const struct rk_jobset *set);
+/* The row with that key in an open set, or NULL. */
+const struct rk_set_row *rk_set_key_find(struct rk_jobset *set, struct rk_member_key key);
+/* Gives a new key to the last row. */
+RK_MUST_CHECK enum rk_status
+rk_set_key_add(struct rk_machine *machine, struct rk_jobset *set, struct rk_member_key key);
+/* Frees keys within the entry's budget. set->keys is NULL once all are gone. */
+RK_MUST_CHECK enum rk_status rk_set_keys_forget(struct rk_machine *machine,
+                                                struct rk_apply *apply,
+                                                struct rk_jobset *set);
+/* Frees only the index. The pages are objects. */
+void rk_set_keys_free(struct rk_set_keys *keys);
+
+/* --- retention.c: how long an ended set stays */
+
+/* Moves a set to the index that its state calls for. A deleted one leaves them all. */
+void rk_jobset_shelve(struct rk_machine *machine, struct rk_jobset *set);
+void rk_jobset_unshelve(struct rk_machine *machine, struct rk_jobset *set);
+/* When an ended set is deleted, unless it then has dead letters. */
+uint64_t rk_jobset_deadline(const struct rk_jobset *set);
+/* Whether a touched set stays after its deadline, which this then moves. */
+bool rk_jobset_outlives_letters(const struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_jobset *set);
+/* Frees rows of a deleted or shrunk set within the entry's budget. */
+RK_MUST_CHECK enum rk_status rk_jobset_free_rows(struct rk_machine *machine,
+                                                 struct rk_apply *apply,
+                                                 struct rk_jobset *set);
+/* The hook `step_ended`. */
+enum rk_status rk_jobset_step_ended(struct rk_machine *machine, struct rk_apply *apply,
+                                    uint64_t number);
+/* RK_OP_SETS_RECLAIM, and whether such a request without a topic would free anything. */
+enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *apply);
+bool rk_jobsets_can_reclaim(const struct rk_machine *machine, bool retain);
+
 /* --- rows.c */
 
+/* Returns an array whose capacity is a power of two with space for one more item, or NULL.
+ */
+void *rk_set_grown(void *items, uint32_t count, size_t item_size);
+/* Enters a zeroed object that starts with a struct rk_set_part. NULL without memory. */
+void *rk_set_part_enter(struct rk_machine *machine, struct rk_jobset *set, uint8_t kind,
+                        size_t size, uint64_t id);
 /* Appends a pending row. */
 RK_MUST_CHECK enum rk_status rk_row_append(struct rk_machine *machine,
                                            struct rk_jobset *set, uint64_t number,
@@ -119,7 +198,7 @@ struct rk_value rk_row_value(const struct rk_set_row *row);
 uint32_t rk_row_value_bytes(size_t size);
 /* The first ordinal from `at` on whose ending has its bit in `endings`, or the total. */
 uint32_t rk_row_next(struct rk_member_ref at, unsigned endings);
-/* Removes the last page of a deleted set. */
+/* Removes the last page of a deleted or shrunk set. */
 RK_MUST_CHECK enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set);
 /* The hook `usage`: a quota counts the bytes, but no object. */
 struct rk_account rk_jobset_usage(const struct rk_object *object);
@@ -145,11 +224,13 @@ struct rk_content rk_jobset_content(const struct rk_jobset *set);
 /* The logical bytes of a next step. They cover what its publication adds, so that the end
  * of a job needs no free memory. */
 uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size);
+/* Its logical bytes, with its rows, results and keys. */
+uint64_t rk_jobset_bytes(const struct rk_jobset *set);
 /* These change a touched set. */
 void rk_jobset_set_state(struct rk_machine *machine, struct rk_jobset *set,
                          enum rk_jobset_state state);
 void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
-                           enum rk_jobset_step step);
+                           enum rk_jobset_step step, enum rk_step_state state);
 void rk_jobset_unlink(struct rk_machine *machine, struct rk_jobset *set);
 void rk_jobset_free(struct rk_object *object);
 
@@ -161,9 +242,19 @@ RK_MUST_CHECK enum rk_status
 rk_jobset_settle(struct rk_machine *machine, struct rk_apply *apply, struct rk_jobset *set);
 enum rk_status rk_jobset_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object);
+/* Touches the set, and moves it to a state other than RK_JOBSET_OPEN. */
+RK_MUST_CHECK enum rk_status rk_jobset_change(struct rk_machine *machine,
+                                              struct rk_apply *apply, struct rk_jobset *set,
+                                              enum rk_jobset_state state);
+/* The set is gone at once, and its memory follows in steps. */
+RK_MUST_CHECK enum rk_status
+rk_jobset_delete(struct rk_machine *machine, struct rk_apply *apply, struct rk_jobset *set);
 /* The hook `sweep`. */
 enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_topic *topic, bool *has_more);
+
+/* --- requests.c: jobset.open, jobset.seal and jobset.cancel */
+
 /* The set that a publish or a seal expects. NULL: the request is rejected. */
 struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine,
                                    struct rk_apply *apply);
@@ -200,5 +291,6 @@ RK_MUST_CHECK enum rk_status rk_jobset_claim_row(struct rk_machine *machine,
 
 extern const struct rk_set_hooks rk_jobset_hooks;
 extern const struct rk_op_handler rk_jobset_handlers[], rk_jobset_read_handlers[];
-extern const struct rk_object_class rk_jobset_classes[], rk_set_row_classes[];
+extern const struct rk_object_class rk_jobset_classes[], rk_set_row_classes[],
+    rk_set_key_classes[];
 #endif

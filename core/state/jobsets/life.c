@@ -9,19 +9,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum {
-    PAGE_STEPS = 32
-}; /* freeing a page takes about as long as removing this many jobs */
-
-/* One entry can have the timers of many sets, so they share a budget. */
-static bool take_steps(const struct rk_machine *machine, struct rk_apply *apply,
-                       uint32_t count)
-{
-    if (apply->set_steps >= rk_machine_step(machine, RK_PURGE_SLICE)) return false;
-    apply->set_steps += count;
-    return true;
-}
-
 static void report_end(const struct rk_apply *apply, const struct rk_jobset *set)
 {
     const struct rk_delivery_id id = rk_jobset_event_id(set->topic, set->name);
@@ -47,12 +34,12 @@ static enum rk_status publish_step(struct rk_machine *machine, struct rk_apply *
     struct rk_message_in message;
     struct rk_reader reader;
     char digits[4][DIGITS_SIZE];
+    uint8_t tag[RK_JOBSET_TAG_MAX];
     if (set->steps[step].size == 0) return RK_OK;
     const struct rk_header added[RK_JOBSET_STEP_HEADERS] = {
         {HEADER(""), set->name},
         {HEADER("-topic"), set->topic},
-        {HEADER("-event"),
-         rk_slice_of_string(step == RK_ON_SUCCESS ? "success" : "complete")},
+        {HEADER("-event"), rk_slice_of_string(rk_jobset_event(step))},
         {HEADER("-total"), decimal(digits[0], set->total)},
         {HEADER("-done"), decimal(digits[1], set->counts[RK_ENDING_DONE])},
         {HEADER("-dead"), decimal(digits[2], set->counts[RK_ENDING_DEAD])},
@@ -61,15 +48,40 @@ static enum rk_status publish_step(struct rk_machine *machine, struct rk_apply *
     rk_reader_init(&reader, set->steps[step]);
     enum rk_status status = rk_message_decode(&message, &reader, apply->arena);
     if (status != RK_OK) return status;
-    uint32_t count = message.headers.count;
+    uint32_t count = message.headers.count, first = machine->version >= RK_SET_KEYS_VERSION;
     struct rk_header *items =
-        rk_arena_alloc(apply->arena, count * sizeof(*items) + sizeof(added));
+        rk_arena_alloc(apply->arena, (first + count) * sizeof(*items) + sizeof(added));
     if (items == NULL) return RK_ENOMEM;
-    if (count != 0) memcpy(items, message.headers.items, count * sizeof(*items));
-    memcpy(items + count, added, sizeof(added));
-    message.headers = (struct rk_headers){items, count + RK_JOBSET_STEP_HEADERS};
+    if (first != 0)
+        items[0] = (struct rk_header){
+            RK_HEADER_STEP,
+            rk_jobset_tag_print(
+                tag, (struct rk_jobset_tag){set->incarnation, step, set->topic})};
+    if (count != 0) memcpy(items + first, message.headers.items, count * sizeof(*items));
+    memcpy(items + first + count, added, sizeof(added));
+    message.headers = (struct rk_headers){items, first + count + RK_JOBSET_STEP_HEADERS};
     status = rk_outbox_send(machine, set->topic, message.topic, &message, NULL);
-    if (!RK_MUTANT(jobset_step_repeated)) rk_jobset_forget_step(machine, set, step);
+    if (!RK_MUTANT(jobset_step_repeated))
+        rk_jobset_forget_step(machine, set, step, RK_STEP_PUBLISHED);
+    return status;
+}
+
+static enum rk_status publish_due_steps(struct rk_machine *machine, struct rk_apply *apply,
+                                        struct rk_jobset *set)
+{
+    const uint32_t *counts = set->counts;
+    if (rk_jobset_is_stopped(set) && counts[RK_ENDING_NONE] == 0)
+        return publish_step(machine, apply, set, RK_ON_ABORT);
+    if (set->state != RK_JOBSET_COMPLETE) return RK_OK;
+    enum rk_status status = publish_step(machine, apply, set, RK_ON_COMPLETE);
+    if (status == RK_OK && counts[RK_ENDING_DONE] == set->total)
+        status = publish_step(machine, apply, set, RK_ON_SUCCESS);
+    if (counts[RK_ENDING_DEAD] != 0 || machine->version < RK_SET_KEYS_VERSION)
+        return status;
+    /* The set can neither change nor be cancelled any more. */
+    if (counts[RK_ENDING_REMOVED] != 0)
+        rk_jobset_forget_step(machine, set, RK_ON_SUCCESS, RK_STEP_SKIPPED);
+    rk_jobset_forget_step(machine, set, RK_ON_ABORT, RK_STEP_SKIPPED);
     return status;
 }
 
@@ -82,13 +94,14 @@ static void enter_state(struct rk_machine *machine, struct rk_apply *apply,
     if (set->state == state) return;
     rk_jobset_set_state(machine, set, state);
     set->ended_ms = set->expires_ms = 0;
+    set->letters_from = 0;
     if (state == RK_JOBSET_RUNNING) return;
     set->ended_ms = apply->now;
     set->expires_ms = apply->now + set->keep_ms;
     report_end(apply, set);
     if (state == RK_JOBSET_COMPLETE) return;
-    rk_jobset_forget_step(machine, set, RK_ON_COMPLETE);
-    rk_jobset_forget_step(machine, set, RK_ON_SUCCESS);
+    rk_jobset_forget_step(machine, set, RK_ON_COMPLETE, RK_STEP_SKIPPED);
+    rk_jobset_forget_step(machine, set, RK_ON_SUCCESS, RK_STEP_SKIPPED);
 }
 
 /* Removes a slice of the pending jobs, in the order in which consumers would get them. */
@@ -99,7 +112,7 @@ static enum rk_status remove_pending(struct rk_machine *machine, struct rk_apply
     struct rk_member_ref at = {set, 0};
     enum rk_status status = rk_object_touch(machine, &topic->object);
     while (status == RK_OK && set->counts[RK_ENDING_NONE] != 0 &&
-           take_steps(machine, apply, 1)) {
+           rk_jobset_take_steps(machine, apply, 1)) {
         at.ordinal = rk_row_next(at, 1u << RK_ENDING_NONE);
         RK_ASSERT(at.ordinal < set->total);
         const struct rk_delivery_id id = {.slot = topic->slot,
@@ -123,34 +136,45 @@ enum rk_status rk_jobset_settle(struct rk_machine *machine, struct rk_apply *app
     else if (set->state != RK_JOBSET_OPEN)
         enter_state(machine, apply, set,
                     counts[RK_ENDING_NONE] != 0 ? RK_JOBSET_RUNNING : RK_JOBSET_COMPLETE);
-    if (set->state == RK_JOBSET_COMPLETE) {
-        status = publish_step(machine, apply, set, RK_ON_COMPLETE);
-        if (status == RK_OK && counts[RK_ENDING_DONE] == set->total)
-            status = publish_step(machine, apply, set, RK_ON_SUCCESS);
-    }
-    if (set->state == RK_JOBSET_RUNNING)
-        rk_timer_stop(machine, &set->object);
-    else if (rk_jobset_is_stopped(set) && counts[RK_ENDING_NONE] != 0)
+    if (status == RK_OK) status = publish_due_steps(machine, apply, set);
+    if (status == RK_OK && set->state != RK_JOBSET_OPEN)
+        status = rk_set_keys_forget(machine, apply, set);
+    if (status == RK_OK && set->is_shrunk)
+        status = rk_jobset_free_rows(machine, apply, set);
+    rk_jobset_shelve(machine, set);
+    if ((rk_jobset_is_stopped(set) && counts[RK_ENDING_NONE] != 0) ||
+        (set->state != RK_JOBSET_OPEN && set->keys != NULL) ||
+        (set->is_shrunk && set->total != 0))
         rk_timer_start(machine, &set->object, apply->now, 0);
+    else if (set->state == RK_JOBSET_RUNNING)
+        rk_timer_stop(machine, &set->object);
     else
-        rk_timer_start_at(machine, &set->object, set->expires_ms);
+        rk_timer_start_at(machine, &set->object, rk_jobset_deadline(set));
     return status;
+}
+
+enum rk_status rk_jobset_change(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_jobset *set, enum rk_jobset_state state)
+{
+    enum rk_status status = rk_object_touch(machine, &set->object);
+    if (status != RK_OK) return status;
+    enter_state(machine, apply, set, state);
+    return rk_jobset_settle(machine, apply, set);
 }
 
 /* --- deletion */
 
-/* The set is gone at once, and its memory follows in steps. */
-static enum rk_status delete_set(struct rk_machine *machine, struct rk_apply *apply,
-                                 struct rk_jobset *set)
+enum rk_status rk_jobset_delete(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_jobset *set)
 {
     enum rk_status status = rk_object_touch(machine, &set->object);
     if (set->topic_id != 0) {
         rk_jobset_unlink(machine, set);
         if (set->ended_ms == 0) report_end(apply, set);
     }
-    while (status == RK_OK && set->total != 0 && take_steps(machine, apply, PAGE_STEPS))
-        status = rk_rows_pop(machine, set);
-    if (set->total != 0) {
+    if (status == RK_OK) status = rk_set_keys_forget(machine, apply, set);
+    if (status == RK_OK) status = rk_jobset_free_rows(machine, apply, set);
+    if (set->total != 0 || set->keys != NULL) {
         rk_timer_start(machine, &set->object, apply->now, 0);
         return status;
     }
@@ -163,10 +187,12 @@ enum rk_status rk_jobset_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object)
 {
     struct rk_jobset *set = (void *)object;
-    bool is_over = set->expires_ms != 0 && apply->now >= set->expires_ms;
+    bool is_over = set->expires_ms != 0 && apply->now >= rk_jobset_deadline(set);
+    bool owes_abort = rk_jobset_is_stopped(set) && set->steps[RK_ON_ABORT].size != 0;
     if (rk_jobset_topic(machine, set) == NULL ||
-        (is_over && set->ended_ms != 0 && set->counts[RK_ENDING_NONE] == 0))
-        return delete_set(machine, apply, set);
+        (is_over && set->ended_ms != 0 && set->counts[RK_ENDING_NONE] == 0 && !owes_abort &&
+         !rk_jobset_outlives_letters(machine, apply, set)))
+        return rk_jobset_delete(machine, apply, set);
     if (is_over && set->state == RK_JOBSET_OPEN)
         enter_state(machine, apply, set, RK_JOBSET_EXPIRED);
     return rk_jobset_settle(machine, apply, set);
@@ -185,8 +211,8 @@ enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *app
         struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, name_node);
         if (set->object.id > topic->dropped) {
             after = node->name;
-        } else if (take_steps(machine, apply, 1)) {
-            status = delete_set(machine, apply, set);
+        } else if (rk_jobset_take_steps(machine, apply, 1)) {
+            status = rk_jobset_delete(machine, apply, set);
         } else {
             *has_more = true;
             break;
@@ -194,149 +220,3 @@ enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *app
     }
     return status;
 }
-
-/* --- requests */
-
-bool rk_jobset_refuses_fanout(const struct rk_machine *machine, struct rk_apply *apply)
-{
-    const struct rk_source *source = rk_source_find(machine, apply->request->topic);
-    if (source == NULL || source->routes.count == 0) return false;
-    (void)rk_refuse(apply->reply, RK_ERROR(JOBSET_FANOUT));
-    return true;
-}
-
-struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine, struct rk_apply *apply)
-{
-    const struct rk_request *request = apply->request;
-    bool is_seal = request->op == RK_OP_JOBSET_SEAL;
-    const char *field = is_seal ? "name" : "jobset";
-    const char *position_field = is_seal ? "added" : "jobset_offset";
-    struct rk_jobset *set =
-        rk_jobset_find(machine, request->topic, is_seal ? request->name : request->jobset);
-    if (set == NULL ||
-        (request->incarnation != 0 && request->incarnation != set->incarnation))
-        (void)rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_UNKNOWN, field));
-    else if (rk_jobset_is_stopped(set))
-        (void)rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_ENDED, field));
-    else if ((RK_HAS(request, ADDED) || RK_HAS(request, JOBSET_OFFSET)) &&
-             request->added != set->added)
-        (void)rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_ADDED, position_field),
-                        (unsigned long long)set->added, (unsigned long long)request->added);
-    else
-        return set;
-    return NULL;
-}
-
-/* It follows the time, so that it stays unique after a restore or a migration. */
-static uint64_t next_incarnation(const struct rk_machine *machine, struct rk_slice topic)
-{
-    uint64_t incarnation = machine->time_ms * 1000 + machine->object_id % 1000 + 1;
-    while (rk_jobset_find_incarnation(machine, topic, incarnation) != NULL)
-        incarnation++;
-    return incarnation;
-}
-
-static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
-                             struct rk_apply *apply)
-{
-    const struct rk_request *request = apply->request;
-    uint8_t key[RK_JOBSET_KEY_MAX];
-    struct rk_name_node *dropped = rk_names_find(
-        &machine->jobsets->names, rk_jobset_key(key, request->topic, request->name));
-    struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    enum rk_status status =
-        topic == NULL ? rk_topic_enter(machine, request->topic, 0, &topic) : RK_OK;
-    if (status == RK_OK && dropped != NULL)
-        status =
-            delete_set(machine, apply, RK_CONTAINER(dropped, struct rk_jobset, name_node));
-
-    struct rk_content content = {
-        .name = request->topic,
-        .key = request->name,
-        .jobset = {.incarnation = next_incarnation(machine, request->topic),
-                   .fingerprint = rk_jobset_fingerprint(request),
-                   .ttl_ms = request->ttl_ms,
-                   .keep_ms = request->keep_ms,
-                   .created_at = apply->now,
-                   .expires_at = apply->now + request->ttl_ms}};
-    const struct rk_message_in *steps[] = {request->on_complete, request->on_success};
-    for (int step = 0; step < RK_JOBSET_STEPS; step++) {
-        if (steps[step] == NULL) continue;
-        rk_buf_reset(&machine->scratch);
-        rk_message_encode(&machine->scratch, steps[step]);
-        if (machine->scratch.is_failed) return RK_ENOMEM;
-        content.jobset.steps[step] =
-            rk_arena_copy(apply->arena, rk_buf_slice(&machine->scratch));
-        if (content.jobset.steps[step].size == 0) return RK_ENOMEM;
-    }
-    if (status == RK_OK) status = rk_jobset_enter(out, machine, &content, topic, 0);
-    return status == RK_OK ? rk_jobset_settle(machine, apply, *out) : status;
-}
-
-static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *apply)
-{
-    const struct rk_request *request = apply->request;
-    struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
-    uint64_t fingerprint = rk_jobset_fingerprint(request);
-    if (set != NULL && fingerprint != 0 && fingerprint != set->fingerprint)
-        return rk_refuse(apply->reply, RK_ERROR(JOBSET_STEPS));
-    if (set == NULL) {
-        if (!rk_jobset_topic_is_valid(request->topic))
-            return rk_refuse(apply->reply, RK_ERROR(JOBSET_TOPIC));
-        if (rk_jobset_refuses_fanout(machine, apply)) return RK_OK;
-        enum rk_status status = create(&set, machine, apply);
-        if (status != RK_OK) return status;
-        apply->reply->created = true;
-    }
-    return rk_jobset_show(apply->reply, machine, set, apply->arena);
-}
-
-static enum rk_status change(struct rk_machine *machine, struct rk_apply *apply,
-                             struct rk_jobset *set, enum rk_jobset_state state)
-{
-    enum rk_status status = rk_object_touch(machine, &set->object);
-    if (status != RK_OK) return status;
-    enter_state(machine, apply, set, state);
-    return rk_jobset_settle(machine, apply, set);
-}
-
-static enum rk_status seal(struct rk_machine *machine, struct rk_apply *apply)
-{
-    struct rk_jobset *set = rk_jobset_expect(machine, apply);
-    if (set == NULL) return RK_OK;
-    enum rk_status status = set->state == RK_JOBSET_OPEN
-                                ? change(machine, apply, set, RK_JOBSET_RUNNING)
-                                : RK_OK;
-    return status == RK_OK ? rk_jobset_show(apply->reply, machine, set, apply->arena)
-                           : status;
-}
-
-static enum rk_status change_keep(struct rk_machine *machine, struct rk_apply *apply,
-                                  struct rk_jobset *set)
-{
-    enum rk_status status = rk_object_touch(machine, &set->object);
-    set->expires_ms = apply->now + apply->request->keep_ms;
-    return status == RK_OK ? rk_jobset_settle(machine, apply, set) : status;
-}
-
-static enum rk_status cancel(struct rk_machine *machine, struct rk_apply *apply)
-{
-    struct rk_jobset *set =
-        rk_jobset_find(machine, apply->request->topic, apply->request->name);
-    if (set == NULL) return rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
-    bool is_final = rk_jobset_is_stopped(set) ||
-                    (set->state == RK_JOBSET_COMPLETE && set->counts[RK_ENDING_DEAD] == 0);
-    enum rk_status status =
-        is_final ? RK_OK : change(machine, apply, set, RK_JOBSET_CANCELLED);
-    if (status == RK_OK && apply->request->keep_ms != 0)
-        status = change_keep(machine, apply, set);
-    return status == RK_OK ? rk_jobset_show(apply->reply, machine, set, apply->arena)
-                           : status;
-}
-
-const struct rk_op_handler rk_jobset_handlers[] = {
-    {RK_OP_JOBSET_OPEN, open_set, NULL},
-    {RK_OP_JOBSET_SEAL, seal, NULL},
-    {RK_OP_JOBSET_CANCEL, cancel, NULL},
-    {RK_OP_NONE, NULL, NULL},
-};

@@ -35,9 +35,17 @@ struct rk_member_ref rk_member_named(const struct rk_machine *machine,
     return row_of(machine, message->topic, rk_message_tie(machine, message));
 }
 
-static bool is_member(const struct rk_machine *machine, const struct rk_job_ref *job)
+static uint64_t set_bytes(const struct rk_machine *machine, const struct rk_job_ref *job)
 {
-    return rk_member_of(machine, *job).set != NULL;
+    const struct rk_jobset *set = rk_member_of(machine, *job).set;
+    return set != NULL ? rk_jobset_bytes(set) : 0;
+}
+
+static bool is_cancelled(const struct rk_machine *machine, const struct rk_job_ref *job)
+{
+    const struct rk_member_ref at = rk_member_of(machine, *job);
+    return at.set != NULL && rk_jobset_is_stopped(at.set) &&
+           rk_row_at(at)->ending == RK_ENDING_NONE;
 }
 
 /* Whether the ending changes the row. A dead job changes only by a late ack. */
@@ -52,21 +60,36 @@ static bool counts(struct rk_member_ref at, enum rk_ending ending)
 
 /* --- joining */
 
+static bool has_key(struct rk_jobset *set, struct rk_slice key)
+{
+    return rk_set_key_find(set, rk_member_key_of(key)) != NULL;
+}
+
 /* Stores a message with the header of the next row, unless it is a duplicate. */
 static enum rk_status join(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_jobset *set, uint32_t at, uint64_t *number)
 {
     const struct rk_request *request = apply->request;
+    bool is_keyed = request->jobset_keys.count != 0, is_new = false;
+    struct rk_member_key key = {0, 0};
+    int32_t index = RK_HAS(request, JOBSET_OFFSET) ? (int32_t)(request->added + at) : -1;
+    if (is_keyed) {
+        key = rk_member_key_of(request->jobset_keys.items[at]);
+        index = (int32_t)rk_set_key_count(set);
+        const struct rk_set_row *row = rk_set_key_find(set, key);
+        if (row != NULL) {
+            *number = row->number;
+            return RK_OK;
+        }
+    }
     uint8_t bytes[RK_JOBSET_TAG_MAX];
     const struct rk_jobset_tag tag = {set->incarnation, set->total, set->name};
-    bool is_new = false;
     enum rk_status status = rk_topic_store(
         machine, apply, rk_jobset_topic(machine, set), &request->messages[at],
         rk_jobset_tag_print(bytes, tag), number, &is_new);
     if (status != RK_OK || !is_new) return status;
-    return rk_row_append(machine, set, *number,
-                         RK_HAS(request, JOBSET_OFFSET) ? (int32_t)(request->added + at)
-                                                        : -1);
+    status = rk_row_append(machine, set, *number, index);
+    return status == RK_OK && is_keyed ? rk_set_key_add(machine, set, key) : status;
 }
 
 static enum rk_status added(struct rk_machine *machine, struct rk_apply *apply,
@@ -74,7 +97,10 @@ static enum rk_status added(struct rk_machine *machine, struct rk_apply *apply,
 {
     const struct rk_request *request = apply->request;
     enum rk_status status = rk_object_touch(machine, &set->object);
-    if (RK_HAS(request, JOBSET_OFFSET)) {
+    if (request->jobset_keys.count != 0) {
+        if (set->added != rk_set_key_count(set)) set->checksum = request->checksum;
+        apply->reply->count = set->added = rk_set_key_count(set);
+    } else if (RK_HAS(request, JOBSET_OFFSET)) {
         set->added += request->message_count;
         set->checksum = request->checksum;
     }
@@ -82,10 +108,14 @@ static enum rk_status added(struct rk_machine *machine, struct rk_apply *apply,
     return status == RK_OK ? rk_jobset_settle(machine, apply, set) : status;
 }
 
-static bool refuses_count(struct rk_apply *apply, const struct rk_jobset *set)
+static bool refuses_count(struct rk_apply *apply, struct rk_jobset *set)
 {
-    uint64_t used = set->total > apply->request->added ? set->total : apply->request->added;
-    if (used + apply->request->message_count <= RK_JOBSET_JOBS_MAX) return false;
+    const struct rk_request *request = apply->request;
+    uint64_t count = request->message_count;
+    count += set->total > request->added ? set->total : request->added;
+    for (uint32_t i = 0; count > RK_JOBSET_JOBS_MAX && i < request->jobset_keys.count; i++)
+        count -= has_key(set, request->jobset_keys.items[i]);
+    if (count <= RK_JOBSET_JOBS_MAX) return false;
     (void)rk_refuse(apply->reply, RK_ERROR(JOBSET_FULL), RK_JOBSET_JOBS_MAX);
     return true;
 }
@@ -97,6 +127,10 @@ static struct rk_jobset *admit_publish(const struct rk_machine *machine,
     if (set == NULL) return NULL;
     if (set->state != RK_JOBSET_OPEN) {
         (void)rk_refuse(apply->reply, RK_ERROR(JOBSET_SEALED));
+        return NULL;
+    }
+    if (apply->request->jobset_keys.count != 0 && !rk_jobset_is_keyed(machine, set)) {
+        (void)rk_refuse(apply->reply, RK_ERROR(JOBSET_KEYLESS));
         return NULL;
     }
     return rk_jobset_refuses_fanout(machine, apply) || refuses_count(apply, set) ? NULL
@@ -111,7 +145,7 @@ static bool admit_follow_ups(const struct rk_machine *machine, struct rk_apply *
     for (uint32_t i = 0; reply->status == RK_OK && i < apply->request->message_count; i++) {
         const struct rk_message_in *in = &apply->request->messages[i];
         if (in->jobset.size == 0) continue;
-        const struct rk_jobset *set = rk_jobset_find(machine, in->topic, in->jobset);
+        struct rk_jobset *set = rk_jobset_find(machine, in->topic, in->jobset);
         if (!rk_slice_is_equal(in->topic, rk_topic_base(rk_topic_name(job->topic))))
             (void)rk_refuse(reply, RK_ERROR(JOBSET_FOLLOW_UP));
         else if (set == NULL)
@@ -200,7 +234,10 @@ const struct rk_set_hooks rk_jobset_hooks = {
     .join = join,
     .added = added,
     .admit_follow_ups = admit_follow_ups,
-    .is_member = is_member,
+    .has_key = has_key,
+    .set_bytes = set_bytes,
+    .is_cancelled = is_cancelled,
+    .step_ended = rk_jobset_step_ended,
     .ended = ended,
     .arrived = arrived,
     .letter_taken = letter_taken,

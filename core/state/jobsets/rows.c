@@ -43,20 +43,16 @@ struct rk_account rk_jobset_usage(const struct rk_object *object)
     return (struct rk_account){object->bytes, 0};
 }
 
-/* Returns the array with space for one more item, or NULL. */
-static void *grown(void *items, uint32_t count, size_t item_size)
+void *rk_set_grown(void *items, uint32_t count, size_t item_size)
 {
     if ((count & (count - 1)) != 0) return items;
     return rk_realloc_array(items, count != 0 ? 2 * (size_t)count : 1, item_size);
 }
 
-/* NULL without memory. */
-static void *part_enter(struct rk_machine *machine, struct rk_jobset *set, uint8_t kind,
-                        uint64_t id)
+void *rk_set_part_enter(struct rk_machine *machine, struct rk_jobset *set, uint8_t kind,
+                        size_t size, uint64_t id)
 {
-    struct rk_set_part *part =
-        rk_calloc(1, kind == RK_OBJECT_SET_PAGE ? sizeof(struct rk_set_page)
-                                                : sizeof(struct rk_set_value));
+    struct rk_set_part *part = rk_calloc(1, size);
     if (part == NULL) return NULL;
     part->set = set;
     if (rk_object_enter(machine, &part->object, kind, id) == RK_OK) return part;
@@ -74,10 +70,12 @@ static enum rk_status page_add(struct rk_machine *machine, struct rk_jobset *set
                                uint64_t id)
 {
     uint32_t count = set->total / RK_SET_PAGE_ROWS;
-    struct rk_set_page **pages = grown(set->pages, count, sizeof(struct rk_set_page *));
+    struct rk_set_page **pages =
+        rk_set_grown(set->pages, count, sizeof(struct rk_set_page *));
     if (pages == NULL) return RK_ENOMEM;
     set->pages = pages;
-    pages[count] = part_enter(machine, set, RK_OBJECT_SET_PAGE, id);
+    pages[count] =
+        rk_set_part_enter(machine, set, RK_OBJECT_SET_PAGE, sizeof(struct rk_set_page), id);
     if (pages[count] == NULL) return RK_ENOMEM;
     pages[count]->position = count;
     page_charge(machine, pages[count], RK_SET_PAGE_BYTES);
@@ -89,7 +87,7 @@ static enum rk_status row_add(struct rk_machine *machine, struct rk_jobset *set,
                               struct rk_set_row row)
 {
     struct rk_set_page *page = set->pages[set->total / RK_SET_PAGE_ROWS];
-    struct rk_set_row *rows = grown(page->rows, page->count, sizeof(*rows));
+    struct rk_set_row *rows = rk_set_grown(page->rows, page->count, sizeof(*rows));
     if (rows == NULL) return RK_ENOMEM;
     page->rows = rows;
     rows[page->count++] = row;
@@ -121,7 +119,8 @@ static enum rk_status value_store(struct rk_machine *machine, struct rk_member_r
     uint32_t cost = rk_row_value_bytes(bytes.size);
     RK_ASSERT(row->size == 0 && bytes.size <= RK_VALUE_MAX);
     if (bytes.size > RK_ROW_SMALL_MAX) {
-        row->large = part_enter(machine, at.set, RK_OBJECT_SET_VALUE, id);
+        row->large = rk_set_part_enter(machine, at.set, RK_OBJECT_SET_VALUE,
+                                       sizeof(struct rk_set_value), id);
         if (row->large == NULL) return RK_ENOMEM;
         row->large->ordinal = at.ordinal;
         row->large->blob = rk_blob_new(bytes);
@@ -210,7 +209,7 @@ static void page_free(struct rk_object *object)
 
 enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set)
 {
-    RK_ASSERT(set->topic_id == 0 && set->total != 0);
+    RK_ASSERT((set->topic_id == 0 || set->is_shrunk) && set->total != 0);
     struct rk_set_page *page = set->pages[(set->total - 1) / RK_SET_PAGE_ROWS];
     enum rk_status status = rk_object_touch(machine, &page->part.object);
     for (uint32_t i = 0; status == RK_OK && i < page->count; i++) {

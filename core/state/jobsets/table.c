@@ -7,6 +7,7 @@
 #include "base/containers/blob.h"
 #include "base/hash.h"
 #include "state/kernel/relocate.h"
+#include "state/kernel/snapshot.h"
 #include "state/outbox/outboxes.h"
 
 _Static_assert(sizeof(struct rk_jobset) <= RK_SET_BYTES, "logical bytes follow memory");
@@ -97,9 +98,17 @@ void rk_jobset_set_state(struct rk_machine *machine, struct rk_jobset *set,
     topic_count(machine, set, 1);
 }
 
-void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
-                           enum rk_jobset_step step)
+uint64_t rk_jobset_bytes(const struct rk_jobset *set)
 {
+    return set->object.bytes + (uint64_t)set->total * RK_ROW_BYTES + set->value_bytes +
+           (uint64_t)rk_set_key_count(set) * RK_SET_KEY_BYTES;
+}
+
+void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
+                           enum rk_jobset_step step, enum rk_step_state state)
+{
+    if (set->steps[step].size == 0) return;
+    if (machine->version >= RK_SET_KEYS_VERSION) set->step_states[step] = (uint8_t)state;
     rk_blob_drop(set->steps[step].data);
     set->steps[step] = (struct rk_slice){NULL, 0};
     set_count(machine, set);
@@ -107,6 +116,7 @@ void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
 
 void rk_jobset_unlink(struct rk_machine *machine, struct rk_jobset *set)
 {
+    rk_jobset_unshelve(machine, set);
     topic_count(machine, set, UINT32_MAX);
     rk_names_remove(&machine->jobsets->names, &set->name_node);
     rk_tree_remove(&machine->jobsets->ties, &set->tie_node, tie_key);
@@ -118,6 +128,7 @@ void rk_jobset_free(struct rk_object *object)
     struct rk_jobset *set = (void *)object;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         rk_blob_drop(set->steps[step].data);
+    rk_set_keys_free(set->keys);
     rk_free(set->pages);
     rk_free(set);
 }
@@ -153,6 +164,9 @@ static struct rk_jobset *set_new(const struct rk_content *content, struct rk_sli
         .fingerprint = from->fingerprint,
         .added = from->added,
         .checksum = from->checksum,
+        .digest = from->digest,
+        .is_shrunk = from->is_shrunk,
+        .shrunk_total = (uint32_t)from->shrunk_total,
         .ttl_ms = from->ttl_ms,
         .keep_ms = from->keep_ms,
         .created_ms = from->created_at,
@@ -174,12 +188,16 @@ struct rk_content rk_jobset_content(const struct rk_jobset *set)
                    .fingerprint = set->fingerprint,
                    .added = set->added,
                    .checksum = set->checksum,
+                   .digest = set->digest,
+                   .is_shrunk = set->is_shrunk,
+                   .shrunk_total = set->shrunk_total,
                    .ttl_ms = set->ttl_ms,
                    .keep_ms = set->keep_ms,
                    .created_at = set->created_ms,
                    .ended_at = set->ended_ms,
                    .expires_at = set->expires_ms,
-                   .steps = {set->steps[RK_ON_COMPLETE], set->steps[RK_ON_SUCCESS]},
+                   .steps = {set->steps[RK_ON_COMPLETE], set->steps[RK_ON_SUCCESS],
+                             set->steps[RK_ON_ABORT]},
                    .state = set->state},
     };
 }
@@ -193,6 +211,8 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
     if (!rk_jobset_topic_is_valid(content->name) || content->key.size == 0 ||
         content->key.size > RK_NAME_MAX || content->jobset.state > RK_JOBSET_EXPIRED ||
         content->jobset.incarnation == 0 || content->jobset.added > RK_JOBSET_JOBS_MAX ||
+        content->jobset.shrunk_total > RK_JOBSET_JOBS_MAX ||
+        (content->jobset.is_shrunk && content->jobset.state != RK_JOBSET_COMPLETE) ||
         (topic != NULL && rk_names_find(&machine->jobsets->names, key) != NULL))
         return RK_EPROTO;
     struct rk_jobset *set = set_new(content, key);
@@ -218,6 +238,24 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
 
 /* --- the record */
 
+enum { FLAG_SHRUNK = 1, FLAG_RELEASED = 2, STATE_BITS = 2 };
+
+static uint8_t flags_of(const struct rk_jobset *set)
+{
+    unsigned flags =
+        (set->is_shrunk ? FLAG_SHRUNK : 0) | (set->is_released ? FLAG_RELEASED : 0);
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        flags |= (unsigned)set->step_states[step] << STATE_BITS * (step + 1);
+    return (uint8_t)flags;
+}
+
+/* Whether the record has the part that machine version 20 added. */
+static bool is_extended(const struct rk_jobset *set)
+{
+    return set->steps[RK_ON_ABORT].size != 0 || flags_of(set) != 0 || set->digest != 0 ||
+           set->shrunk_total != 0 || set->letters_from != 0;
+}
+
 static void set_encode(const struct rk_machine *machine, const struct rk_object *object,
                        struct rk_buf *out)
 {
@@ -231,8 +269,14 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_u8(out, set->state);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         rk_buf_varint(out, numbers[i]);
-    for (int step = 0; step < RK_JOBSET_STEPS; step++)
-        rk_buf_blob(out, set->steps[step]);
+    rk_buf_blob(out, set->steps[RK_ON_COMPLETE]);
+    rk_buf_blob(out, set->steps[RK_ON_SUCCESS]);
+    if (!is_extended(set)) return;
+    rk_buf_blob(out, set->steps[RK_ON_ABORT]);
+    rk_buf_u8(out, flags_of(set));
+    rk_buf_varint(out, set->digest);
+    rk_buf_varint(out, set->shrunk_total);
+    rk_buf_varint(out, set->letters_from);
 }
 
 static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -249,15 +293,40 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     to->state = rk_read_u8(body);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         *numbers[i] = rk_read_varint(body);
-    for (int step = 0; step < RK_JOBSET_STEPS; step++)
-        to->steps[step] = rk_read_blob(body);
+    to->steps[RK_ON_COMPLETE] = rk_read_blob(body);
+    to->steps[RK_ON_SUCCESS] = rk_read_blob(body);
+    bool has_more = rk_reader_left(body) != 0;
+    uint32_t flags = 0, letters_from = 0;
+    if (has_more) {
+        to->steps[RK_ON_ABORT] = rk_read_blob(body);
+        flags = rk_read_u8(body);
+        to->is_shrunk = (flags & FLAG_SHRUNK) != 0;
+        to->digest = rk_read_varint(body);
+        to->shrunk_total = rk_read_varint(body);
+        letters_from = rk_record_u32(body);
+    }
     struct rk_topic *topic = topic_id != 0 ? rk_topic_find(machine, content.name) : NULL;
     if (body->is_failed || topic_id != (topic != NULL ? topic->object.id : 0))
         return RK_EPROTO;
     struct rk_jobset *set;
     enum rk_status status = rk_jobset_enter(&set, machine, &content, topic, id);
-    if (status == RK_OK) *out = &set->object;
-    return status;
+    if (status != RK_OK) return status;
+    *out = &set->object;
+    set->is_released = (flags & FLAG_RELEASED) != 0;
+    set->letters_from = letters_from;
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        set->step_states[step] = flags >> STATE_BITS * (step + 1) & 3;
+    return has_more == is_extended(set) ? RK_OK : RK_EPROTO;
+}
+
+/* The shelf of a set depends on its rows. */
+static enum rk_status sets_restored(struct rk_machine *machine)
+{
+    struct rk_names_walk walk;
+    rk_names_walk_begin(&walk, &machine->jobsets->names, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+    for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;)
+        rk_jobset_shelve(machine, RK_CONTAINER(node, struct rk_jobset, name_node));
+    return RK_OK;
 }
 
 static void set_relocate(struct rk_relocation *move, struct rk_object *object)
@@ -267,13 +336,18 @@ static void set_relocate(struct rk_relocation *move, struct rk_object *object)
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         from->steps[step].data =
             rk_relocate_blob(move, (void *)(uintptr_t)from->steps[step].data);
-    if (from->topic_id == 0 || from->total > RK_RELOCATE_REFERRERS_MAX) return;
+    if (from->topic_id == 0 || from->total > RK_RELOCATE_REFERRERS_MAX ||
+        from->keys != NULL)
+        return;
     struct rk_jobset *to = rk_relocate_object(move, object);
     if (to == NULL) return;
     to->topic.data = to->key;
     to->name.data = rk_rebase(to, from, from->name.data);
     rk_relink_names(&move->machine->jobsets->names, &to->name_node, &from->name_node);
     rk_relink_tree(&move->machine->jobsets->ties, &to->tie_node, &from->tie_node, tie_key);
+    rk_jobset_unshelve(move->machine, from);
+    to->shelf = RK_SHELF_NONE;
+    rk_jobset_shelve(move->machine, to);
     for (struct rk_member_ref at = {to, 0}; at.ordinal < to->total; at.ordinal++) {
         rk_page_at(at)->part.set = to;
         if (rk_row_at(at)->size > RK_ROW_SMALL_MAX) rk_row_at(at)->large->part.set = to;
@@ -282,6 +356,7 @@ static void set_relocate(struct rk_relocation *move, struct rk_object *object)
 
 const struct rk_object_class rk_jobset_classes[] = {
     {RK_OBJECT_JOBSET, "job set", set_encode, set_restore, .due = rk_jobset_due,
-     .free = rk_jobset_free, .usage = rk_jobset_usage, .relocate = set_relocate},
+     .restored = sets_restored, .free = rk_jobset_free, .usage = rk_jobset_usage,
+     .relocate = set_relocate},
     {0},
 };

@@ -8,7 +8,7 @@ enum rk_status rk_jobset_give(const struct rk_machine *machine, const struct rk_
     struct rk_content content = rk_jobset_content(set);
     enum rk_status status = take(context, &content);
     content.kind = RK_CONTENT_JOBSET_ROW;
-    for (uint32_t i = 0; status == RK_OK && i < set->total; i++) {
+    for (uint32_t i = 0; status == RK_OK && !set->is_shrunk && i < set->total; i++) {
         const struct rk_set_row *row =
             &set->pages[i / RK_SET_PAGE_ROWS]->rows[i % RK_SET_PAGE_ROWS];
         const struct rk_value value = rk_row_value(row);

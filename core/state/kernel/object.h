@@ -57,6 +57,7 @@ enum rk_object_kind {
     RK_OBJECT_SET_PAGE = 53,
     RK_OBJECT_SET_VALUE = 54,
     RK_OBJECT_FORWARDING = 55, /* since version 18 */
+    RK_OBJECT_SET_KEYS = 56,   /* since version 20 */
     RK_OBJECT_KIND_MAX = 64
 };
 

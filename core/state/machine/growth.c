@@ -116,9 +116,9 @@ static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *m
         return;
     }
     (void)use_topic(growth, machine, request->topic);
-    growth->bytes +=
-        RK_SET_BYTES + key_size +
-        (uint64_t)RK_JOBSET_STEPS * rk_jobset_step_bytes(command->request.size, key_size);
+    growth->bytes += RK_SET_BYTES + key_size +
+                     (uint64_t)(request->on_abort != NULL ? RK_JOBSET_STEPS : RK_ON_ABORT) *
+                         rk_jobset_step_bytes(command->request.size, key_size);
 }
 
 static void add_recall(struct rk_growth *growth, struct rk_ref letter)
@@ -156,6 +156,9 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             add_message(growth, in);
     }
     if (request->jobset.size != 0) add_members(growth, request->jobset, count);
+    if (request->jobset_keys.count != 0)
+        growth->bytes += (uint64_t)count * RK_SET_KEY_BYTES +
+                         ((uint64_t)count / RK_SET_PAGE_ROWS + 1) * RK_SET_PAGE_BYTES;
     add_fence(growth, request);
     if (is_fanout) {
         growth->bytes += source->routes.count * (RK_TOPIC_BYTES + request->topic.size);
@@ -251,11 +254,13 @@ static void grow_sets(struct rk_growth *growth, const struct rk_machine *machine
                       const struct rk_request *request)
 {
     bool is_ack = request->op == RK_OP_QUEUE_ACK;
-    uint64_t each =
-        rk_row_value_bytes(is_ack ? request->value.bytes.size : request->reason.size);
-    for (uint32_t i = 0; each != 0 && i < request->ids.count; i++) {
+    size_t size = is_ack ? request->value.bytes.size : request->reason.size;
+    for (uint32_t i = 0; i < request->ids.count; i++) {
         struct rk_delivery_id id;
-        if (rk_delivery_id_parse(&id, request->ids.items[i]) != RK_OK) continue;
+        uint64_t each = rk_row_value_bytes(
+            i < request->results.count ? request->results.items[i].size : size);
+        if (each == 0 || rk_delivery_id_parse(&id, request->ids.items[i]) != RK_OK)
+            continue;
         struct rk_job_ref job = {.number = id.message,
                                  .message = rk_message_find(machine, &id)};
         job.topic = rk_ref_exists(job.message) ? rk_ref_topic(job.message)
@@ -289,8 +294,9 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
 {
     const struct rk_strings *ids = &request->ids;
     bool has_follow_ups = request->op == RK_OP_QUEUE_ACK && request->message_count != 0;
-    bool has_text =
-        request->reason.size != 0 || request->value.encoding != RK_ENCODING_NONE;
+    bool has_text = request->reason.size != 0 ||
+                    request->value.encoding != RK_ENCODING_NONE ||
+                    request->results.count != 0;
     if (ids->count != 0 && (has_follow_ups || has_text || command->is_kept)) {
         const struct rk_ref first = find_message(machine, ids->items[0]);
         const struct rk_topic *topic =
@@ -322,6 +328,9 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         if (growth->purpose == RK_FOR_FREEING && growth->result_bytes > SMALL_RESULT_SIZE)
             growth->purpose = RK_FOR_RESULTS;
     }
+    for (uint32_t i = 0; machine->queues->jobs.count != 0 && i < request->results.count;
+         i++)
+        growth->bytes += request->results.items[i].size + 16;
     if (machine->jobsets->ties.root != NULL) grow_sets(growth, machine, request);
 }
 
@@ -350,6 +359,10 @@ static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *m
                      smaller(count, held) * (2 * OBJECT_BYTES + 2 * request->topic.size);
     growth->topic_bytes = (base != NULL ? base->spillable_bytes : 0) +
                           outbox_bytes_of(machine, request->topic);
+    if (!rk_request_repairs(request)) return;
+    growth->bytes += request->value.bytes.size;
+    growth->spillable_bytes += request->value.bytes.size;
+    growth->purpose = RK_FOR_MOVING;
 }
 
 static uint64_t entry_bytes(const struct rk_request *request)

@@ -3,6 +3,7 @@
 #include "state/caches/caches.h"
 #include "state/idempotency/archive.h"
 #include "state/idempotency/dedup.h"
+#include "state/jobsets/jobsets.h"
 #include "state/outbox/outboxes.h"
 #include "state/fences/fences.h"
 #include "state/queues/jobs/jobs.h"
@@ -112,4 +113,15 @@ bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
     request.topic = topic;
     RK_SET(&request, TOPIC);
     return evict_request(&request, bytes, out);
+}
+
+bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
+                           struct rk_buf *out)
+{
+    struct rk_request request = {
+        .op = RK_OP_SETS_RECLAIM, .number = bytes, .retain = retain};
+    if (bytes == 0 || !rk_jobsets_can_reclaim(machine, retain)) return false;
+    RK_SET(&request, NUMBER);
+    rk_request_encode(out, &request);
+    return true;
 }

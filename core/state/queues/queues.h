@@ -437,8 +437,8 @@ bool rk_message_parts_are_valid(const struct rk_message_parts *parts);
 
 /* As a message stores them; nothing if there are none. A `tag` becomes RK_HEADER_JOBSET. */
 void rk_headers_encode(struct rk_buf *out, struct rk_slice tag, struct rk_headers headers);
-/* The value of that header, or an empty slice. */
-struct rk_slice rk_message_tag(const struct rk_message *message);
+/* The value of the first header if it has this name, or else an empty slice. */
+struct rk_slice rk_message_tag(const struct rk_message *message, struct rk_slice name);
 size_t rk_headers_size(struct rk_headers headers);
 /* Its current headers, including hidden ones; texts are lent. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_headers(struct rk_headers *out,

@@ -65,14 +65,14 @@ static bool header_read(struct rk_header *out, struct rk_reader *reader)
     return !reader->is_failed;
 }
 
-struct rk_slice rk_message_tag(const struct rk_message *message)
+struct rk_slice rk_message_tag(const struct rk_message *message, struct rk_slice name)
 {
     struct rk_reader reader;
+    if (message->headers_size == 0) return RK_SLICE_EMPTY;
     rk_reader_init(&reader, rk_message_stored_headers(message));
     (void)rk_read_varint(&reader);
-    return rk_slice_is_equal(rk_read_blob(&reader), RK_HEADER_JOBSET)
-               ? rk_read_blob(&reader)
-               : RK_SLICE_EMPTY;
+    return rk_slice_is_equal(rk_read_blob(&reader), name) ? rk_read_blob(&reader)
+                                                          : RK_SLICE_EMPTY;
 }
 
 static bool is_overridden(const struct rk_message *message, struct rk_slice name)

@@ -110,6 +110,7 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
         return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_jobset)->topic);
     case RK_OBJECT_SET_PAGE:
     case RK_OBJECT_SET_VALUE:
+    case RK_OBJECT_SET_KEYS:
         return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_set_part)->set->topic);
     case RK_OBJECT_OUTBOX_ENTRY:
         return topic_account(machine, AREA_UNCOUNTED,
@@ -232,6 +233,7 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_JOBSET, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_PAGE, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_VALUE, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_SET_KEYS, RK_HOLDS_MESSAGES},
         {RK_OBJECT_ENTRY, RK_HOLDS_CACHES},
         {RK_OBJECT_LOCK, RK_HOLDS_LOCKS},
         {RK_OBJECT_GRANT, RK_HOLDS_LOCKS},

@@ -200,7 +200,9 @@ static bool decide(struct rk_quota_state *quota, struct write *write)
     if ((write->lookup == LOOKUP_NONE || rk_write_is_outdated(write)) &&
         (verdict == RK_REJECT || may_skip_scan))
         rk_quota_look_up_held(quota);
-    if (verdict == RK_WAIT || write->lookup != LOOKUP_DONE) return false;
+    if (verdict == RK_WAIT || write->lookup != LOOKUP_DONE ||
+        rk_quota_awaits_relief(worst->quota, worst->cost.bytes))
+        return false;
 
     bool is_delivery = write->op == RK_OP_DELIVER;
     if (is_delivery && (shorten(write) || feed_drained_topic(write))) return true;
@@ -277,6 +279,7 @@ static void on_message(void *context, const struct rk_reply *reply)
     if (reply->status == RK_OK && reply->found &&
         rk_scope_has_topic(write->request->scope, reply->topic)) {
         write->topic = rk_arena_copy(&write->arena, reply->topic);
+        write->set_bytes = reply->version;
         if (write->topic.size == 0 ||
             !rk_write_charge_ack(write, reply->count, reply->ok)) {
             (void)reject_for_memory(write->module, write->number, write->op);

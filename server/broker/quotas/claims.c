@@ -188,7 +188,8 @@ static const char *remedy_of(const struct rk_claim *claim, bool is_oversized)
     return "consume or delete data under the prefix";
 }
 
-/* Whether an ack would be rejected even if its quotas held nothing but its own message. */
+/* Whether an ack would be rejected even if its quotas held nothing but its own message.
+ * For a result, its job set stays too, because that cannot end without the ack. */
 static bool can_never_fit(const struct write *write)
 {
     bool feeds_own_topic = false; /* which is not drained before the ack */
@@ -199,8 +200,12 @@ static bool can_never_fit(const struct write *write)
         for (int part = 0; part < RK_AMOUNT_PARTS; part++) {
             struct rk_claim claim = claim_of(write, &write->charges[i], part);
             claim.used = write->acked.parts[part];
+            if (part == 0 && write->request->message_count == 0)
+                claim.used += write->set_bytes;
             claim.standing =
-                feeds_own_topic && !is_waiting(part) ? RK_HOLDS_MUCH : RK_HOLDS_LITTLE;
+                (feeds_own_topic || write->request->message_count == 0) && !is_waiting(part)
+                    ? RK_HOLDS_MUCH
+                    : RK_HOLDS_LITTLE;
             if (rk_admit(&claim) == RK_REJECT) return true;
         }
     }

@@ -14,6 +14,7 @@ enum {
     JOBSET_BYTES = 448,
     NEXT_STEP_BYTES = 1408,
     MEMBER_BYTES = 48,
+    MEMBER_KEY_BYTES = 40,
     COUNTER_BYTES = 24,
 };
 
@@ -53,7 +54,10 @@ static struct rk_amount message_cost(const struct rk_message_in *message)
 static void charge_messages(struct write *write, const struct rk_request *request,
                             uint32_t count)
 {
-    struct rk_amount sum = stored(count * member_bytes(request->jobset), 0);
+    struct rk_amount sum =
+        stored(count * member_bytes(request->jobset) +
+                   (uint64_t)request->jobset_keys.count * MEMBER_KEY_BYTES,
+               0);
     for (uint32_t i = 0; i < count; i++)
         if (write->op != RK_OP_DELIVER ||
             (request->messages[i].ttl_ms != RK_OUTBOX_TTL_EXPIRED &&
@@ -164,16 +168,23 @@ static bool charge_topic(struct write *write, const struct rk_request *request)
 static bool charge_redrive(struct write *write, const struct rk_request *request)
 {
     write->area = RK_QUOTA_TOPICS;
+    if (rk_request_repairs(request)) /* the new data counts in any case */
+        return charge_rules(write,
+                            rule_of_topic(write->module, request->to.size != 0
+                                                             ? request->to
+                                                             : request->topic),
+                            RK_SLICE_EMPTY, stored(request->value.bytes.size, 0));
     return charge_rules(write, rule_of_topic(write->module, request->to), request->topic,
                         stored(ITEM_BYTES, 1));
 }
 
 static bool charge_jobset(struct write *write, const struct rk_request *request)
 {
-    const struct rk_message_in *steps[] = {request->on_complete, request->on_success};
     uint64_t bytes = JOBSET_BYTES + request->topic.size + request->name.size;
-    for (int i = 0; i < RK_JOBSET_STEPS; i++)
-        if (steps[i] != NULL) bytes += NEXT_STEP_BYTES + message_cost(steps[i]).bytes;
+    for (int i = 0; i < RK_JOBSET_STEPS; i++) {
+        const struct rk_message_in *step = rk_jobset_step_of(request, i);
+        if (step != NULL) bytes += NEXT_STEP_BYTES + message_cost(step).bytes;
+    }
     write->area = RK_QUOTA_TOPICS;
     return charge_rules(write, rule_of_topic(write->module, request->topic), RK_SLICE_EMPTY,
                         stored(bytes, 0));

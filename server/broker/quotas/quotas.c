@@ -32,6 +32,7 @@ void rk_quota_release(struct rk_quota_state *quota)
     if (--quota->references > 0) return;
     for (int area = 0; area < RK_QUOTA_AREAS; area++)
         rk_broker_cancel(quota->module->broker, quota->gauges[area].request_id);
+    rk_broker_cancel(quota->module->broker, quota->relief.request_id);
     rk_free(quota);
 }
 
@@ -101,6 +102,7 @@ static void on_measured(void *context, const struct rk_reply *reply)
         gauge->took_ms = now - gauge->request_ms;
         gauge->awaited_ms = gauge->is_wanted ? now : 0;
         gauge->rest_ms = gauge->took_ms >= REST_FROM_MS ? now + gauge->took_ms : 0;
+        rk_quota_relieve(gauge->quota, 0);
     } else {
         rk_amount_add(&gauge->settled, gauge->measuring);
         gauge->rest_ms = now + (reply->status == RK_OK ? POLL_MS : RETRY_MS);

@@ -51,6 +51,18 @@ struct rk_gauge {
     bool is_wanted;
 };
 
+/* The eviction of successful job sets under one quota. See relief.c. */
+struct rk_set_relief {
+    uint64_t request_id; /* of the step in flight; 0: no eviction is running */
+    uint64_t bytes;      /* left to free */
+    uint64_t began_ms;
+    uint64_t rest_ms; /* none starts before */
+    uint64_t epoch;   /* only later measurements show what it has freed */
+    bool retain, has_freed;
+    uint8_t topic[RK_NAME_MAX];
+    size_t topic_size;
+};
+
 struct rk_quota_state {
     struct rk_quotas_module *module;
     struct rk_list active; /* in module->active while it has work for the tick */
@@ -59,6 +71,7 @@ struct rk_quota_state {
     uint32_t references;   /* the table, the active list and writes */
     struct rk_amount max;  /* 0: no limit. A deleted quota has none. */
     struct rk_gauge gauges[RK_QUOTA_AREAS];
+    struct rk_set_relief relief;
     struct rk_amount admitted; /* ever */
     uint64_t rejected;
     struct rk_slice prefix;
@@ -130,6 +143,13 @@ void rk_quotas_write_ended(struct rk_quotas_module *module, uint64_t number,
 void rk_quota_decide_held(struct rk_quota_state *quota);
 void rk_quotas_settle_due(struct rk_quotas_module *module);
 void rk_quotas_writes_free(struct rk_quotas_module *module);
+
+/* relief.c */
+
+/* Starts an eviction if the measured usage and `bytes` more come near the limit. */
+void rk_quota_relieve(struct rk_quota_state *quota, uint64_t bytes);
+/* The same for a write that does not fit. True: it should wait for the effect. */
+bool rk_quota_awaits_relief(struct rk_quota_state *quota, uint64_t bytes);
 
 /* memory.c */
 

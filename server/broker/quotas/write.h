@@ -36,6 +36,7 @@ struct write {
     struct rk_amount one_copy; /* of a publish or a delivery, as if it waited */
     uint32_t id_at;            /* the ID of an ack that is being looked up */
     struct rk_amount acked;    /* of an ack: its message, which the charges omit */
+    uint64_t set_bytes;        /* likewise: the size of its job set, or 0 */
 
     /* Only of a write that was held. */
     struct rk_request *request;

@@ -190,8 +190,8 @@ static enum rk_status deal_lines(struct rk_node *node, struct rk_gather **out,
     for (uint32_t id = 1; id <= loop->group_count; id++) {
         if (counts[id] == 0) continue;
         struct rk_request share = *request;
-        struct rk_slice *items =
-            rk_arena_alloc(&loop->replies, counts[id] * sizeof(*items));
+        struct rk_slice *items = /* the lines, and then their results */
+            rk_arena_alloc(&loop->replies, 2 * sizeof(*items) * counts[id]);
         uint32_t *places = rk_malloc(counts[id] * sizeof(*places));
         gather->parts[part].places = places;
         if (items == NULL || places == NULL) return RK_ENOMEM;
@@ -199,9 +199,13 @@ static enum rk_status deal_lines(struct rk_node *node, struct rk_gather **out,
         for (uint32_t i = 0; i < lines->count; i++) {
             if (group_of_line(node, request, i) != id) continue;
             items[count] = lines->items[i];
+            if (request->results.count != 0)
+                items[counts[id] + count] = request->results.items[i];
             places[count++] = i;
         }
         gather->parts[part].place_count = count;
+        if (request->results.count != 0)
+            share.results = (struct rk_strings){items + count, count};
         *(has_ids ? &share.ids : &share.keys) = (struct rk_strings){items, count};
         enum rk_status status =
             part_start(gather, part++, node->groups[id].of, &share, deadline_ms);
@@ -321,7 +325,9 @@ static bool join(struct rk_arena *arena, void *array, uint32_t *count, const voi
 static bool lists_add(struct rk_arena *arena, struct rk_reply *whole,
                       const struct rk_reply *part)
 {
-    if (part->after.size != 0) whole->after = part->after; /* it has more */
+    if (part->after.size != 0 && /* it has more */
+        (whole->after.size == 0 || rk_slice_compare(part->after, whole->after) < 0))
+        whole->after = part->after;
     return join(arena, &whole->listed, &whole->listed_count, part->listed,
                 part->listed_count, sizeof(*part->listed)) &&
            join(arena, &whole->topics, &whole->topic_count, part->topics, part->topic_count,
@@ -351,12 +357,7 @@ static void lists_finish(const struct rk_gather *gather, struct rk_reply *whole,
                          uint8_t cursor[RK_JOBSET_KEY_MAX])
 {
     uint64_t limit = gather->limit;
-    rk_jobset_lines_sort(whole->jobsets, whole->jobset_count);
-    if (limit != 0 && whole->jobset_count >= limit) {
-        const struct rk_jobset_line *last = &whole->jobsets[limit - 1];
-        const struct rk_slice key = rk_jobset_key(cursor, last->topic, last->name);
-        whole->jobset_count = page_end(whole, limit, whole->jobset_count, &key);
-    }
+    rk_jobset_pages_merge(whole, limit, cursor);
     if (whole->listed_count > 0) {
         qsort(whole->listed, whole->listed_count, sizeof(*whole->listed), listed_compare);
         whole->listed_count = page_end(whole, limit, whole->listed_count,

@@ -81,7 +81,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
 {
     const struct rk_store *store = call->store;
     const struct rk_store_io *io = &store->io;
-    char flags[9];
+    char flags[10];
     size_t size = 0;
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master =
@@ -90,6 +90,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
         if (store->format >= RK_STORE_FORMAT_JOBSETS) flags[size++] = RK_FEATURE_JOBSETS;
         if (store->format >= RK_STORE_FORMAT_IDENTITIES)
             flags[size++] = RK_FEATURE_IDENTITIES;
+        if (store->format >= RK_STORE_FORMAT_SET_KEYS) flags[size++] = RK_FEATURE_SET_KEYS;
         if (io->has_lifecycle != NULL && io->has_lifecycle(io->context))
             flags[size++] = RK_FEATURE_LIFECYCLE;
         if (rk_redis_has_reserves(store->redis)) flags[size++] = RK_FEATURE_RESERVES;
@@ -297,6 +298,7 @@ static void redrive(struct rk_ask *call)
     rk_args_made(&args, call, to);
     rk_args_set(&args, RK_REDRIVE_FLAGS, rk_slice_of(flags, flag_count));
     rk_args_scope(&args, RK_REDRIVE_SCOPE, request->rules, &call->store->scratch);
+    rk_args_value(&args, RK_REDRIVE_DATA, request->value, &call->store->scratch);
     rk_args_number(&args, RK_REDRIVE_LIMIT,
                    request->limit != 0 ? request->limit : RK_BATCH_MAX);
     for (uint32_t i = 0; i < request->ids.count; i++)
@@ -440,6 +442,7 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_JOBSET_INFO] = rk_jobset_start,
         [RK_OP_JOBSET_RESULTS] = rk_jobset_results_start,
         [RK_OP_JOBSET_LIST] = rk_jobset_list_start,
+        [RK_OP_SETS_RECLAIM] = rk_jobset_reclaim_start,
         [RK_OP_MESSAGE_USAGE] = rk_job_start,
         [RK_OP_FORWARDINGS] = rk_job_start,
         [RK_OP_LETTER_FIND] = rk_letter_find_start,

@@ -104,6 +104,30 @@ static struct rk_slice flags_of(char out[3], const struct rk_request *request)
     return rk_slice_of(out, size);
 }
 
+void rk_args_value(struct rk_args *args, uint32_t at, struct rk_value value,
+                   struct rk_buf *scratch)
+{
+    if (value.encoding == RK_ENCODING_NONE) return;
+    rk_buf_reset(scratch);
+    rk_buf_u8(scratch, value.encoding);
+    rk_buf_append_slice(scratch, value.bytes);
+    rk_args_buf(args, at, scratch);
+}
+
+static void set_results(struct rk_args *args, const struct rk_ask *call,
+                        struct rk_buf *text)
+{
+    const struct settling *settling = call->gathered;
+    rk_buf_reset(text);
+    for (uint32_t i = 0; i < settling->count; i++) {
+        if (settling->lines[i].topic == 0) continue;
+        rk_buf_u8(text, RK_ENCODING_JSON);
+        rk_buf_append_slice(text, call->request.results.items[i]);
+        rk_buf_u8(text, '\0');
+    }
+    rk_args_buf(args, RK_SETTLE_RESULTS, text);
+}
+
 static void settle(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
@@ -123,12 +147,8 @@ static void settle(struct rk_ask *call)
     if (request->op == RK_OP_QUEUE_EXTEND)
         rk_args_number(&args, RK_SETTLE_VISIBILITY_MS, request->visibility_ms);
     rk_args_set(&args, RK_SETTLE_REASON, request->reason);
-    if (request->value.encoding != RK_ENCODING_NONE) {
-        rk_buf_reset(text);
-        rk_buf_u8(text, request->value.encoding);
-        rk_buf_append_slice(text, request->value.bytes);
-        rk_args_buf(&args, RK_SETTLE_VALUE, text);
-    }
+    rk_args_value(&args, RK_SETTLE_VALUE, request->value, text);
+    if (request->results.count != 0) set_results(&args, call, text);
     for (uint32_t i = 0; i < follow_ups; i++) {
         uint32_t at = rk_args_grow(&args, RK_FOLLOW_UP_END);
         rk_args_message(&args, at, &request->messages[i], text);
@@ -202,14 +222,19 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
     rk_ask_answer(whole, &settling->failure);
 }
 
+/* `ids` has space for the IDs, and then for their results. */
 static bool part_start(struct rk_ask *whole, uint32_t part, struct rk_slice *ids)
 {
     const struct settling *settling = whole->gathered;
     struct rk_request share = whole->request;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < settling->count; i++)
-        if (settling->lines[i].topic != 0 && settling->lines[i].part == part)
-            ids[count++] = whole->request.ids.items[i];
+    struct rk_slice *results = ids + settling->count;
+    for (uint32_t i = 0; i < settling->count; i++) {
+        if (settling->lines[i].topic == 0 || settling->lines[i].part != part) continue;
+        if (share.results.count != 0) results[count] = share.results.items[i];
+        ids[count++] = whole->request.ids.items[i];
+    }
+    if (share.results.count != 0) share.results = (struct rk_strings){results, count};
     share.ids = (struct rk_strings){ids, count};
     share.is_bulk = true;
     RK_UNSET(&share, ID);
@@ -237,7 +262,7 @@ static uint32_t deal(struct settling *settling)
 static void settle_parts(struct rk_ask *call)
 {
     struct settling *settling = call->gathered;
-    struct rk_slice *ids = rk_arena_calloc(&call->arena, settling->count, sizeof(*ids));
+    struct rk_slice *ids = rk_arena_calloc(&call->arena, settling->count, 2 * sizeof(*ids));
     uint32_t parts = deal(settling);
     call->part_done = part_done;
     call->open_parts++; /* so that no answer is the last one before all have begun */

@@ -71,7 +71,8 @@ static void usage_read(struct rk_ask *call, const struct redisReply *reply)
     if (!rk_script_ok(call, reply)) return;
     out.found = reply->elements >= RK_COST_END;
     out.topic = rk_answer_text_at(reply, RK_COST_TOPIC);
-    out.ok = rk_answer_number(reply, RK_COST_IS_MEMBER) != 0;
+    out.version = rk_answer_number(reply, RK_COST_SET_BYTES);
+    out.ok = out.version != 0;
     out.count = rk_answer_number(reply, RK_COST_BYTES);
     rk_ask_answer(call, &out);
 }

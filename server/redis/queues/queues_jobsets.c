@@ -8,7 +8,7 @@ enum { PAGE_LINES = 100, PAGE_TOPICS = 256 };
 bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *line)
 {
     uint64_t state = rk_answer_number(line, RK_SET_OUT_STATE);
-    if (line->elements != RK_SET_OUT_END || state > RK_JOBSET_EXPIRED) return false;
+    if (line->elements < RK_SET_OUT_END || state > RK_JOBSET_EXPIRED) return false;
     *out = (struct rk_jobset_line){
         .name = rk_answer_text_at(line, RK_SET_OUT_NAME),
         .state = rk_jobset_state_text((enum rk_jobset_state)state),
@@ -24,7 +24,18 @@ bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *li
         .created_at = rk_answer_number(line, RK_SET_OUT_CREATED_AT),
         .ended_at = rk_answer_number(line, RK_SET_OUT_ENDED_AT),
         .expires_at = rk_answer_number(line, RK_SET_OUT_EXPIRES_AT),
+        .digest = rk_answer_number(line, RK_SET_MORE_DIGEST),
+        .keyed = rk_answer_number(line, RK_SET_MORE_KEYED) != 0,
+        .shrunk = rk_answer_number(line, RK_SET_MORE_SHRUNK) != 0,
+        .idle_ms = rk_answer_number(line, RK_SET_MORE_IDLE_MS),
     };
+    for (size_t i = 0; i < RK_JOBSET_STEPS; i++) {
+        size_t at = RK_SET_MORE_END + i * RK_STEP_OUT_END;
+        uint64_t step_state = rk_answer_number(line, at + RK_STEP_OUT_STATE);
+        if (step_state > RK_STEP_WAITING) return false;
+        out->steps[i] = rk_step_state_text((enum rk_step_state)step_state);
+        out->step_topics[i] = rk_answer_text_at(line, at + RK_STEP_OUT_TOPIC);
+    }
     return true;
 }
 
@@ -34,7 +45,7 @@ bool rk_member_line_read(struct rk_member_line *out, const struct redisReply *li
     if (line->elements != RK_ROW_OUT_END || ending >= RK_ENDINGS) return false;
     *out =
         (struct rk_member_line){.id = rk_answer_text_at(line, RK_ROW_OUT_ID),
-                                .state = rk_ending_text((enum rk_ending)ending),
+                                .state = rk_member_state_text((enum rk_ending)ending),
                                 .index = (int32_t)line->element[RK_ROW_OUT_INDEX]->integer};
     if (ending == RK_ENDING_DONE)
         out->result = rk_answer_value(line->element[RK_ROW_OUT_VALUE]);
@@ -95,8 +106,8 @@ void rk_jobset_open_start(struct rk_ask *call)
     rk_args_number(&args, RK_OPEN_FINGERPRINT, rk_jobset_fingerprint(request));
     rk_args_number(&args, RK_OPEN_TTL_MS, request->ttl_ms);
     rk_args_number(&args, RK_OPEN_KEEP_MS, request->keep_ms);
-    rk_args_step(&args, request->on_complete, &call->store->scratch);
-    rk_args_step(&args, request->on_success, &call->store->scratch);
+    for (int step = 0; step < RK_JOBSET_STEPS; step++)
+        rk_args_step(&args, rk_jobset_step_of(request, step), &call->store->scratch);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
 }
 
@@ -108,8 +119,25 @@ void rk_jobset_start(struct rk_ask *call)
     if (RK_HAS(request, ADDED)) rk_args_number(&args, RK_SEAL_ADDED, request->added);
     if (request->incarnation != 0)
         rk_args_number(&args, RK_SEAL_INCARNATION, request->incarnation);
+    if (request->checksum != 0) rk_args_number(&args, RK_SEAL_DIGEST, request->checksum);
     if (request->keep_ms != 0) rk_args_number(&args, RK_SEAL_KEEP_MS, request->keep_ms);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
+}
+
+static void reclaimed(struct rk_ask *call, const struct redisReply *reply)
+{
+    if (!rk_script_ok(call, reply)) return;
+    rk_ask_answer(call,
+                  &(struct rk_reply){.count = rk_answer_number(reply, RK_RESULT_VALUE)});
+}
+
+void rk_jobset_reclaim_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    args_begin(&args, call, RK_RECLAIM_END);
+    rk_args_number(&args, RK_RECLAIM_BYTES, call->request.number);
+    rk_args_number(&args, RK_RECLAIM_RETAIN, call->request.retain);
+    rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, reclaimed);
 }
 
 static void results_read(struct rk_ask *call, const struct redisReply *reply)
@@ -150,6 +178,8 @@ struct listing {
     uint32_t topic_count, next;
     uint32_t asked_count; /* a response covers at most PAGE_TOPICS topics */
     uint32_t count;
+    struct rk_slice
+        stopped_at; /* the last name that a script has examined, if it has more */
     struct rk_jobset_line lines[]; /* one more than the limit shows that more follow */
 };
 
@@ -163,9 +193,9 @@ static void list_respond(struct rk_ask *call)
     if (listing->count > limit_of(call)) {
         const struct rk_jobset_line *last = &listing->lines[--out.jobset_count - 1];
         out.after = rk_jobset_key(cursor, last->topic, last->name);
-    } else if (listing->asked_count > PAGE_TOPICS) {
+    } else if (listing->asked_count > PAGE_TOPICS || listing->stopped_at.size != 0) {
         out.after =
-            rk_jobset_key(cursor, listing->topics[listing->next - 1], RK_SLICE_EMPTY);
+            rk_jobset_key(cursor, listing->topics[listing->next - 1], listing->stopped_at);
     }
     rk_ask_answer(call, &out);
 }
@@ -184,7 +214,11 @@ static void sets_read(struct rk_ask *call, const struct redisReply *reply)
         rk_ask_unreadable(call, is_valid ? RK_ENOMEM : RK_EPROTO);
         return;
     }
-    list_continue(call);
+    listing->stopped_at = rk_answer_text_at(reply, RK_RESULT_VALUE);
+    if (listing->stopped_at.size != 0)
+        list_respond(call);
+    else
+        list_continue(call);
 }
 
 static void sets_ask(struct rk_ask *call, struct rk_slice topic)
@@ -202,6 +236,8 @@ static void sets_ask(struct rk_ask *call, struct rk_slice topic)
         rk_slice_compare(listing->after_name, prefix) >= 0)
         rk_args_set(&args, RK_SETS_AFTER, listing->after_name);
     rk_args_set(&args, RK_SETS_PREFIX, prefix);
+    rk_args_set(&args, RK_SETS_SEARCH, call->request.search);
+    rk_args_number(&args, RK_SETS_FILTER, call->request.set_state);
     rk_args_number(&args, RK_SETS_LIMIT, limit_of(call) + 1 - listing->count);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, sets_read);
 }

@@ -75,8 +75,8 @@ static bool turn_keep(struct rk_ask *call, const struct redisReply *reply)
 
 /* --- the scripts --- */
 
-/* The script's reply has the IDs, and then the index of each duplicate. False: no memory.
- */
+/* The script's reply has the IDs, then the index of each duplicate, and with jobset_keys
+ * the set's `added`. False: no memory. */
 static bool duplicates_read(struct rk_reply *out, const struct rk_ask *call,
                             const struct redisReply *reply)
 {
@@ -86,7 +86,8 @@ static bool duplicates_read(struct rk_reply *out, const struct rk_ask *call,
     if (results == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
         results[i].id = rk_answer_text_at(reply, RK_REPLY_END + i);
-    for (size_t at = RK_REPLY_END + count; at < reply->elements; at++)
+    size_t end = reply->elements - (call->request.jobset_keys.count != 0);
+    for (size_t at = RK_REPLY_END + count; at < end; at++)
         results[rk_answer_number(reply, at) % count].deleted = true;
     rk_reply_duplicates(out, &call->request, results);
     return true;
@@ -114,6 +115,8 @@ static void published(struct rk_ask *call, const struct redisReply *reply)
     out.ok = true;
     out.is_bulk = call->request.is_bulk;
     out.id = ids[0];
+    if (call->request.jobset_keys.count != 0)
+        out.count = rk_answer_number(reply, reply->elements - 1);
     out.ids = (struct rk_strings){ids, count};
     rk_ask_answer(call, &out);
 }
@@ -193,6 +196,14 @@ static void set_jobset(struct rk_args *args, const struct rk_request *request,
                   request->incarnation);
     rk_buf_append_slice(text, request->jobset);
     rk_args_buf(args, RK_ENTER_JOBSET, text);
+    if (request->jobset_keys.count == 0) return;
+    rk_buf_reset(text);
+    for (uint32_t i = 0; i < request->jobset_keys.count; i++) {
+        const struct rk_member_key key = rk_member_key_of(request->jobset_keys.items[i]);
+        rk_buf_u64(text, key.a);
+        rk_buf_u64(text, key.b);
+    }
+    rk_args_buf(args, RK_ENTER_JOBSET_KEYS, text);
 }
 
 void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_in *in,
@@ -222,9 +233,10 @@ static void set_origin(struct rk_args *args, uint32_t at, const struct rk_messag
     rk_args_number(args, at + RK_ORIGIN_STREAM, origin->stream);
     rk_args_number(args, at + RK_ORIGIN_SEQ, origin->seq);
     static const char kinds[] = {RK_ENTRY_KIND_PLAIN, RK_ENTRY_KIND_DEAD,
-                                 RK_ENTRY_KIND_MARKED};
-    rk_args_set(args, at + RK_ORIGIN_KIND,
-                rk_slice_of(&kinds[is_marked ? 2 : origin->is_dead_letter], 1));
+                                 RK_ENTRY_KIND_MARKED, RK_ENTRY_KIND_STEP};
+    bool is_step = rk_step_tag(in->headers).incarnation != 0;
+    size_t kind = is_marked ? 2 : origin->is_dead_letter ? 1 : is_step ? 3 : 0;
+    rk_args_set(args, at + RK_ORIGIN_KIND, rk_slice_of(&kinds[kind], 1));
 }
 
 void rk_publish_start(struct rk_ask *call)

@@ -117,6 +117,8 @@ static void say_refusal(struct rk_store *store)
 
 static uint64_t format_wanted(const struct rk_store *store)
 {
+    if (store->io.has_set_keys != NULL && store->io.has_set_keys(store->io.context))
+        return RK_STORE_FORMAT_SET_KEYS;
     if (store->io.has_clears != NULL && store->io.has_clears(store->io.context))
         return RK_STORE_FORMAT_CLEARS;
     if (store->io.has_identities != NULL && store->io.has_identities(store->io.context))
@@ -157,11 +159,11 @@ static void meta_known(struct rk_store *store, const struct meta *meta)
     const char *held = meta->cluster.size != 0 ? (const char *)meta->cluster.data : "?";
     uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
-    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_CLEARS)
+    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_SET_KEYS)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
-                       format, RK_STORE_FORMAT_CLEARS);
+                       format, RK_STORE_FORMAT_SET_KEYS);
     else if (strcmp(held, RK_STORE_UNFINISHED) == 0)
         (void)snprintf(
             store->refusal, sizeof(store->refusal),

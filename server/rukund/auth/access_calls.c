@@ -70,9 +70,14 @@ static bool allows_destinations(const struct rk_access *access, const struct rk_
         say_missing(reply, request->op, who, RK_OP_QUEUE_PUBLISH, topic);
         return false;
     }
-    if (request->op != RK_OP_SCHEDULE_RUN ||
+    bool is_repair = rk_request_repairs(request) && request->to.size == 0;
+    if ((request->op != RK_OP_SCHEDULE_RUN && !is_repair) ||
         rk_rights_have(who->rights.all, RK_OP_QUEUE_PUBLISH))
         return true;
+    if (is_repair && !rk_rights_have(who->rights.some, RK_OP_QUEUE_PUBLISH)) {
+        say_missing(reply, request->op, who, RK_OP_QUEUE_PUBLISH, RK_SLICE_EMPTY);
+        return false;
+    }
     return rk_rights_scope(&request->scope, &who->rights, RK_OP_QUEUE_PUBLISH,
                            access->options.arena) == RK_OK ||
            refuse_memory(reply, request->op);

@@ -106,6 +106,11 @@ static uint32_t version_needed(const struct rk_content *content)
                                        ? content->message.headers
                                    : content->kind == RK_CONTENT_OUTBOX ? content->value
                                                                         : RK_SLICE_EMPTY;
+    const struct rk_content_jobset *set = &content->jobset;
+    if (contains(tagged, RK_HEADER_STEP) ||
+        (content->kind == RK_CONTENT_JOBSET &&
+         (set->steps[RK_ON_ABORT].size != 0 || set->digest != 0 || set->is_shrunk)))
+        return RK_SET_KEYS_VERSION;
     if (has_identity(tagged)) return RK_IDENTITY_VERSION;
     if (content->kind == RK_CONTENT_JOBSET || contains(tagged, RK_HEADER_JOBSET))
         return RK_JOBSETS_VERSION;

@@ -95,6 +95,11 @@ static bool has_identities(void *context)
     return rk_redis_engine_has_version(context, RK_IDENTITY_VERSION);
 }
 
+static bool has_set_keys(void *context)
+{
+    return rk_redis_engine_has_version(context, RK_SET_KEYS_VERSION);
+}
+
 static bool has_clears(void *context)
 {
     return rk_redis_engine_has_version(context, RK_CONTAINMENT_VERSION);
@@ -143,6 +148,7 @@ enum rk_status rk_redis_engine_open_queues(struct rk_redis_engine *engine)
                on_job_ended,
                on_emptied,
                has_tokens,
+               has_set_keys,
                has_turns},
     };
     return rk_store_new(&engine->store, &options);

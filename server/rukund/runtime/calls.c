@@ -1,5 +1,6 @@
 #include "rukund/runtime/calls.h"
 
+#include "api/jobset.h"
 #include "base/assert.h"
 #include "host/claims.h"
 #include "rukund/runtime/call_log.h"
@@ -221,7 +222,7 @@ static bool refuse_size(struct rk_calls *calls, struct rk_call *call,
     uint64_t bound = calls->services->config->max_value_bytes;
     /* An adapter limits what its client sent, and may wrap that in a larger envelope. */
     if (request->has_wide_limits) return false;
-    const char *field = "value";
+    const char *field = request->op == RK_OP_QUEUE_REDRIVE ? "data" : "value";
     size_t size = request->value.bytes.size;
     char item[32];
     for (uint32_t i = 0; size <= bound && i < request->message_count; i++) {
@@ -231,13 +232,12 @@ static bool refuse_size(struct rk_calls *calls, struct rk_call *call,
                        i);
         field = item;
     }
-    if (request->on_complete != NULL && request->on_complete->data.bytes.size > bound) {
-        size = request->on_complete->data.bytes.size;
-        field = "on_complete.data";
-    } else if (request->on_success != NULL &&
-               request->on_success->data.bytes.size > bound) {
-        size = request->on_success->data.bytes.size;
-        field = "on_success.data";
+    for (int i = 0; size <= bound && i < RK_JOBSET_STEPS; i++) {
+        const struct rk_message_in *step = rk_jobset_step_of(request, i);
+        if (step == NULL) continue;
+        size = step->data.bytes.size;
+        (void)snprintf(item, sizeof(item), "on_%s.data", rk_jobset_event(i));
+        field = item;
     }
     if (size <= bound) return false;
     struct rk_reply reply;

@@ -71,6 +71,18 @@ static void set_in_bounds(json_t *body, const struct rk_field_rule *rule)
     json_object_set_new(body, rk_field_info(rule->field)->name, sample);
 }
 
+/* Some fields constrain others. */
+static void reconcile(json_t *body, enum rk_op op, bool is_plural)
+{
+    if (op == RK_OP_QUEUE_PUBLISH)
+        json_object_set_new(body, "jobset_keys", json_pack("[s]", "key"));
+    if (op == RK_OP_QUEUE_REDRIVE)
+        json_object_set_new(body, "ids", json_pack("[s]", "one"));
+    if (op != RK_OP_QUEUE_ACK) return;
+    json_object_set_new(body, "json_values", json_pack("[s,s]", "1", "[2]"));
+    json_object_del(body, is_plural ? "value" : "json_values");
+}
+
 json_t *body_full(const struct rk_op_info *info, bool is_plural)
 {
     json_t *body = json_object();
@@ -91,6 +103,7 @@ json_t *body_full(const struct rk_op_info *info, bool is_plural)
     }
     for (uint32_t i = info->op == RK_OP_LOCK_CANCEL ? 2 : 0; i < rk_rules_call.count; i++)
         set_in_bounds(body, &rk_rules_call.rules[i]);
+    reconcile(body, info->op, is_plural);
     return body;
 }
 

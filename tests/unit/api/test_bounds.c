@@ -56,6 +56,27 @@ struct spot {
     const char *sub;  /* "unique" */
 };
 
+static json_t *copies(json_t *item, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i == 0 || (i < count && i < RK_BATCH_MAX); i++)
+        json_array_append(list, item);
+    json_decref(item);
+    return list;
+}
+
+/* Adds what a field needs beside it. */
+static void add_partner(json_t *body, enum rk_field field, size_t count)
+{
+    if (field == RK_FIELD_JOBSET_KEYS) {
+        json_object_del(body, "data");
+        json_object_set_new(body, "messages", copies(json_pack("{s:i}", "data", 1), count));
+    } else if (field == RK_FIELD_RESULTS || field == RK_FIELD_NEW_DATA) {
+        json_object_del(body, "id");
+        json_object_set_new(body, "ids", copies(json_string("id"), count));
+    }
+}
+
 static json_t *body_with(const struct spot *spot, json_t *value)
 {
     json_t *body = body_minimal(spot->info);
@@ -81,6 +102,7 @@ static json_t *body_with(const struct spot *spot, json_t *value)
     }
     if (strncmp(name, "jobset_", 7) == 0)
         json_object_set_new(body, "jobset", json_string("s"));
+    add_partner(body, spot->rule->field, json_array_size(value));
     json_object_set_new(target, name, value);
     return body;
 }

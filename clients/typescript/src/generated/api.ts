@@ -844,9 +844,9 @@ export interface ClusterTransferResponse {
 /**
  * The request of `jobset.cancel`.
  *
- * Ends a set without publishing a next step, and removes its pending jobs, including those in
- * flight. In a large set, the removal continues after the response. A complete set changes only if
- * it has dead jobs, whose redrive then no longer leads to `on_success`.
+ * Ends a set, removes its pending jobs, including those in flight, and publishes only `on_abort`.
+ * In a large set, the removal continues after the response. A complete set changes only if it has
+ * dead jobs, whose redrive then no longer leads to `on_success`.
  *
  * Permission: `jobset.cancel`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
@@ -856,8 +856,8 @@ export interface JobsetCancelRequest {
   /** Name of the set. */
   name: string;
   /**
-   * Delete the set and its results this many milliseconds from now, even if it had already ended.
-   * Use this to free their memory.
+   * Delete the set and its results this many milliseconds from now, even if it had already ended or
+   * has unacknowledged steps. Use this to free their memory.
    */
   keep_ms?: number | undefined;
 }
@@ -880,7 +880,10 @@ export interface JobsetCancelResponse {
   dead: number;
   /** Jobs that were cancelled or purged, or that expired. */
   removed: number;
-  /** Messages published with `jobset_offset`, including duplicates. */
+  /**
+   * Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`,
+   * including duplicates.
+   */
   added: number;
   /** The latest `jobset_checksum`. */
   checksum: number;
@@ -890,10 +893,42 @@ export interface JobsetCancelResponse {
   created_at: number;
   /** When the set ended, in Unix milliseconds. Absent until then. */
   ended_at?: number;
-  /** When an open set expires, or an ended set is deleted. */
+  /**
+   * When an open set expires, or an ended set is deleted unless it has dead letters or
+   * unacknowledged steps.
+   */
   expires_at?: number;
   /** Approximate memory use of the set and its results, without messages. */
   bytes: number;
+  /** True if the set is open and accepts `jobset_keys`. */
+  keyed?: boolean;
+  /** The `digest` that the set was sealed with, if any. */
+  digest?: number;
+  /** True if the results were evicted to free memory. */
+  shrunk?: boolean;
+  /** In a read: milliseconds since the last addition to an open set. */
+  idle_ms?: number;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_complete?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_complete_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_success?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_success_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_abort?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_abort_topic?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -935,7 +970,10 @@ export interface JobsetInfoResponse {
   dead: number;
   /** Jobs that were cancelled or purged, or that expired. */
   removed: number;
-  /** Messages published with `jobset_offset`, including duplicates. */
+  /**
+   * Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`,
+   * including duplicates.
+   */
   added: number;
   /** The latest `jobset_checksum`. */
   checksum: number;
@@ -945,10 +983,42 @@ export interface JobsetInfoResponse {
   created_at: number;
   /** When the set ended, in Unix milliseconds. Absent until then. */
   ended_at?: number;
-  /** When an open set expires, or an ended set is deleted. */
+  /**
+   * When an open set expires, or an ended set is deleted unless it has dead letters or
+   * unacknowledged steps.
+   */
   expires_at?: number;
   /** Approximate memory use of the set and its results, without messages. */
   bytes: number;
+  /** True if the set is open and accepts `jobset_keys`. */
+  keyed?: boolean;
+  /** The `digest` that the set was sealed with, if any. */
+  digest?: number;
+  /** True if the results were evicted to free memory. */
+  shrunk?: boolean;
+  /** In a read: milliseconds since the last addition to an open set. */
+  idle_ms?: number;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_complete?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_complete_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_success?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_success_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_abort?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_abort_topic?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -956,7 +1026,8 @@ export interface JobsetInfoResponse {
 /**
  * The request of `jobset.list`.
  *
- * Lists job sets in order of topic and name.
+ * Lists job sets in order of topic and name. With `state` or `search`, a page can be short or empty
+ * although it has `after`.
  *
  * Permission: `jobset.list`. Built-in roles: `admin`, `app`, `observer`.
  */
@@ -972,6 +1043,10 @@ export interface JobsetListRequest {
   limit?: number | undefined;
   /** Cursor: the `after` value of the previous response. */
   after?: string | undefined;
+  /** Return only sets in this state. `failed` means `complete` with dead jobs. */
+  state?: "open" | "running" | "complete" | "cancelled" | "expired" | "failed" | undefined;
+  /** Return only sets whose name or topic contains this text. */
+  search?: string | undefined;
 }
 
 /** The response of `jobset.list`. */
@@ -1002,7 +1077,10 @@ export interface JobsetSummary {
   dead: number;
   /** Jobs that were cancelled or purged, or that expired. */
   removed: number;
-  /** Messages published with `jobset_offset`, including duplicates. */
+  /**
+   * Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`,
+   * including duplicates.
+   */
   added: number;
   /** The latest `jobset_checksum`. */
   checksum: number;
@@ -1012,10 +1090,42 @@ export interface JobsetSummary {
   created_at: number;
   /** When the set ended, in Unix milliseconds. Absent until then. */
   ended_at?: number;
-  /** When an open set expires, or an ended set is deleted. */
+  /**
+   * When an open set expires, or an ended set is deleted unless it has dead letters or
+   * unacknowledged steps.
+   */
   expires_at?: number;
   /** Approximate memory use of the set and its results, without messages. */
   bytes: number;
+  /** True if the set is open and accepts `jobset_keys`. */
+  keyed?: boolean;
+  /** The `digest` that the set was sealed with, if any. */
+  digest?: number;
+  /** True if the results were evicted to free memory. */
+  shrunk?: boolean;
+  /** In a read: milliseconds since the last addition to an open set. */
+  idle_ms?: number;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_complete?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_complete_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_success?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_success_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_abort?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_abort_topic?: string;
 }
 
 /**
@@ -1025,8 +1135,8 @@ export interface JobsetSummary {
  * `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
  * differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the
  * permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
- * `rukun-jobset-topic`, `rukun-jobset-event` (`complete` or `success`), `rukun-jobset-total`,
- * `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+ * `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`),
+ * `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
  *
  * Permission: `jobset.open`. Built-in roles: `admin`, `app`.
  */
@@ -1052,6 +1162,11 @@ export interface JobsetOpenRequest {
   ttl_ms?: number | undefined;
   /** Milliseconds to keep the set and its results after it has ended. Default: 604800000. */
   keep_ms?: number | undefined;
+  /**
+   * Message to publish once, when the set is cancelled or has expired and its pending jobs are
+   * removed. It has the same fields as `on_complete`.
+   */
+  on_abort?: NextStep | undefined;
 }
 
 /** `on_complete` in JobsetOpenRequest. */
@@ -1133,7 +1248,10 @@ export interface JobsetOpenResponse {
   dead: number;
   /** Jobs that were cancelled or purged, or that expired. */
   removed: number;
-  /** Messages published with `jobset_offset`, including duplicates. */
+  /**
+   * Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`,
+   * including duplicates.
+   */
   added: number;
   /** The latest `jobset_checksum`. */
   checksum: number;
@@ -1143,10 +1261,42 @@ export interface JobsetOpenResponse {
   created_at: number;
   /** When the set ended, in Unix milliseconds. Absent until then. */
   ended_at?: number;
-  /** When an open set expires, or an ended set is deleted. */
+  /**
+   * When an open set expires, or an ended set is deleted unless it has dead letters or
+   * unacknowledged steps.
+   */
   expires_at?: number;
   /** Approximate memory use of the set and its results, without messages. */
   bytes: number;
+  /** True if the set is open and accepts `jobset_keys`. */
+  keyed?: boolean;
+  /** The `digest` that the set was sealed with, if any. */
+  digest?: number;
+  /** True if the results were evicted to free memory. */
+  shrunk?: boolean;
+  /** In a read: milliseconds since the last addition to an open set. */
+  idle_ms?: number;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_complete?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_complete_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_success?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_success_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_abort?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_abort_topic?: string;
   /** False if the set already existed. */
   created: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1157,7 +1307,8 @@ export interface JobsetOpenResponse {
  * The request of `jobset.results`.
  *
  * Lists the jobs of a set that have ended, in the order in which they joined. A page holds about 1
- * MiB, and can be short or empty although it has `after`.
+ * MiB, and can be short or empty although it has `after`. The request fails with `gone` if the set
+ * is `shrunk`.
  *
  * Permission: `jobset.results`. Built-in roles: `admin`, `app`, `observer`.
  */
@@ -1166,8 +1317,8 @@ export interface JobsetResultsRequest {
   topic: string;
   /** Name of the set. */
   name: string;
-  /** Return only jobs in this state. */
-  state?: "done" | "dead" | "removed" | undefined;
+  /** Return only jobs in this state. `pending` lists those that have not ended. */
+  state?: "done" | "dead" | "removed" | "pending" | undefined;
   /** Maximum number of jobs to return. Default: 100. */
   limit?: number | undefined;
   /** Cursor: the `after` value of the previous response. */
@@ -1188,9 +1339,9 @@ export interface JobsetResultsResponse {
 export interface JobsetResult {
   /** Message ID. Pass it to `queue.redrive` to retry a dead job. */
   id: string;
-  /** Position in the creator's list, or -1 without `jobset_offset`. */
+  /** The set's `added` when the job joined, or -1 without `jobset_offset` and `jobset_keys`. */
   index: number;
-  /** `done`, `dead` or `removed`. */
+  /** `done`, `dead`, `removed` or `pending`. */
   state: string;
   /** The `value` from `queue.ack`, if any. */
   result?: unknown;
@@ -1216,6 +1367,11 @@ export interface JobsetSealRequest {
   added?: number | undefined;
   /** Fail with `not_found` unless the set has this `incarnation`. */
   incarnation?: number | undefined;
+  /**
+   * A checksum of the creator's jobs that ignores their order. The first seal stores it, so that a
+   * repeat can recognize its list after the keys are forgotten.
+   */
+  digest?: number | undefined;
 }
 
 /** The response of `jobset.seal`. */
@@ -1236,7 +1392,10 @@ export interface JobsetSealResponse {
   dead: number;
   /** Jobs that were cancelled or purged, or that expired. */
   removed: number;
-  /** Messages published with `jobset_offset`, including duplicates. */
+  /**
+   * Jobs that joined with `jobset_keys`, and messages published with only `jobset_offset`,
+   * including duplicates.
+   */
   added: number;
   /** The latest `jobset_checksum`. */
   checksum: number;
@@ -1246,10 +1405,42 @@ export interface JobsetSealResponse {
   created_at: number;
   /** When the set ended, in Unix milliseconds. Absent until then. */
   ended_at?: number;
-  /** When an open set expires, or an ended set is deleted. */
+  /**
+   * When an open set expires, or an ended set is deleted unless it has dead letters or
+   * unacknowledged steps.
+   */
   expires_at?: number;
   /** Approximate memory use of the set and its results, without messages. */
   bytes: number;
+  /** True if the set is open and accepts `jobset_keys`. */
+  keyed?: boolean;
+  /** The `digest` that the set was sealed with, if any. */
+  digest?: number;
+  /** True if the results were evicted to free memory. */
+  shrunk?: boolean;
+  /** In a read: milliseconds since the last addition to an open set. */
+  idle_ms?: number;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_complete?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_complete_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_success?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_success_topic?: string;
+  /**
+   * In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
+   * Absent without this step.
+   */
+  on_abort?: string;
+  /** In `jobset.info`: the destination of a waiting step. */
+  on_abort_topic?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1721,6 +1912,8 @@ export interface QueueAckRequest {
   publish?: readonly FollowUp[] | undefined;
   /** Fail with `stale_delivery` if the visibility timeout has expired. */
   if_in_flight?: boolean | undefined;
+  /** Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes. */
+  json_values?: readonly string[] | undefined;
 }
 
 /** An item of `publish` in QueueAckRequest. */
@@ -2888,6 +3081,11 @@ export interface QueuePublishRequest {
   jobset_checksum?: number | undefined;
   /** Fail with `not_found` unless the set has this `incarnation`. */
   jobset_incarnation?: number | undefined;
+  /**
+   * One key for each message. A message is a duplicate if the set has a job with its key. The set
+   * must be `keyed`, and its `added` may exceed `jobset_offset`.
+   */
+  jobset_keys?: readonly string[] | undefined;
 }
 
 /** An item of `messages` in QueuePublishRequest. */
@@ -2952,6 +3150,8 @@ export interface QueuePublishResponse {
   duplicate?: boolean;
   /** With `report_duplicates` and `messages`: one result per message. */
   results?: QueuePublishResult[];
+  /** With `jobset_keys`: the set's `added` afterwards. */
+  added?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -3015,6 +3215,12 @@ export interface QueueRedriveRequest {
    * ready immediately.
    */
   ids?: readonly string[] | undefined;
+  /**
+   * New body for the one dead letter in `ids`. The job keeps its ID and its job set. This also
+   * needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's
+   * --max-value-bytes (1 MiB by default) if that is less.
+   */
+  data?: unknown;
 }
 
 /** The response of `queue.redrive`. */

@@ -109,8 +109,10 @@ static enum rk_status follow_tie(struct rk_machine *machine, struct rk_apply *ap
 {
     const struct rk_tie tie = rk_job_tie(machine, job);
     enum rk_status status = RK_OK;
-    if (tie.source.size != 0 && ending != RK_ENDING_DEAD && !job->is_forwarded)
+    if (ending != RK_ENDING_DEAD && !job->is_forwarded) {
         status = rk_notice_add(apply, job->topic, tie, ending == RK_ENDING_REMOVED);
+        if (status == RK_OK) status = rk_notice_add_step(apply, job, tie);
+    }
     return status == RK_OK ? machine->queues->sets->ended(machine, apply, job, tie, ending)
                            : status;
 }
@@ -124,7 +126,7 @@ enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
     enum rk_status status = hot != NULL ? rk_dedup_release(machine, hot) : RK_OK;
     if (job.message.run != NULL) status = rk_slot_release_unique(machine, job.message);
     bool is_plain = hot != NULL && hot->source_size == 0 && job.topic->jobsets.all == 0 &&
-                    !job.topic->is_dead;
+                    !job.topic->is_dead && rk_message_tag(hot, RK_HEADER_STEP).size == 0;
     if (status == RK_OK && !is_plain)
         status = follow_tie(machine, apply, &job, ending_of(state));
     struct rk_job *record = rk_job_find(machine, job.number);

@@ -111,12 +111,12 @@ static inline struct rk_job_ref rk_job_of(struct rk_message *message)
         message->topic, message->object.id, {message, NULL, 0}, false};
 }
 
-/* Who must learn of the end of a job: its set, or the source of a dead letter. A cold
- * message has it in its run, so that a removal reads no page. */
+/* Who must learn of the end of a job: its set, or the source of a dead letter or a step. A
+ * cold message has it in its run, so that a removal reads no page. */
 struct rk_tie {
     uint64_t incarnation;   /* of the set, or 0 */
     struct rk_slice source; /* or empty; borrowed from the message or its run */
-    uint64_t number;        /* the ordinal in the set, or the job's number in the source */
+    uint64_t number; /* the ordinal in the set, or the number for the source's notice */
 };
 struct rk_tie rk_message_tie(const struct rk_machine *machine,
                              const struct rk_message *message);
@@ -137,7 +137,15 @@ struct rk_set_hooks {
     /* False: the ack is rejected, because a follow-up cannot join its set. */
     bool (*admit_follow_ups)(const struct rk_machine *machine, struct rk_apply *apply,
                              const struct rk_job_ref *job);
-    bool (*is_member)(const struct rk_machine *machine, const struct rk_job_ref *job);
+    /* Whether an open set has a member with this key. */
+    bool (*has_key)(struct rk_jobset *set, struct rk_slice key);
+    /* The logical bytes of the job's set, or 0 if it is no member. */
+    uint64_t (*set_bytes)(const struct rk_machine *machine, const struct rk_job_ref *job);
+    /* Whether the job's set has been stopped, and has yet to remove it. */
+    bool (*is_cancelled)(const struct rk_machine *machine, const struct rk_job_ref *job);
+    /* A notice for the request's topic has this number with RK_NOTICE_STEP_BIT. */
+    enum rk_status (*step_ended)(struct rk_machine *machine, struct rk_apply *apply,
+                                 uint64_t number);
     /* Counts the job, and stores the follow-ups that join a set. */
     enum rk_status (*ended)(struct rk_machine *machine, struct rk_apply *apply,
                             const struct rk_job_ref *job, struct rk_tie tie,

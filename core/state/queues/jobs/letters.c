@@ -418,6 +418,7 @@ enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply
     struct rk_message_in copy;
     enum rk_status status = copy_of(&copy, message, apply->arena);
     if (status != RK_OK) return status;
+    if (rk_request_repairs(apply->request)) copy.data = apply->request->value;
     if (message->source_size != 0 && machine->version >= 9)
         (void)rk_headers_take(&copy.headers, RK_HEADER_ORIGIN);
     if (has_timed_out(message)) (void)rk_headers_take(&copy.headers, RK_HEADER_REASON);
@@ -436,7 +437,8 @@ enum rk_status rk_letter_send(struct rk_machine *machine, struct rk_apply *apply
     struct rk_job_ref job = rk_job_of(message);
     job.is_forwarded = true;
     if (status == RK_OK)
-        status = rk_outbox_send(machine, rk_topic_name(from), to, &copy, message);
+        status = rk_outbox_send(machine, rk_topic_name(from), to, &copy,
+                                rk_request_repairs(apply->request) ? NULL : message);
     if (status == RK_OK) status = rk_job_end(machine, apply, job, RK_JOB_REMOVED);
     return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }

@@ -61,7 +61,7 @@ RK_MUST_CHECK enum rk_status rk_letter_send(struct rk_machine *machine,
 
 /* --- ties.c: notices, since machine version 17 */
 
-/* A message has left the topic for good. This does nothing unless the tie has a source. */
+/* A message has left the topic for good. This does nothing unless it is a dead letter. */
 RK_MUST_CHECK enum rk_status rk_notice_add(struct rk_apply *apply,
                                            const struct rk_topic *topic, struct rk_tie tie,
                                            bool is_removed);
@@ -71,6 +71,14 @@ RK_MUST_CHECK enum rk_status rk_notice_add_copied(const struct rk_machine *machi
                                                   struct rk_apply *apply,
                                                   const struct rk_topic *topic,
                                                   const struct rk_message_in *in);
+/* A job has ended, and does not live on elsewhere. This does nothing unless it is a step.
+ */
+RK_MUST_CHECK enum rk_status
+rk_notice_add_step(struct rk_apply *apply, const struct rk_job_ref *job, struct rk_tie tie);
+/* The same for an arriving message that the topic does not store. */
+RK_MUST_CHECK enum rk_status rk_notice_add_dropped(struct rk_apply *apply,
+                                                   const struct rk_topic *topic,
+                                                   const struct rk_message_in *in);
 /* Appends the entry's notices to their outboxes. */
 RK_MUST_CHECK enum rk_status rk_notices_send(struct rk_machine *machine,
                                              struct rk_apply *apply);

@@ -1,5 +1,6 @@
-/* A tie links a job to its job set, or a dead letter to the job that it came from. When the
- * letter ends, a notice reports that to the job's topic through an outbox. */
+/* A tie links a job to its job set, a dead letter to the job that it came from, or a next
+ * step to its set. When a letter or a step ends, a notice reports that through an outbox.
+ */
 #include "state/queues/jobs/jobs.h"
 
 #include "base/slot.h"
@@ -27,13 +28,33 @@ static struct rk_tie letter_tie(const struct rk_machine *machine, struct rk_slic
     return (struct rk_tie){.source = source, .number = id.message};
 }
 
+static struct rk_tie step_tie(struct rk_jobset_tag tag)
+{
+    if (tag.incarnation == 0) return NONE;
+    return (struct rk_tie){.source = tag.name,
+                           .number =
+                               RK_NOTICE_STEP_BIT | tag.incarnation << 2 | tag.ordinal};
+}
+
+static struct rk_tie message_step_tie(const struct rk_message *message)
+{
+    return step_tie(rk_jobset_tag_parse(rk_message_tag(message, RK_HEADER_STEP)));
+}
+
+static bool is_step(struct rk_tie tie)
+{
+    return (tie.number & RK_NOTICE_STEP_BIT) != 0;
+}
+
 struct rk_tie rk_message_tie(const struct rk_machine *machine,
                              const struct rk_message *message)
 {
     if (message->source_size != 0)
         return letter_tie(machine, rk_message_source(message),
                           rk_message_header(message, RK_HEADER_SOURCE_ID));
-    const struct rk_jobset_tag tag = rk_jobset_tag_parse(rk_message_tag(message));
+    const struct rk_jobset_tag tag =
+        rk_jobset_tag_parse(rk_message_tag(message, RK_HEADER_JOBSET));
+    if (tag.incarnation == 0) return message_step_tie(message);
     return (struct rk_tie){.incarnation = tag.incarnation, .number = tag.ordinal};
 }
 
@@ -46,7 +67,7 @@ static struct rk_tie slot_tie(struct rk_ref ref)
                    rk_slice_of(ref.run->ties.data + at - 1, ref.run->ties.size - at + 1));
     const struct rk_slice target = rk_read_blob(&reader);
     struct rk_tie tie = {.number = rk_run_value(ref.run, RK_COLUMN_TIE_NUMBER, ref.slot)};
-    if ((ref.run->flags[ref.slot] & RK_SLOT_DEAD_LETTER) != 0)
+    if ((ref.run->flags[ref.slot] & RK_SLOT_DEAD_LETTER) != 0 || is_step(tie))
         tie.source = target;
     else if (target.size == sizeof(uint64_t))
         tie.incarnation = rk_take_u64(target.data);
@@ -81,8 +102,8 @@ static struct rk_notice *notice_for(struct rk_apply *apply, struct rk_slice from
     return (*at)->from.size != 0 && (*at)->to.size != 0 ? *at : NULL;
 }
 
-enum rk_status rk_notice_add(struct rk_apply *apply, const struct rk_topic *topic,
-                             struct rk_tie tie, bool is_removed)
+static enum rk_status notice_add(struct rk_apply *apply, const struct rk_topic *topic,
+                                 struct rk_tie tie, bool is_removed)
 {
     if (tie.source.size == 0) return RK_OK;
     struct rk_notice *notice =
@@ -99,6 +120,27 @@ enum rk_status rk_notice_add(struct rk_apply *apply, const struct rk_topic *topi
     rk_put_u64(notice->numbers + size, tie.number);
     notice->size += sizeof(uint64_t);
     return RK_OK;
+}
+
+enum rk_status rk_notice_add(struct rk_apply *apply, const struct rk_topic *topic,
+                             struct rk_tie tie, bool is_removed)
+{
+    return is_step(tie) ? RK_OK : notice_add(apply, topic, tie, is_removed);
+}
+
+/* In a dead_topic, the tie of a step is that of a dead letter. */
+enum rk_status rk_notice_add_step(struct rk_apply *apply, const struct rk_job_ref *job,
+                                  struct rk_tie tie)
+{
+    const struct rk_message *hot = job->message.hot;
+    if (hot != NULL && hot->source_size != 0) tie = message_step_tie(hot);
+    return is_step(tie) ? notice_add(apply, job->topic, tie, false) : RK_OK;
+}
+
+enum rk_status rk_notice_add_dropped(struct rk_apply *apply, const struct rk_topic *topic,
+                                     const struct rk_message_in *in)
+{
+    return notice_add(apply, topic, step_tie(rk_step_tag(in->headers)), false);
 }
 
 enum rk_status rk_notice_add_copied(const struct rk_machine *machine,
@@ -140,6 +182,10 @@ enum rk_status rk_notice_receive(struct rk_machine *machine, struct rk_apply *ap
     for (size_t at = 0; status == RK_OK && at + sizeof(uint64_t) <= numbers.size;
          at += sizeof(uint64_t)) {
         id.message = rk_take_u64(numbers.data + at);
+        if ((id.message & RK_NOTICE_STEP_BIT) != 0) {
+            status = machine->queues->sets->step_ended(machine, apply, id.message);
+            continue;
+        }
         const struct rk_late_job late = rk_job_find_late(machine, &id);
         if (is_removed && late.job != NULL && late.job->state == RK_JOB_DEAD)
             status =

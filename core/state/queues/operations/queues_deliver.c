@@ -1,5 +1,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/containers/blob.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "api/delivery_id.h"
@@ -96,6 +97,22 @@ static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
     return status == RK_OK ? one(machine, apply, message) : status;
 }
 
+/* Settles one ID as if the request had that ID's result as its value. */
+static enum rk_status settle_with(struct rk_machine *machine, struct rk_apply *apply,
+                                  settle_one one, struct rk_result *result,
+                                  struct rk_slice json)
+{
+    const struct rk_request *whole = apply->request;
+    struct rk_request own = *whole;
+    own.value = (struct rk_value){json, RK_ENCODING_JSON};
+    apply->request = &own;
+    enum rk_status status = settle(machine, apply, one, result);
+    apply->request = whole;
+    rk_blob_drop(apply->shared_value);
+    apply->shared_value = NULL;
+    return status;
+}
+
 /* Runs one over all ids. Single form: a failure is the answer; plural: a line an id.
  * *is_all: every id went through. */
 static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *apply,
@@ -110,7 +127,10 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
     if (results == NULL) return RK_ENOMEM;
     for (uint32_t *at = &apply->progress.at; *at < count; ++*at) {
         results[*at].id = request->ids.items[*at];
-        enum rk_status status = settle(machine, apply, one, &results[*at]);
+        enum rk_status status = *at < request->results.count
+                                    ? settle_with(machine, apply, one, &results[*at],
+                                                  request->results.items[*at])
+                                    : settle(machine, apply, one, &results[*at]);
         if (status != RK_OK) return status;
     }
     if (apply->reply->status != RK_OK)
@@ -214,6 +234,14 @@ static enum rk_status time_out_deliveries(struct rk_machine *machine,
     return status;
 }
 
+/* A large set removes its jobs in steps, and consumers must not get the rest meanwhile. */
+static bool is_cancelled(const struct rk_machine *machine, struct rk_ref message)
+{
+    const struct rk_job_ref job = rk_job_at(message);
+    return job.topic->jobsets.all != 0 && machine->version >= RK_SET_KEYS_VERSION &&
+           machine->queues->sets->is_cancelled(machine, &job);
+}
+
 /* Adds deliveries to the response until it has `max` or is full. */
 static enum rk_status deliver(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_topic *topic, uint64_t max, uint64_t visibility_ms)
@@ -228,6 +256,11 @@ static enum rk_status deliver(struct rk_machine *machine, struct rk_apply *apply
         }
         if (rk_ref_is_expired(next, apply->now)) {
             topic->expired++;
+            status = rk_ref_remove(machine, apply, next);
+            continue;
+        }
+        if (is_cancelled(machine, next)) {
+            if (apply->set_steps++ >= rk_machine_step(machine, RK_PURGE_SLICE)) break;
             status = rk_ref_remove(machine, apply, next);
             continue;
         }

@@ -17,6 +17,8 @@ struct target {
     uint8_t *duplicates;             /* the `value` of its response, or NULL */
     struct rk_job_identity identity; /* of the current message, if it is a returning job */
     struct rk_slice tag;             /* likewise, if it joins a job set */
+    struct rk_jobset *set;           /* that a publish names, or NULL */
+    const struct rk_slice *keys;     /* of its messages in that set, or NULL */
 };
 
 struct load {
@@ -188,7 +190,10 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
         return true;
     struct load held = load_of(target), added = {0, 0};
     for (const struct rk_message_in *in = messages; in < messages + count; in++) {
-        if (repeated(machine, target, in, machine->time_ms) != 0) continue;
+        if (repeated(machine, target, in, machine->time_ms) != 0 ||
+            (target->keys != NULL &&
+             machine->queues->sets->has_key(target->set, target->keys[in - messages])))
+            continue;
         uint64_t copies =
             target->is_fanout ? rk_fanout_count(machine, target->source, in) : 1;
         /* Otherwise a limit below the number of subscribers would reject every publish. */
@@ -213,8 +218,9 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
 }
 
 static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *apply,
-                                  const struct target *target, struct rk_jobset *set)
+                                  const struct target *target)
 {
+    struct rk_jobset *set = target->set;
     const struct rk_set_hooks *sets = machine->queues->sets;
     const struct rk_request *request = apply->request;
     struct rk_topic *topic = target->topic;
@@ -264,6 +270,9 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
     }
 
     struct target target = target_of(machine, request->topic);
+    target.set = set;
+    if (set != NULL && request->jobset_keys.count != 0)
+        target.keys = request->jobset_keys.items;
     if (target.topic == NULL) {
         if (rk_topics_are_full(machine, apply, "topic")) return RK_OK;
         status = rk_topic_enter(machine, request->topic, 0, &target.topic);
@@ -277,7 +286,7 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
     if (!has_room(machine, &target, request->messages, request->message_count,
                   apply->reply))
         return RK_OK;
-    status = publish_all(machine, apply, &target, set);
+    status = publish_all(machine, apply, &target);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_TOPIC, request->topic, RK_SLICE_EMPTY);
 }
@@ -381,7 +390,7 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     if (has_expired) {
         target->topic->published++;
         target->topic->expired++;
-        return RK_OK;
+        return rk_notice_add_dropped(apply, target->topic, in);
     }
     if (machine->version >= RK_WORKERS_VERSION && in->unique_scope != RK_UNIQUE_NONE &&
         repeated(machine, target, in, apply->now) != 0)
@@ -389,8 +398,10 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     target->identity = (struct rk_job_identity){0};
     if (status == RK_OK && job_id.size != 0)
         status = resume(machine, apply, target, &returned, job_id);
-    uint64_t number;
-    return status == RK_OK ? publish_one(machine, apply, target, in, &number) : status;
+    uint64_t number, order = target->topic->order;
+    if (status == RK_OK) status = publish_one(machine, apply, target, in, &number);
+    if (status != RK_OK || target->topic->order != order) return status;
+    return rk_notice_add_dropped(apply, target->topic, in);
 }
 
 /* Loads the dead letters that a delivery recalls. This comes first, because it may wait for

@@ -359,7 +359,8 @@ enum rk_status rk_message_usage(struct rk_machine *machine,
         has_message ? rk_ref_topic(ref) : rk_job_find_late(machine, &id).topic;
     if (topic == NULL) return RK_OK;
     const struct rk_job_ref job = {.topic = topic, .number = id.message, .message = ref};
-    reply->ok = machine->queues->sets->is_member(machine, &job);
+    reply->version = machine->queues->sets->set_bytes(machine, &job);
+    reply->ok = reply->version != 0;
     reply->found = true;
     reply->topic = rk_topic_name(topic);
     reply->count = has_message ? rk_ref_cost(ref) : 0;

@@ -31,6 +31,35 @@ static bool is_full(const struct rk_topic *topic, const struct rk_message *messa
             topic->bytes + message->object.bytes > settings->bytes_max);
 }
 
+/* Replaces a touched message, which is in no topic, with one that has the request's data.
+ */
+static enum rk_status repair(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_message **message)
+{
+    struct rk_message *old = *message;
+    struct rk_headers headers;
+    enum rk_status status = rk_dedup_release(machine, old);
+    if (status == RK_OK) status = rk_message_headers(&headers, old, apply->arena);
+    if (status != RK_OK) return status;
+    rk_buf_reset(&machine->scratch);
+    rk_headers_encode(&machine->scratch, RK_SLICE_EMPTY, headers);
+    if (machine->scratch.is_failed) return RK_ENOMEM;
+    const struct rk_message fields = {.published_ms = old->published_ms,
+                                      .attempt = old->attempt,
+                                      .priority = old->priority,
+                                      .encoding = apply->request->value.encoding};
+    const struct rk_message_parts parts = {.data = apply->request->value.bytes,
+                                           .headers = rk_buf_slice(&machine->scratch),
+                                           .group = rk_message_group(old),
+                                           .tenant = rk_message_tenant(old),
+                                           .source = rk_message_source(old)};
+    uint64_t number = old->object.id;
+    rk_object_leave(machine, &old->object);
+    status = rk_message_enter(message, machine, &fields, &parts, number);
+    rk_message_free(&old->object);
+    return status;
+}
+
 static enum rk_status revive(const struct redrive *redrive, struct rk_message *message,
                              struct rk_topic *to)
 {
@@ -41,6 +70,8 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
         status =
             rk_notice_add(apply, message->topic, rk_message_tie(machine, message), false);
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
+    if (status == RK_OK && rk_request_repairs(apply->request))
+        status = repair(machine, apply, &message);
     if (status != RK_OK) return status;
     /* A dead letter that also failed in its dead_topic returns there as a dead letter. */
     if (to != redrive->base) rk_message_forget_source(machine, message);
@@ -163,7 +194,8 @@ static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice 
     enum rk_status status = thaw(&message, redrive, ref);
     if (status != RK_OK) return status;
     if (is_dead || has_arrived(redrive, message)) return move(redrive, message);
-    if (message->state != RK_MESSAGE_DELAYED) return RK_OK;
+    if (message->state != RK_MESSAGE_DELAYED || rk_request_repairs(redrive->apply->request))
+        return RK_OK;
     redrive->apply->reply->count++;
     status = rk_object_touch(machine, &message->object);
     return status == RK_OK ? rk_message_make_ready(machine, redrive->apply, message)

@@ -86,6 +86,7 @@ struct rk_call {
     uint8_t state;     /* enum rk_call_state */
     uint8_t client_size;
     uint8_t caller_size;
+    bool has_oversized_result; /* why an ack was rejected: its job set can never fit */
     bool is_write;
     bool is_bulk;
     bool is_simple; /* see rk_request_is_simple */

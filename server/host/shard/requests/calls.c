@@ -83,6 +83,8 @@ void rk_call_fail(struct rk_call *call, enum rk_status status, const char *forma
     reply.status = status;
     reply.outcome = status == RK_EUNKNOWN ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
     if (status == RK_EFULL) reply.retry_after_ms = RK_HOST_FULL_AGAIN_MS;
+    if (status == RK_EFULL && call->has_oversized_result)
+        reply.field = RK_SLICE_LITERAL("value");
     va_start(arguments, format);
     vsnprintf(reply.text, sizeof(reply.text), format, arguments);
     va_end(arguments);

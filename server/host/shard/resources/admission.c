@@ -19,6 +19,7 @@ enum {
     SETTLE_MS = 2000,
     CACHE_SETTLE_MS = 1000,
     EVICTING_MS = 150,
+    SET_RESULTS_DIVISOR = 4, /* of the memory limit */
 };
 
 struct review {
@@ -472,6 +473,12 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     if (review.verdict != RK_PROCEED && rk_call_is_repeated(call, group->machine))
         review.verdict = RK_PROCEED;
     if (review.verdict == RK_WAIT) return start_waiting(&review);
+    /* Waiting cannot help a job set whose own results take the memory. */
+    call->has_oversized_result = review.verdict == RK_REJECT &&
+                                 review.growth.purpose == RK_FOR_SET_RESULTS &&
+                                 review.request.message_count == 0 &&
+                                 review.growth.topic_bytes + review.growth.bytes >
+                                     account->outlook.limit_bytes / SET_RESULTS_DIVISOR;
     if (review.verdict == RK_REJECT) return RK_REJECT;
     account->admitted = call;
     account->admitted_needs = review.needs;

@@ -2,7 +2,8 @@
  *
  * The spare records of jobs in a dead_topic go first, because their dead letters replace
  * them. Then go cache entries, which can be computed again, then records that have not been
- * used for ten minutes, and last the job records of owners that have many. Every node finds
+ * used for ten minutes, the results of successful job sets, the job records of owners that
+ * have many, and last those sets themselves. Every node finds
  * the same evictions, and proposes those of the groups that it leads. */
 #include "host/shard/shard_internal.h"
 
@@ -34,6 +35,16 @@ static bool evict_records(struct rk_group *group, uint64_t bytes, struct rk_buf 
 {
     return rk_machine_evict_records(group->machine, rk_group_time(group),
                                     group_share(group, RK_LITTLE_DIVISOR), bytes, out);
+}
+
+static bool shrink_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+{
+    return rk_machine_evict_sets(group->machine, true, bytes, out);
+}
+
+static bool evict_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+{
+    return rk_machine_evict_sets(group->machine, false, bytes, out);
 }
 
 static bool has_many_jobs(void *context, struct rk_slice topic)
@@ -130,6 +141,8 @@ void rk_shard_evict(struct rk_shard *shard)
         account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */
     if (!is_short || account->can_evict) return;
-    if (rk_shard_relieve(shard, evict_records, bytes) || evict_all_jobs(shard, bytes))
+    if (rk_shard_relieve(shard, evict_records, bytes) ||
+        rk_shard_relieve(shard, shrink_sets, bytes) || evict_all_jobs(shard, bytes) ||
+        rk_shard_relieve(shard, evict_sets, bytes))
         account->evicting_ms = now;
 }

@@ -39,7 +39,7 @@ end
 
 return function(a, last, base, s, _, is_waited)
     local has_scope = (last - RK_SETTLE_END) % RK_RECEIPT_END == 1
-    if not RK_ONLY(a, 0, 'SETTLE', 'FLAGS DELAY_MS VISIBILITY_MS ALLOWANCE REASON VALUE') or
+    if not RK_ONLY(a, 0, 'SETTLE', 'FLAGS DELAY_MS VISIBILITY_MS ALLOWANCE REASON RESULTS VALUE') or
         a[RK_SETTLE_FLAGS] ~= '' and a[RK_SETTLE_FLAGS] ~= RK_SETTLING_IF_IN_FLIGHT or
         (has_scope and not is_in_scope(a[last], call('HGET', base .. ':info', 'topic'))) then
         return nil

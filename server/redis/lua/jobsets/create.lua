@@ -3,10 +3,11 @@
 
 -- Creates the set of the arguments OPEN in arguments.def, without a state. Its steps follow `from`.
 local function jobset_create(topic, incarnation, from)
-    local SET_BYTES, sets, name = 640, jobsets(), ARGV[RK_SET_NAME]
+    local sets, name = jobsets(), ARGV[RK_SET_NAME]
     local jobset = {name = name, topic = topic, event_id = ARGV[RK_OPEN_EVENT_ID]}
     for i = 2, #sets.FIELDS do jobset[sets.FIELDS[i]] = 0 end
-    jobset.incarnation, jobset.created_at = incarnation, now
+    for _, field in ipairs(sets.MORE) do jobset[field] = 0 end
+    jobset.incarnation, jobset.created_at, jobset.is_extended = incarnation, now, sets.may_extend
     jobset.ttl_ms, jobset.keep_ms = ARGV[RK_OPEN_TTL_MS] + 0, ARGV[RK_OPEN_KEEP_MS] + 0
     jobset.fingerprint = ARGV[RK_OPEN_FINGERPRINT] + 0
     extend(topic)
@@ -19,8 +20,8 @@ local function jobset_create(topic, incarnation, from)
     set(topic, 'needs', 'format 4')
     topic.jobsets, topic.loaded_sets[name] = sets, jobset
     call('ZADD', topic.base .. ':sets:names', 0, name)
-    sets.touch(jobset, SET_BYTES + 3 * #name)
-    for number = 1, 2 do
+    sets.touch(jobset, sets.SET_BYTES + 3 * #name)
+    for number = 1, 3 do
         local at = from + (number - 1) * RK_FOLLOW_UP_END
         if ARGV[at + RK_FOLLOW_UP_TOPIC] ~= '' then
             local step = message_in(at)

@@ -4,22 +4,16 @@ local function joining()
     local JOBS_MAX = 10000000 -- RK_JOBSET_JOBS_MAX
     local sets, join = jobsets(), {}
 
-    -- The body with RK_HEADER_JOBSET for the set's next row.
-    local function tagged(jobset, body)
-        local size, at = number_read(body, 2)
-        local count, rest = 0, at + size
-        if rest <= #body then count, rest = number_read(body, rest) end
-        local tag = struct.pack('<I4I4I4', jobset.incarnation % 2 ^ 32,
-            math.floor(jobset.incarnation / 2 ^ 32), jobset.total) .. jobset.name
-        return body:sub(1, at + size - 1) .. number_write(count + 1) .. '\4\0set' ..
-            number_write(#tag) .. tag .. body:sub(rest)
-    end
-
+    -- Without an index, the job takes the next one if it has a key.
     local function enroll(jobset, input, index)
         input.join = function(m)
-            input.body = tagged(jobset, input.body)
+            input.body = sets.tagged(input.body, sets.HEADER, jobset.incarnation, jobset.total,
+                jobset.name)
             m.cost = cost_of(input, input.body)
-            local row = {ordinal = jobset.total, index = index, id = m.id}
+            local row = {ordinal = jobset.total, index = index or jobset.keys, id = m.id}
+            if input.first then
+                input.first.id, input.first.ordinal, jobset.keys = m.id, row.ordinal, jobset.keys + 1
+            end
             sets.row_save(jobset, row, sets.PENDING, '')
         end
     end
@@ -39,23 +33,60 @@ local function joining()
             refuse(RK_ELIMIT, 'jobset', 'a job set holds at most ' .. JOBS_MAX .. ' jobs')
     end
 
-    -- Returns a rejection, or nil and a function to call once the messages are stored.
+    -- Gives each input the table `first`, which gets the ID of the job with its key.
+    local function publish_by_key(jobset, inputs, checksum)
+        local KEY_SIZE, keys, firsts, new_count = 16, {}, {}, 0
+        local key = sets.keys_key(jobset.topic, text(jobset.incarnation))
+        for i = 1, #inputs do
+            keys[i] = ARGV[RK_ENTER_JOBSET_KEYS]:sub((i - 1) * KEY_SIZE + 1, i * KEY_SIZE)
+        end
+        local ordinals = jobset.keys > 0 and call('HMGET', key, unpack(keys)) or {}
+        for i, input in ipairs(inputs) do
+            input.first = firsts[keys[i]] or
+                {id = ordinals[i] and sets.row_load(jobset, ordinals[i] + 0).id}
+            firsts[keys[i]], new_count = input.first, new_count + (ordinals[i] and 0 or 1)
+            enroll(jobset, input)
+        end
+        return too_many(jobset, new_count), function()
+            local fields, count = {}, jobset.keys - jobset.added
+            for field, first in pairs(firsts) do
+                if first.ordinal then fields[#fields + 1], fields[#fields + 2] = field, first.ordinal end
+            end
+            if count > 0 then
+                call('HSET', key, unpack(fields))
+                if jobset.added == 0 then
+                    call('HSET', jobset.topic.base .. ':sets:keyed', text(jobset.incarnation), '')
+                end
+                jobset.added, jobset.checksum = jobset.keys, checksum
+                sets.touch(jobset, count * sets.KEY_BYTES)
+            end
+            renew(jobset)
+            return jobset.added
+        end
+    end
+
+    -- Returns a rejection, or nil and a function to call once the messages are stored. With keys,
+    -- that function returns the set's `added`.
     function join.publish(topic, inputs)
         local offset, checksum, incarnation, name =
             ARGV[RK_ENTER_JOBSET]:match('^(%d*) (%d+) (%d+) (.*)$')
-        local jobset = sets.load(topic, name)
+        local jobset, has_keys = sets.load(topic, name), ARGV[RK_ENTER_JOBSET_KEYS] ~= ''
         offset, incarnation = tonumber(offset), incarnation + 0
         if not jobset or incarnation ~= 0 and incarnation ~= jobset.incarnation then
             return unknown()
         elseif jobset.state >= sets.CANCELLED then
             return refuse(RK_EGONE, 'jobset', 'the job set was cancelled or has expired')
-        elseif offset and offset ~= jobset.added then
+        elseif offset and (offset > jobset.added or offset < jobset.added and not has_keys) then
             return refuse(RK_EVERSION, 'jobset_offset',
                 format('the job set is at position %d, not %d', jobset.added, offset))
         elseif jobset.state ~= sets.OPEN then
             return sealed()
+        elseif has_keys and not sets.is_keyed(jobset) then
+            return refuse(RK_EVERSION, 'jobset_keys', 'the job set has jobs without keys')
         elseif topic.routed then
             return refuse(RK_EINVAL, 'topic', 'a topic with subscriptions cannot have job sets')
+        elseif has_keys then
+            return publish_by_key(jobset, inputs, checksum + 0)
         end
         for i, input in ipairs(inputs) do enroll(jobset, input, offset and offset + i - 1 or -1) end
         return too_many(jobset, #inputs, offset), function()

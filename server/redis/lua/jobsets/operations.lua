@@ -1,7 +1,8 @@
--- jobset.open, seal, cancel, info, results and list. A response has one number, and then its sets
+-- The operations on job sets, and internal.sets_reclaim. A response has one value, and then its sets
 -- or rows.
 --- @include "topic/queue_answers.lua"
 --- @include "jobsets/create.lua"
+--- @include "jobsets/retention.lua"
 --- @include "jobsets/show.lua"
 local sets, operations = jobsets(), {}
 
@@ -25,6 +26,8 @@ function operations.open(topic, jobset)
     -- A topic stays on the watch list while it has sets. That runs their timers, and lists them.
     local unwatched = outboxes().unwatched(topic)
     if unwatched then return unwatched end
+    -- A burst of sets can outrun the topic's checks.
+    if topic.jobsets then sets_relieve(topic, SETS_KEPT, true) end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
     jobset = jobset_create(topic, math.max((topic.sets_last or 0) + 1, now_us), RK_OPEN_END)
     sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms)
@@ -41,6 +44,7 @@ function operations.seal(_, jobset)
         return refuse(RK_EVERSION, 'added',
             format('the job set is at position %d, not %d', jobset.added, added))
     elseif jobset.state == sets.OPEN then
+        jobset.digest = tonumber(ARGV[RK_SEAL_DIGEST]) or 0
         sets.state_set(jobset, sets.RUNNING, 0, 0)
         sets.settle(jobset, now)
     end
@@ -53,39 +57,75 @@ function operations.cancel(_, jobset)
         sets.abort(jobset, sets.CANCELLED, now)
     end
     local keep_ms = tonumber(ARGV[RK_SEAL_KEEP_MS])
-    if keep_ms then sets.state_set(jobset, jobset.state, jobset.ended_at, now + keep_ms) end
+    if keep_ms then
+        jobset.released = 1
+        sets.state_set(jobset, jobset.state, jobset.ended_at, now + keep_ms)
+    end
     return answer_of(0, jobset_show(jobset))
 end
 
-function operations.info(_, jobset)
-    return jobset and answer_of(0, jobset_show(jobset)) or unknown()
+function operations.info(topic, jobset)
+    local WAITING = 4 -- enum rk_step_state
+    if not jobset then return unknown() end
+    local line = jobset_show(jobset, true)
+    for number = 1, jobset.is_extended and 3 or 0 do
+        local at = RK_SET_MORE_END + (number - 1) * RK_STEP_OUT_END
+        local stored = call('HGET', topic.base .. ':sets:steps', number .. jobset.name)
+        line[at + RK_STEP_OUT_STATE] = stored and WAITING or jobset['step' .. number]
+        line[at + RK_STEP_OUT_TOPIC] = stored and cmsgpack.unpack(stored).topic or ''
+    end
+    return answer_of(0, line)
 end
 
 -- The number is the cursor.
 function operations.results(_, jobset)
     if not jobset then return unknown() end
+    if jobset.shrunk == 1 then
+        return refuse(RK_EGONE, 'name', 'the results of the job set were evicted')
+    end
     local cursor = ARGV[RK_ROWS_FIRST]
     if #cursor > 9 or cursor:find('%D') then
         return refuse(RK_EINVAL, 'after', 'the cursor of subscriptions is invalid') -- BAD_CURSOR
     end
-    local answer, ending = answer_of(0), ARGV[RK_ROWS_ENDING] + 0
-    local count = ending == 0 and jobset.total - jobset.pending or jobset[sets.COUNTERS[ending]]
+    local answer, is_any = answer_of(0), ARGV[RK_ROWS_ENDING] == '0'
+    local ending = ARGV[RK_ROWS_ENDING] % 4 -- RK_ENDING_PENDING is PENDING
+    local count = is_any and jobset.total - jobset.pending or jobset[sets.COUNTERS[ending]]
     if count > 0 then
         answer[RK_RESULT_VALUE] = rows_show(answer, jobset, tonumber(cursor) or 0,
-            ARGV[RK_ROWS_LIMIT] + 0, ending == 0 and {true, true, true} or {[ending] = true})
+            ARGV[RK_ROWS_LIMIT] + 0, is_any and {true, true, true} or {[ending] = true})
     end
     return answer
 end
 
+-- The value is the last name that was examined, if the limit on those ended the page.
 function operations.list(topic)
-    local answer, names = answer_of(0), topic.base .. ':sets:names'
-    local prefix, from = ARGV[RK_SETS_PREFIX], ARGV[RK_SETS_AFTER]
-    from = from ~= '' and '(' .. from or '[' .. prefix
-    for i, name in ipairs(call('ZRANGEBYLEX', names, from, '(' .. prefix .. '\255', 'LIMIT', 0,
-        ARGV[RK_SETS_LIMIT])) do
-        answer[RK_RESULT_END + i] = jobset_show(sets.load(topic, name))
+    local EXAMINED_MAX, ANY, FAILED = 2048, 0, 6 -- enum rk_jobset_filter
+    local answer, limit, filter = answer_of(''), ARGV[RK_SETS_LIMIT] + 0, ARGV[RK_SETS_FILTER] + 0
+    local prefix, from, search = ARGV[RK_SETS_PREFIX], ARGV[RK_SETS_AFTER], ARGV[RK_SETS_SEARCH]
+    if ARGV[RK_MADE_NAME]:find(search, 1, true) then search = '' end
+    local is_unfinished = filter ~= ANY and filter ~= 1 + sets.COMPLETE and
+        topic.sets_shelved == topic.sets
+    local names = call('ZRANGEBYLEX',
+        topic.base .. (is_unfinished and ':sets:unfinished' or ':sets:names'),
+        from ~= '' and '(' .. from or '[' .. prefix, '(' .. prefix .. '\255', 'LIMIT', 0,
+        filter == ANY and search == '' and limit or EXAMINED_MAX)
+    for _, name in ipairs(names) do
+        local jobset = name:find(search, 1, true) and sets.load(topic, name)
+        if jobset and (filter == ANY or filter == 1 + jobset.state or
+            filter == FAILED and jobset.state == sets.COMPLETE and jobset.dead > 0) then
+            answer[#answer + 1] = jobset_show(jobset, true)
+            if #answer == RK_RESULT_END + limit then return answer end
+        end
     end
+    if #names == EXAMINED_MAX then answer[RK_RESULT_VALUE] = names[#names] end
     return answer
+end
+
+function operations.sets_reclaim(topic)
+    local SETS_MAX = 500
+    begin()
+    return answer_of(
+        sets_reclaim(topic, ARGV[RK_RECLAIM_RETAIN] == '1', ARGV[RK_RECLAIM_BYTES] + 0, SETS_MAX))
 end
 
 local function main()

@@ -1,11 +1,18 @@
 -- Part of all topic scripts: job sets, and how their members count. docs/internals/job-sets.md has
 -- the rules. A topic uses this module, as topic.jobsets, only while it has sets.
---   :sets           name -> the numbers of FIELDS, and the ID under which its end is announced
---   :sets:names     the sorted names
---   :sets:due       names by expires_at; the topic's field sets_due is at most the first, or 0
---   :sets:steps     1 (on_complete) or 2 (on_success) and the name -> the message, until it is sent
---   :sets:rows:<n>  incarnation and ordinal -> ending, index, message ID, last attempt, and the
---                   result or reason
+--   :sets             name -> the numbers of FIELDS, the ID under which its end is announced, and
+--                     from format 7 on a NUL and the numbers of MORE
+--   :sets:names       the sorted names
+--   :sets:due         names by their deadline; the topic's sets_due is at most the first, or 0
+--   :sets:steps       the number of a step and the name -> the message, until it is sent;
+--                     `w` and the incarnation -> the name, while a step is unacked
+--   :sets:rows:<n>    incarnation and ordinal -> ending, index, message ID, last attempt, and the
+--                     result or reason
+--   :sets:keys:<n>    of the open set with that incarnation: a member's key -> its ordinal
+--   :sets:keyed       the incarnations that have such keys
+--   :sets:unfinished  the sorted names of the sets that are not complete, or have dead jobs
+--   :sets:spare       names of successful sets whose steps are finished, by ended_at
+--   :sets:shrunk      the same for those without rows
 --- @include "topic/queue.lua"
 
 function jobsets()
@@ -15,11 +22,18 @@ function jobsets()
     local FIELDS = {'state', 'incarnation', 'total', 'pending', 'done', 'dead', 'removed', 'added',
         'checksum', 'created_at', 'ended_at', 'expires_at', 'ttl_ms', 'keep_ms', 'fingerprint',
         'bytes'} -- as in SET_OUT of replies.def
-    local RECORD, HEADER = '<Bddddddddddddddd', '\4\0set'
+    local MORE = {'digest', 'keys', 'letters_from', 'step1', 'step2', 'step3', 'released', 'shrunk',
+        'shelf'} -- as in struct rk_jobset. A shelf of 0 means that the record has none of them.
+    local RECORD, MORE_RECORD = '<Bddddddddddddddd', '<dI4I4BBBBBB'
+    local HEADER, STEP_HEADER = '\4\0set', '\5\0step'
+    local PUBLISHED, FINISHED, SKIPPED = 1, 2, 3 -- enum rk_step_state
+    local STEP_WAIT_MS = 30 * 86400000           -- RK_JOBSET_STEP_WAIT_MS
+    local SHELVES = {false, ':sets:unfinished', ':sets:spare', ':sets:shrunk'}
     local BUCKETS, RUN = 32, 256 -- that many consecutive rows share a bucket
     local sets = {OPEN = OPEN, RUNNING = RUNNING, COMPLETE = COMPLETE, CANCELLED = CANCELLED,
         PENDING = PENDING, DEAD = DEAD, REMOVED = REMOVED, COUNTERS = COUNTERS, FIELDS = FIELDS,
-        BUCKETS = BUCKETS, ROW_BYTES = 112}
+        MORE = MORE, HEADER = HEADER, BUCKETS = BUCKETS, SET_BYTES = 640, ROW_BYTES = 112,
+        KEY_BYTES = 72, may_extend = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_SET_KEYS, 1, true)}
     jobsets = function() return sets end
 
     -- --- records
@@ -31,10 +45,45 @@ function jobsets()
         local record = call('HGET', topic.base .. ':sets', name)
         if not record then return false end
         local values = {struct.unpack(RECORD, record)}
-        jobset = {name = name, topic = topic, event_id = record:sub(values[#FIELDS + 1])}
+        local event_id, at = record:match('^(%Z*)%z?()', values[#FIELDS + 1])
+        local more = at <= #record and {struct.unpack(MORE_RECORD, record, at)} or {}
+        jobset = {name = name, topic = topic, event_id = event_id,
+            is_extended = more[1] or sets.may_extend}
         for i = 1, #FIELDS do jobset[FIELDS[i]] = values[i] end
+        for i = 1, #MORE do jobset[MORE[i]] = more[i] or 0 end
         topic.loaded_sets[name] = jobset
         return jobset
+    end
+
+    local function awaits_steps(jobset)
+        return jobset.released == 0 and
+            (jobset.step1 == PUBLISHED or jobset.step2 == PUBLISHED or jobset.step3 == PUBLISHED)
+    end
+
+    local function shelf_of(jobset)
+        if jobset.state ~= COMPLETE or jobset.dead > 0 then return 2 end
+        if jobset.done ~= jobset.total or awaits_steps(jobset) then return 1 end
+        return 3 + jobset.shrunk
+    end
+
+    -- Moves a set to another index. The topic's sets_shelved counts those whose shelf is not 0.
+    function sets.shelve(jobset, shelf)
+        local topic, old = jobset.topic, jobset.shelf
+        jobset.shelf = shelf or shelf_of(jobset)
+        if jobset.shelf == old then return end
+        if old == 0 or shelf == 0 then
+            set(topic, 'sets_shelved', (topic.sets_shelved or 0) + (old == 0 and 1 or -1))
+        end
+        if SHELVES[old] then call('ZREM', topic.base .. SHELVES[old], jobset.name) end
+        if not SHELVES[jobset.shelf] then return end
+        call('ZADD', topic.base .. SHELVES[jobset.shelf],
+            jobset.shelf == 2 and 0 or text(jobset.ended_at), jobset.name)
+    end
+
+    local function packed(jobset, format_of, fields)
+        local values = {}
+        for i = 1, #fields do values[i] = jobset[fields[i]] end
+        return struct.pack(format_of, unpack(values))
     end
 
     -- The set is written when the script ends. `bytes` is its growth, for quotas.
@@ -48,12 +97,35 @@ function jobsets()
         jobset.is_touched = true
         defer(function()
             if topic.loaded_sets[jobset.name] ~= jobset then return end
-            local values = {}
-            for i = 1, #FIELDS do values[i] = jobset[FIELDS[i]] end
             assert(jobset.total == jobset.pending + jobset.done + jobset.dead + jobset.removed)
-            call('HSET', topic.base .. ':sets', jobset.name,
-                struct.pack(RECORD, unpack(values)) .. jobset.event_id)
+            if jobset.is_extended then sets.shelve(jobset) end
+            call('HSET', topic.base .. ':sets', jobset.name, packed(jobset, RECORD, FIELDS) ..
+                jobset.event_id ..
+                (jobset.is_extended and '\0' .. packed(jobset, MORE_RECORD, MORE) or ''))
         end)
+    end
+
+    -- Sets the timer. A set outlives its unacked steps.
+    local function schedule(jobset)
+        local topic, at = jobset.topic, jobset.expires_at
+        if at == 0 then return call('ZREM', topic.base .. ':sets:due', jobset.name) end
+        if awaits_steps(jobset) then at = math.max(at, jobset.ended_at + STEP_WAIT_MS) end
+        call('ZADD', topic.base .. ':sets:due', text(at), jobset.name)
+        if topic.sets_due == 0 or at < topic.sets_due then set(topic, 'sets_due', at) end
+    end
+
+    function sets.keys_key(topic, incarnation) return topic.base .. ':sets:keys:' .. incarnation end
+
+    local function keys_forget(jobset)
+        local topic, incarnation = jobset.topic, text(jobset.incarnation)
+        call('UNLINK', sets.keys_key(topic, incarnation))
+        call('HDEL', topic.base .. ':sets:keyed', incarnation)
+        sets.touch(jobset, -jobset.keys * sets.KEY_BYTES)
+        jobset.keys = 0
+    end
+
+    function sets.is_keyed(jobset)
+        return jobset.is_extended and jobset.state == OPEN and jobset.keys == jobset.added
     end
 
     function sets.state_set(jobset, state, ended_at, expires_at)
@@ -62,11 +134,9 @@ function jobsets()
         if gauges[state] then add(topic, gauges[state], 1) end
         jobset.state, jobset.ended_at, jobset.expires_at = state, ended_at, expires_at
         sets.touch(jobset, 0)
-        if expires_at == 0 then return call('ZREM', topic.base .. ':sets:due', jobset.name) end
-        call('ZADD', topic.base .. ':sets:due', text(expires_at), jobset.name)
-        if topic.sets_due == 0 or expires_at < topic.sets_due then
-            set(topic, 'sets_due', expires_at)
-        end
+        if state == RUNNING then jobset.letters_from = 0 end
+        if state ~= OPEN and jobset.keys > 0 then keys_forget(jobset) end
+        schedule(jobset)
     end
 
     -- --- rows
@@ -107,28 +177,58 @@ function jobsets()
 
     -- --- the end of a set
 
-    local function step_take(jobset, number)
+    -- Removes a step from its set, and returns it or nil.
+    local function step_take(jobset, number, state)
         local topic, field = jobset.topic, number .. jobset.name
         local stored = call('HGET', topic.base .. ':sets:steps', field)
         if not stored then return nil end
         call('HDEL', topic.base .. ':sets:steps', field)
+        if jobset.is_extended then jobset['step' .. number] = state end
         sets.touch(jobset, -#stored)
         return cmsgpack.unpack(stored)
     end
 
+    -- The body with a tag as its first header.
+    function sets.tagged(body, header, incarnation, ordinal, name)
+        local size, at = number_read(body, 2)
+        local count, rest = 0, at + size
+        if rest <= #body then count, rest = number_read(body, rest) end
+        local tag = struct.pack('<I4I4I4', incarnation % 2 ^ 32, math.floor(incarnation / 2 ^ 32),
+            ordinal) .. name
+        return body:sub(1, at + size - 1) .. number_write(count + 1) .. header ..
+            number_write(#tag) .. tag .. body:sub(rest)
+    end
+
     local function step_send(jobset, number, at)
-        local topic, step, name = jobset.topic, step_take(jobset, number), 'rukun-jobset'
+        local topic, step, name = jobset.topic, step_take(jobset, number, PUBLISHED), 'rukun-jobset'
         if not step then return end
         local headers = {{name, jobset.name}, {name .. '-topic', topic.name},
-            {name .. '-event', number == 1 and 'complete' or 'success'}}
+            {name .. '-event', ({'complete', 'success', 'abort'})[number]}}
         for _, counter in ipairs({'total', 'done', 'dead', 'removed'}) do
             headers[#headers + 1] = {name .. '-' .. counter, text(jobset[counter])}
         end
         step.body = with_headers(step.body, headers)
+        if jobset.is_extended then
+            step.body = sets.tagged(step.body, STEP_HEADER, jobset.incarnation, number - 1, topic.name)
+            call('HSET', topic.base .. ':sets:steps', 'w' .. text(jobset.incarnation), jobset.name)
+            schedule(jobset)
+        end
         step.cost = cost_of(step, step.body)
         if step.deliver_at == 0 and step.delay_ms ~= 0 then step.deliver_at = at + step.delay_ms end
         outboxes().append(topic, step, {step.topic}, at)
         outboxes().flush(topic)
+    end
+
+    -- `token` is from a notice: `s`, the step counted from 0, and the incarnation.
+    function sets.step_ended(topic, token)
+        local key, field = topic.base .. ':sets:steps', 'w' .. token:sub(3)
+        local name, step = call('HGET', key, field), 'step' .. token:sub(2, 2) + 1
+        local jobset = name and sets.load(topic, name)
+        if not jobset or jobset[step] ~= PUBLISHED then return end
+        jobset[step] = FINISHED
+        if not awaits_steps(jobset) then call('HDEL', key, field) end
+        sets.touch(jobset, 0)
+        schedule(jobset)
     end
 
     local function close(jobset, state, at)
@@ -144,57 +244,102 @@ function jobsets()
             close(jobset, COMPLETE, at)
             step_send(jobset, 1, at)
         end
-        if jobset.state == COMPLETE and jobset.done == jobset.total then
-            step_send(jobset, 2, at)
-        end
+        if jobset.state >= CANCELLED and jobset.pending == 0 then step_send(jobset, 3, at) end
+        if jobset.state ~= COMPLETE or jobset.dead > 0 then return end
+        if jobset.removed == 0 then step_send(jobset, 2, at) end
+        -- The set can neither change nor be cancelled any more.
+        for number = 2, jobset.is_extended and 3 or 0 do step_take(jobset, number, SKIPPED) end
     end
 
     function sets.abort(jobset, state, at)
         close(jobset, state, at)
-        for number = 1, 2 do step_take(jobset, number) end
-        if jobset.pending == 0 then return end
+        for number = 1, 2 do step_take(jobset, number, SKIPPED) end
+        if jobset.pending == 0 then return sets.settle(jobset, at) end
         tasks().start(jobset.topic, {kind = 'cancel', incarnation = jobset.incarnation, next = 0,
             stop = jobset.total, at = at})
     end
 
-    local function delete(jobset)
-        local topic, name = jobset.topic, jobset.name
-        call('HDEL', topic.base .. ':sets', name)
-        call('HDEL', topic.base .. ':sets:steps', '1' .. name, '2' .. name)
-        call('ZREM', topic.base .. ':sets:names', name)
-        call('ZREM', topic.base .. ':sets:due', name)
-        add(topic, 'sets', -1)
-        add(topic, 'sets_bytes', -jobset.bytes)
-        topic.loaded_sets[name] = false
-        tasks().start(topic, {kind = 'free', incarnation = jobset.incarnation, next = 0,
+    function sets.rows_free(jobset)
+        if jobset.shrunk == 1 then return end
+        tasks().start(jobset.topic, {kind = 'free', incarnation = jobset.incarnation, next = 0,
             stop = jobset.total})
     end
 
-    -- Runs the timers of sets up to that time.
+    function sets.delete(jobset)
+        local topic, name = jobset.topic, jobset.name
+        call('HDEL', topic.base .. ':sets', name)
+        call('HDEL', topic.base .. ':sets:steps', '1' .. name, '2' .. name, '3' .. name,
+            'w' .. text(jobset.incarnation))
+        call('ZREM', topic.base .. ':sets:names', name)
+        call('ZREM', topic.base .. ':sets:due', name)
+        sets.shelve(jobset, 0)
+        add(topic, 'sets', -1)
+        add(topic, 'sets_bytes', -jobset.bytes)
+        topic.loaded_sets[name] = false
+        sets.rows_free(jobset)
+    end
+
     local timers_left = DUE_MAX
 
+    -- Whether a set stays after its deadline, as in rk_jobset_outlives_letters. If the script's
+    -- budget ends first, the timer stays due.
+    local function outlives_letters(jobset, at)
+        local ROWS_PER_TIMER = 8
+        if not jobset.is_extended or jobset.state ~= COMPLETE or jobset.dead == 0 then return false end
+        sets.touch(jobset, 0)
+        for ordinal = jobset.letters_from, jobset.total - 1 do
+            jobset.letters_from, timers_left = ordinal, timers_left - 1 / ROWS_PER_TIMER
+            if timers_left <= 0 then return true end
+            local row = sets.row_load(jobset, ordinal)
+            if row.ending == DEAD and letters().exists(jobset.topic, row.id) then
+                local pause_ms = math.max(math.floor((at - jobset.ended_at) / 4), jobset.keep_ms)
+                sets.state_set(jobset, COMPLETE, jobset.ended_at, at + pause_ms)
+                return true
+            end
+        end
+        return false
+    end
+
+    local function run_timer(jobset, at)
+        local CANCEL_WAIT_MS = 100
+        if jobset.state == OPEN then return sets.abort(jobset, EXPIRED, at) end
+        if jobset.pending > 0 and jobset.is_extended then -- on_abort follows their removal
+            return sets.state_set(jobset, jobset.state, jobset.ended_at, now + CANCEL_WAIT_MS)
+        end
+        if not outlives_letters(jobset, at) then sets.delete(jobset) end
+    end
+
+    -- Runs the timers of sets up to that time.
     function sets.expire(topic, until_ms)
         while topic.sets_due ~= 0 and topic.sets_due <= until_ms and timers_left > 0 do
             local name, at = unpack(call('ZRANGE', topic.base .. ':sets:due', 0, 0, 'WITHSCORES'))
             begin()
             set(topic, 'sets_due', tonumber(at) or 0)
             if not name or topic.sets_due > until_ms then return end
-            local jobset = sets.load(topic, name)
-            if jobset.state == OPEN then sets.abort(jobset, EXPIRED, at + 0) else delete(jobset) end
+            run_timer(sets.load(topic, name), at + 0)
             timers_left = timers_left - 1
         end
     end
 
     -- --- members
 
-    -- The value of RK_HEADER_JOBSET, or nil.
-    function sets.tag_of(body)
+    -- The value of RK_HEADER_JOBSET or of another first header, or nil.
+    function sets.tag_of(body, header)
+        header = header or HEADER
         local size, at = number_read(body, 2)
         if at + size > #body then return nil end
         at = select(2, number_read(body, at + size))
-        if body:sub(at, at + #HEADER - 1) ~= HEADER then return nil end
-        size, at = number_read(body, at + #HEADER)
+        if body:sub(at, at + #header - 1) ~= header then return nil end
+        size, at = number_read(body, at + #header)
         return body:sub(at, at + size - 1)
+    end
+
+    -- Of a next step: the topic of its set, and its token for a notice. Otherwise nil.
+    function sets.step_of(body)
+        local tag = sets.tag_of(body, STEP_HEADER)
+        if not tag then return nil end
+        local low, high, step, at = struct.unpack('<I4I4I4', tag)
+        return tag:sub(at), 's' .. step .. text(high * 2 ^ 32 + low)
     end
 
     -- The set and the row that a tag names, if they exist.

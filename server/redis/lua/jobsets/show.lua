@@ -1,9 +1,16 @@
 -- Part of the job set and export scripts: sets and their rows in responses.
 --- @include "jobsets/sets.lua"
 
-local function jobset_show(jobset)
+-- is_read: the response is not stored.
+local function jobset_show(jobset, is_read)
     local line = {[RK_SET_OUT_NAME] = jobset.name}
     for i, field in ipairs(jobsets().FIELDS) do line[RK_SET_OUT_NAME + i] = jobset[field] end
+    if not jobset.is_extended then return line end -- older nodes can read a stored response
+    local is_idle = is_read and jobset.state == jobsets().OPEN
+    line[RK_SET_MORE_DIGEST] = jobset.digest
+    line[RK_SET_MORE_KEYED] = jobsets().is_keyed(jobset) and 1 or 0
+    line[RK_SET_MORE_SHRUNK] = jobset.shrunk
+    line[RK_SET_MORE_IDLE_MS] = is_idle and math.max(now + jobset.ttl_ms - jobset.expires_at, 0) or 0
     return line
 end
 
@@ -12,7 +19,7 @@ end
 local function rows_show(out, jobset, first, limit, is_wanted)
     local EXAMINED_MAX, BYTES_MAX = 4096, 2 ^ 20 -- RK_JOBSET_RESULTS_SIZE
     local count, bytes, examined_bytes = 0, 0, 0
-    for ordinal = first, jobset.total - 1 do
+    for ordinal = first, jobset.shrunk == 0 and jobset.total - 1 or -1 do
         if ordinal == first + EXAMINED_MAX or examined_bytes > 8 * BYTES_MAX then return ordinal end
         local row = jobsets().row_load(jobset, ordinal)
         examined_bytes = examined_bytes + #row.value

@@ -34,7 +34,8 @@ if ARGV[RK_ARG_OP] == 'jobsets' then
     local jobset = jobsets().load(topic, name)
     local page = {[RK_SET_PAGE_NEXT] = 0, [RK_SET_PAGE_SET] = jobset_show(jobset),
         [RK_SET_PAGE_ON_COMPLETE] = first == 0 and step_show(1, name) or {},
-        [RK_SET_PAGE_ON_SUCCESS] = first == 0 and step_show(2, name) or {}}
+        [RK_SET_PAGE_ON_SUCCESS] = first == 0 and step_show(2, name) or {},
+        [RK_SET_PAGE_ON_ABORT] = first == 0 and step_show(3, name) or {}}
     local rest = rows_show(page, jobset, first, PAGE, {[0] = true, true, true, true})
     page[RK_SET_PAGE_NEXT] = rank * RK_JOBS_RANK + (rest == 0 and RK_JOBS_RANK or rest)
     return page

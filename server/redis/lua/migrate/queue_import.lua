@@ -19,9 +19,13 @@ function import.jobset(topic)
     local jobset = jobset_create(topic, ARGV[RK_SAVED_SET_INCARNATION] + 0, RK_SAVED_SET_END)
     jobset.added, jobset.checksum = ARGV[RK_SAVED_SET_ADDED] + 0, ARGV[RK_SAVED_SET_CHECKSUM] + 0
     jobset.created_at = ARGV[RK_SAVED_SET_CREATED_AT] + 0
+    local shrunk_total = tonumber(ARGV[RK_SAVED_SET_SHRUNK_TOTAL])
+    if shrunk_total then jobset.shrunk, jobset.total, jobset.done = 1, shrunk_total, shrunk_total end
+    jobset.digest = ARGV[RK_SAVED_SET_DIGEST] + 0
+    jobset.is_extended = shrunk_total or jobset.digest ~= 0
     sets.state_set(jobset, ARGV[RK_SAVED_SET_STATE] + 0, ARGV[RK_SAVED_SET_ENDED_AT] + 0,
         ARGV[RK_SAVED_SET_EXPIRES_AT] + 0)
-    if jobset.state == sets.RUNNING then
+    if jobset.state == sets.RUNNING or jobset.state >= sets.CANCELLED then
         tasks().add(topic, {kind = 'settle', name = jobset.name})
     end
 end

@@ -57,7 +57,7 @@ end
 -- is all that they need. It keeps the bodies only for their hidden headers.
 local function jobs_purge(topic)
     local root, base = topic_open(strip(topic.base), false), topic.base
-    local has_headers = topic.jobsets or call('EXISTS', base .. ':letters') == 1
+    local has_headers = topic.jobsets or root.has_steps or call('EXISTS', base .. ':letters') == 1
     if call('ZCARD', base .. ':order') <= tasks().JOBS_MAX or not has_headers and root.jobs == 0 or
         call('EXISTS', base .. ':state') == 0 then
         for _, id in ipairs(call('ZRANGE', base .. ':order', 0, tasks().JOBS_MAX - 1)) do
@@ -124,7 +124,14 @@ end
 
 local function sets_drop(topic)
     local key = topic.base .. ':sets'
-    local keys = {key, key .. ':names', key .. ':due', key .. ':steps'}
+    for _, incarnation in ipairs(call('HKEYS', key .. ':keyed')) do
+        call('UNLINK', jobsets().keys_key(topic, incarnation))
+    end
+    local keys = {key}
+    for _, part in ipairs({'names', 'due', 'steps', 'keyed', 'unfinished', 'spare', 'shrunk'}) do
+        keys[#keys + 1] = key .. ':' .. part
+    end
+    if topic.sets_shelved then set(topic, 'sets_shelved', 0) end
     for i = 1, jobsets().BUCKETS do keys[#keys + 1] = key .. format(':rows:%d', i - 1) end
     call('UNLINK', unpack(keys))
     for _, field in ipairs({'sets', 'sets_open', 'sets_running', 'sets_bytes', 'sets_due'}) do

@@ -28,6 +28,8 @@ local function inputs_read(topic)
                 input.cost = cost_of(input, input.body)
             end
         end
+        input.is_step = ARGV[at + RK_ORIGIN_KIND] ~= RK_ENTRY_KIND_PLAIN and
+            jobsets().step_of(input.body)
         inputs[#inputs + 1] = input
     end
     return inputs
@@ -84,6 +86,7 @@ local function deliver(topic, inputs, allowed)
         end
         if input.seq > marks[input.mark] then
             if topic.routed and not topic.routed.admits(input) then break end
+            local order = topic.order
             if input.ttl_ms == TTL_EXPIRED then
                 add(topic, 'published', 1)
                 add(topic, 'expired', 1)
@@ -97,6 +100,11 @@ local function deliver(topic, inputs, allowed)
                 if input.copied_from then
                     letters().notify(topic, input.copied_from, input.body, 'handled')
                 end
+            end
+            if input.is_step and topic.order == order then
+                letters().step_ended(topic, input.body)
+            elseif input.is_step then
+                letters().expect_steps(topic)
             end
             marks[input.mark] = input.seq
         end

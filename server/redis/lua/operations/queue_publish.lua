@@ -1,5 +1,5 @@
--- queue.publish: all messages or none. The response has their IDs, and then the index of each
--- duplicate.
+-- queue.publish: all messages or none. The response has their IDs, then the index of each
+-- duplicate, and with keys the set's `added`.
 --- @include "topic/queue_enter.lua"
 --- @include "jobsets/join.lua"
 local function publish(topic)
@@ -34,7 +34,8 @@ local function publish(topic)
         if is_duplicate and has_lifecycle then out[size + 1], size = i - 1, size + 1 end
     end
     if topic.routed then outboxes().flush(topic) end
-    if joined then joined() end
+    local added = joined and joined()
+    if added then out[size + 1], size = added, size + 1 end
     if fence then
         local ttl_ms = ARGV[RK_ENTER_FENCE_MS]
         local value = format('%.0f until=%.0f', fence, now + ttl_ms)

@@ -76,6 +76,7 @@ local function reclaim(topic)
     reserve_fit(ARGV, topic.base, topic.count, 0)
     local has_more = topic.jobs_bytes > 0 and jobs_expire(topic, JOBS_EVICT_MAX)
     has_more = jobs_reclaim(topic) or pinned_reclaim(topic) or has_more
+    has_more = sets_check(topic, not has_more) or has_more
     has_more = tables_reclaim(topic) or has_more
     return drop_reclaim(topic) or has_more
 end
@@ -336,9 +337,9 @@ local function message_usage(home, id)
     local topic, m = find(home, id)
     topic = topic or (letters().find_late(home, id) or {}).topic
     if not topic then return answer_of() end
-    local is_member = m and topic.jobsets and topic.jobsets.member(topic, topic, m, true)
+    local jobset = m and topic.jobsets and topic.jobsets.member(topic, topic, m, true)
     return answer_with({[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m and m.cost or 0,
-        [RK_COST_IS_MEMBER] = is_member and 1 or 0})
+        [RK_COST_SET_BYTES] = jobset and jobset.bytes or 0})
 end
 
 -- A node without a waiting consumer gives up its turns, and the next nodes are woken instead.

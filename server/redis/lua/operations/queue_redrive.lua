@@ -11,17 +11,32 @@ local function is_full(to, m)
         (to.bytes_max ~= 0 and to.bytes + m.cost > to.bytes_max)
 end
 
+local new_data = ARGV[RK_REDRIVE_DATA] or ''
+
+-- Gives a loaded message the request's data, if there is any. The move then stores that body.
+local function repair(from, m)
+    if new_data == '' then return end
+    local body = body_load(from, m)
+    local size, at = number_read(body, 2)
+    m.size = #new_data - 1
+    m.body = new_data:sub(1, 1) .. number_write(m.size) .. new_data:sub(2) .. body:sub(at + size)
+end
+
 -- Each of these moves a message, or returns false if its destination is full or not permitted.
 local function movers(topic, from, to)
     local function move_letter(m)
         is_denied = not has_to and not is_in_scope(ARGV[RK_REDRIVE_SCOPE] or '', m.source)
         if is_denied then return false end
+        repair(topic, m)
         letters().send(topic, topic, m, has_to and to_name or m.source)
         return true
     end
     local function move_dead(m)
         if topic == from and (m.source or '') ~= '' then return move_letter(m) end
-        if to and is_full(to, m) then return false end
+        is_denied = new_data ~= '' and not has_to and
+            not is_in_scope(ARGV[RK_REDRIVE_SCOPE], to_name)
+        if is_denied or to and is_full(to, m) then return false end
+        repair(from, m)
         -- One that also failed in its dead_topic returns there as a dead letter.
         if to then
             m.deliveries, m.failures, m.first_at, m.timeouts = 0, 0, nil, nil
@@ -76,7 +91,7 @@ local function redrive_named(topic, base, from, to)
         local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
         if m and m.state ~= 'F' and (m.source or '') ~= '' and topic == base then
             is_moved = move_letter(m)
-        elseif m and m.state == 'D' then
+        elseif m and m.state == 'D' and new_data == '' then
             make_ready(base, m)
             is_moved = true
         end

@@ -6,6 +6,8 @@ local follow_ups = ARGV[RK_SETTLE_FOLLOW_UPS] + 0
 local IDS = RK_SETTLE_END + follow_ups * RK_FOLLOW_UP_END -- arguments before the first receipt
 local id_count = math.floor((#ARGV - IDS) / RK_RECEIPT_END)
 local LAST = IDS + (id_count - 1) * RK_RECEIPT_END -- and before the last one
+local result = ARGV[RK_SETTLE_VALUE] -- of the current receipt
+local result_size = math.max(#result, math.ceil(#ARGV[RK_SETTLE_RESULTS] / id_count)) -- on average
 local is_full -- whether Redis is at maxmemory
 
 local settle = {}
@@ -37,8 +39,8 @@ function settle.ack(topic, m)
     end
     if displaced[m.id] then job_discard(topic, m) end
     local job = job_of(topic, m) or false
-    if job and ARGV[RK_SETTLE_VALUE] ~= '' then job.result = ARGV[RK_SETTLE_VALUE] end
-    m.outcome = ARGV[RK_SETTLE_VALUE]
+    if job and result ~= '' then job.result = result end
+    m.outcome = result
     job_end(topic, m, 'done', now, job)
     discard(topic, m)
     if follow_ups ~= 0 then follow_up(topic) end
@@ -66,7 +68,7 @@ local function settle_late(home, id, attempt)
         letters().delete(late)
     elseif status == RK_OK then
         if join_sets then join_sets() end
-        letters().ack_late(late, ARGV[RK_SETTLE_VALUE])
+        letters().ack_late(late, result)
         follow_up(late.topic)
     end
     return status
@@ -282,7 +284,7 @@ end
 -- Checks what an ack adds to job sets. Returns a rejection, or nil and join_sets.
 -- That data is never evicted, so an overdrawn Redis accepts only what the acks free.
 local function sets_admit(home, joining)
-    local size, inputs, growth, root, own = #ARGV[RK_SETTLE_VALUE], {}, 0, nil, nil
+    local size, inputs, growth, root, own = result_size, {}, 0, nil, nil
     for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
         if ARGV[at + RK_FOLLOW_UP_JOBSET] ~= '' then
             local input = message_in(at)
@@ -305,8 +307,11 @@ local function sets_admit(home, joining)
             return refuse(RK_ERANGE, 'ids', 'the results of one ack exceed 64 MiB; ack fewer jobs')
         elseif used and limit > 0 and used + growth > OVERDRAWN_SHARE * limit or
             is_full and not used then
-            return refuse(RK_EFULL, '', 'Redis is full (maxmemory), and this ack adds more to a ' ..
-                'job set than it frees; retry later, or ack without the result or follow-ups')
+            -- Waiting cannot help a set whose own results take the memory.
+            local is_hopeless = used and own and not inputs[1] and own.bytes + size > limit / 4
+            return refuse(RK_EFULL, is_hopeless and 'value' or '', 'Redis is full (maxmemory), and ' ..
+                'this ack adds more to a job set than it frees; retry later, or ack without the ' ..
+                'result or follow-ups')
         end
     end
     if inputs[1] then return joining().follow_ups(root, inputs, own) end
@@ -329,10 +334,11 @@ local function settle_run(joining)
     end
     if answer then return (answer[RK_REPLY_STATUS] == RK_EFULL and forget or remember)(answer) end
     local one = settle[operation]
-    local statuses = {}
+    local statuses, next_result = {}, ARGV[RK_SETTLE_RESULTS]:gmatch('%Z+')
     if operation == 'ack' then find_displaced(home) end
     for at = IDS, LAST, RK_RECEIPT_END do
         local topic, m
+        result = next_result() or result
         if not home.is_absent then topic, m = find(home, ARGV[at + RK_RECEIPT_ID]) end
         local attempt = tonumber(ARGV[at + RK_RECEIPT_ATTEMPT])
         local status = m and status_of(topic, m, attempt) or
@@ -345,7 +351,7 @@ local function settle_run(joining)
         local _, limit = memory_read()
         local kept = math.max(jobs_allowance(home, ARGV[RK_SETTLE_ALLOWANCE], limit), small_bytes())
         -- Twice what the call can have added, so that draining lowers the used memory.
-        jobs_evict(home, 2 * id_count * (JOB_BYTES + #ARGV[RK_SETTLE_VALUE]), kept)
+        jobs_evict(home, 2 * id_count * (JOB_BYTES + result_size), kept)
     end
     return remember(answer_of(unpack(statuses)))
 end

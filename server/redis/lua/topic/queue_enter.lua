@@ -22,6 +22,7 @@ end
 
 -- The id of the first message that this one repeats. Subscribers check unique keys themselves.
 local function repeated(topic, input)
+    if input.first and input.first.id then return input.first.id end -- by its key in a set
     local id = input.publish_id ~= '' and window_find(topic, 'id', input.publish_id)
     if not id and input.scope ~= '0' and not topic.routed then
         id = unique_find(topic, input.unique)
@@ -75,6 +76,7 @@ end
 
 -- Returns the ID, and whether the message is a duplicate.
 local function publish_one(topic, input)
+    if input.first and input.first.id then return input.first.id, true end
     local id = repeated(topic, input)
     local is_duplicate = id and true
     if not id and topic.routed then

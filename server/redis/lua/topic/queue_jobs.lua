@@ -219,6 +219,9 @@ local function job_end(topic, m, how, at, job, least_ms)
     unique_release(topic, m)
     local root = topic.is_dead and topic_open(strip(topic.base), false) or topic
     if root.jobsets then root.jobsets.count(root, topic, m, how, at) end
+    if (root.has_steps or topic.has_steps) and how ~= 'dead' and not m.fate and not m.is_absent then
+        letters().step_ended(topic, body_load(topic, m))
+    end
     if m.source and m.source ~= '' then letters().ended(topic, m, m.fate or how) end
     -- A worker may start to watch its job only after the removal.
     if how == 'removed' and (m.attempt or 0) > 0 then

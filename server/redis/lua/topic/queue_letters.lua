@@ -289,6 +289,14 @@ function letters()
         return names, fields[1]
     end
 
+    -- Whether a job of the topic has a dead letter. That is assumed if its record was evicted.
+    function letter.exists(topic, id)
+        local dead = topic_dead(topic)
+        if not dead.is_absent and message_load(dead, id) then return true end
+        local job = job_load(topic, id)
+        return job.pinned or not job.topic and letter.forwardings(topic, id)[1]
+    end
+
     -- What a dead letter in a dead_topic carries of its job.
     function letter.job_of(topic, m)
         local values = values_of(body_load(topic, m))
@@ -317,10 +325,7 @@ function letters()
 
     local notices = {}
 
-    -- A dead letter with this body has ended in `topic`. fate is removed or handled.
-    function letter.notify(topic, source, body, fate)
-        local id = has_notices and values_of(body)[SOURCE_ID]
-        if not id then return end
+    local function notice_add(topic, source, id, fate)
         local root = topic_open(strip(topic.base), false)
         if root.is_absent then root = topic end
         local key = table.concat({root.base, source, fate}, '\0')
@@ -336,6 +341,26 @@ function letters()
             outboxes().append(root, entry, {source})
             outboxes().flush(root)
         end)
+    end
+
+    -- A dead letter with this body has ended in `topic`. fate is removed or handled.
+    function letter.notify(topic, source, body, fate)
+        local id = has_notices and values_of(body)[SOURCE_ID]
+        if id then notice_add(topic, source, id, fate) end
+    end
+
+    -- From now on, job_end looks for the next steps of job sets in the topic and its dead letters.
+    function letter.expect_steps(topic)
+        local root = topic_open(strip(topic.base), false)
+        if root.is_absent then root = topic end
+        extend(root)
+        if not root.has_steps then set(root, 'has_steps', 1) end
+    end
+
+    -- Notifies the set of a message that has ended, if that is a next step.
+    function letter.step_ended(topic, body)
+        local source, token = jobsets().step_of(body)
+        if source then notice_add(topic, source, token, 'handled') end
     end
 
     -- For job_end. A letter that returns, or moves to the dead-letter queue, still needs its record.
@@ -371,7 +396,11 @@ function letters()
         if values[NOTICE] then
             local size, at = number_read(input.body, 2)
             for id in input.body:sub(at, at + size - 1):gmatch('%w+') do
-                release(topic, id, values[NOTICE])
+                if id:sub(1, 1) == 's' then
+                    jobsets().step_ended(topic, id)
+                else
+                    release(topic, id, values[NOTICE])
+                end
                 topic.released = (topic.released or 0) + 1
             end
             return true
@@ -450,6 +479,7 @@ function letters()
             m.source = ''
         end
         if to.jobsets and (m.source or '') == '' then to.jobsets.revive(to, m, stored) end
+        if topic_open(strip(from.base), false).has_steps then letter.expect_steps(to) end
         local body, key = stored, ''
         if (m.source or '') == '' and body:find(LETTER, 1, true) then
             local values = values_of(body)
@@ -461,7 +491,7 @@ function letters()
             call('HSET', to.base .. ':unique', key, m.id)
         end
         call('HSET', to.base .. ':msg', m.id, body)
-        if m.tenant or body ~= stored then m.cost = cost_of(m, body) end
+        if m.tenant or m.body or body ~= stored then m.cost = cost_of(m, body) end
         add(to, 'order', 1)
         m.order, m.requeue_order, m.state, m.settled = to.order, nil, 'R', 's'
         m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0

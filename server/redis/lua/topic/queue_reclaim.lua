@@ -1,6 +1,7 @@
 -- Part of the admin and read scripts: frees memory in steps, when a topic is checked. Each function
 -- returns whether another step should follow soon.
 --- @include "topic/queue_jobs.lua"
+--- @include "jobsets/retention.lua"
 
 -- Whether an earlier check has found the shortage too. A batch that the relay moves takes memory in
 -- both topics for a moment, which is no reason to lose results.
@@ -49,6 +50,20 @@ local function pinned_reclaim(home)
         job_forget(home, line)
     end
     return #lines == JOBS_EVICT_MAX
+end
+
+-- Sets from before format 7 enter the indexes here. The topic's sets_rank is the cursor.
+local function sets_check(topic, may_delete)
+    local SETS_MAX, sets, rank = 500, topic.jobsets, topic.sets_rank or 0
+    if not sets then return false end
+    if not sets.may_extend or topic.sets_shelved == topic.sets then
+        return sets_relieve(topic, SETS_MAX, may_delete)
+    end
+    begin()
+    local names = call('ZRANGE', topic.base .. ':sets:names', rank, rank + SETS_MAX - 1)
+    for _, name in ipairs(names) do sets.touch(sets.load(topic, name), 0) end
+    set(topic, 'sets_rank', #names == SETS_MAX and rank + SETS_MAX or 0)
+    return true
 end
 
 local function buckets_of(topic, kind)

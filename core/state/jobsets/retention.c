@@ -1,0 +1,224 @@
+/* How long an ended set stays. It outlives its dead letters and its unacked steps. When
+ * memory is short, successful sets first lose their rows, and are then deleted. */
+#include "state/jobsets/jobsets.h"
+
+#include "base/assert.h"
+#include "state/outbox/outboxes.h"
+
+enum {
+    PAGE_STEPS =
+        32, /* freeing a full page takes about as long as removing this many jobs */
+    RECHECK_DIVISOR = 4, /* a set looks for its dead letters after this part of its age */
+};
+
+static bool awaits_steps(const struct rk_jobset *set)
+{
+    return !set->is_released &&
+           memchr(set->step_states, RK_STEP_PUBLISHED, RK_JOBSET_STEPS) != NULL;
+}
+
+/* --- the indexes */
+
+static struct rk_tree_key age_key(const struct rk_tree_node *node)
+{
+    const struct rk_jobset *set = RK_CONTAINER_CONST(node, struct rk_jobset, age_node);
+    return (struct rk_tree_key){set->shelf, set->ended_ms, set->object.id};
+}
+
+static uint64_t topic_shelf(uint64_t topic_id, enum rk_shelf shelf)
+{
+    return 2 * topic_id + (shelf == RK_SHELF_SHRUNK);
+}
+
+static struct rk_tree_key topic_key(const struct rk_tree_node *node)
+{
+    const struct rk_jobset *set = RK_CONTAINER_CONST(node, struct rk_jobset, topic_node);
+    return (struct rk_tree_key){topic_shelf(set->topic_id, (enum rk_shelf)set->shelf),
+                                set->ended_ms, set->object.id};
+}
+
+static enum rk_shelf shelf_of(const struct rk_jobset *set)
+{
+    if (set->topic_id == 0) return RK_SHELF_NONE;
+    if (set->state != RK_JOBSET_COMPLETE || set->counts[RK_ENDING_DEAD] != 0)
+        return RK_SHELF_UNFINISHED;
+    if (set->counts[RK_ENDING_DONE] != set->total || awaits_steps(set))
+        return RK_SHELF_NONE;
+    return set->is_shrunk ? RK_SHELF_SHRUNK : RK_SHELF_SPARE;
+}
+
+void rk_jobset_unshelve(struct rk_machine *machine, struct rk_jobset *set)
+{
+    struct rk_jobsets *sets = machine->jobsets;
+    if (set->shelf == RK_SHELF_UNFINISHED) {
+        rk_names_remove(&sets->unfinished, &set->unfinished_node);
+    } else if (set->shelf != RK_SHELF_NONE) {
+        rk_tree_remove(&sets->by_age, &set->age_node, age_key);
+        rk_tree_remove(&sets->by_topic, &set->topic_node, topic_key);
+    }
+    set->shelf = RK_SHELF_NONE;
+}
+
+void rk_jobset_shelve(struct rk_machine *machine, struct rk_jobset *set)
+{
+    struct rk_jobsets *sets = machine->jobsets;
+    enum rk_shelf shelf = shelf_of(set);
+    if (shelf == set->shelf) return;
+    rk_jobset_unshelve(machine, set);
+    set->shelf = (uint8_t)shelf;
+    if (shelf == RK_SHELF_UNFINISHED) {
+        set->unfinished_node = (struct rk_name_node){.name = set->name_node.name};
+        rk_names_insert(&sets->unfinished, &set->unfinished_node);
+    } else if (shelf != RK_SHELF_NONE) {
+        rk_tree_insert(&sets->by_age, &set->age_node, age_key);
+        rk_tree_insert(&sets->by_topic, &set->topic_node, topic_key);
+    }
+}
+
+/* --- unacked steps and dead letters */
+
+uint64_t rk_jobset_deadline(const struct rk_jobset *set)
+{
+    uint64_t limit_ms = set->ended_ms + RK_JOBSET_STEP_WAIT_MS;
+    return awaits_steps(set) && limit_ms > set->expires_ms ? limit_ms : set->expires_ms;
+}
+
+enum rk_status rk_jobset_step_ended(struct rk_machine *machine, struct rk_apply *apply,
+                                    uint64_t number)
+{
+    uint64_t step = number % 4;
+    struct rk_jobset *set = rk_jobset_find_incarnation(machine, apply->request->topic,
+                                                       (number & ~RK_NOTICE_STEP_BIT) / 4);
+    if (set == NULL || step >= RK_JOBSET_STEPS ||
+        set->step_states[step] != RK_STEP_PUBLISHED)
+        return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &set->object);
+    if (status != RK_OK) return status;
+    set->step_states[step] = RK_STEP_FINISHED;
+    return rk_jobset_settle(machine, apply, set);
+}
+
+/* A letter whose record was evicted counts as existing, for as long as its forwarding. */
+static bool has_letter(const struct rk_machine *machine, struct rk_member_ref at)
+{
+    const struct rk_delivery_id id = {.slot = rk_jobset_topic(machine, at.set)->slot,
+                                      .message = rk_row_at(at)->number};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    if (rk_ref_exists(ref)) return rk_ref_topic(ref)->is_dead && !rk_ref_is_purged(ref);
+    const struct rk_job *job = rk_job_find(machine, id.message);
+    return job != NULL ? job->is_pinned
+                       : rk_forwarding_covers(machine, at.set->topic, id.message);
+}
+
+bool rk_jobset_outlives_letters(const struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_jobset *set)
+{
+    if (machine->version < RK_SET_KEYS_VERSION || set->state != RK_JOBSET_COMPLETE)
+        return false;
+    struct rk_member_ref at = {set, set->letters_from};
+    for (; (at.ordinal = rk_row_next(at, 1u << RK_ENDING_DEAD)) < set->total;
+         at.ordinal++) {
+        set->letters_from = at.ordinal;
+        if (!rk_jobset_take_steps(machine, apply, 1)) return true; /* and is due again */
+        if (!has_letter(machine, at)) continue;
+        uint64_t pause_ms = (apply->now - set->ended_ms) / RECHECK_DIVISOR;
+        set->expires_ms = apply->now + (pause_ms > set->keep_ms ? pause_ms : set->keep_ms);
+        return true;
+    }
+    return false;
+}
+
+/* --- eviction */
+
+enum rk_status rk_jobset_free_rows(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_jobset *set)
+{
+    enum rk_status status = RK_OK;
+    bool is_small = machine->version >= RK_SET_KEYS_VERSION && set->total < PAGE_STEPS;
+    while (status == RK_OK && set->total != 0 &&
+           rk_jobset_take_steps(machine, apply, is_small ? 1 : PAGE_STEPS))
+        status = rk_rows_pop(machine, set);
+    return status;
+}
+
+/* The sets of one shelf, in a topic or in the whole group. */
+struct range {
+    const struct rk_tree *tree;
+    rk_tree_key_of key_of;
+    uint64_t shelf; /* the first part of their keys */
+};
+
+static struct range range_of(const struct rk_machine *machine, const struct rk_topic *topic,
+                             bool retain)
+{
+    enum rk_shelf shelf = retain ? RK_SHELF_SPARE : RK_SHELF_SHRUNK;
+    if (topic == NULL) return (struct range){&machine->jobsets->by_age, age_key, shelf};
+    return (struct range){&machine->jobsets->by_topic, topic_key,
+                          topic_shelf(topic->object.id, shelf)};
+}
+
+/* NULL if the node is not in the range. */
+static struct rk_jobset *set_at(struct range range, struct rk_tree_node *node)
+{
+    if (node == NULL || range.key_of(node).a != range.shelf) return NULL;
+    return range.key_of == age_key ? RK_CONTAINER(node, struct rk_jobset, age_node)
+                                   : RK_CONTAINER(node, struct rk_jobset, topic_node);
+}
+
+/* The newest set that may be evicted, or NULL. */
+static const struct rk_jobset *last_evictable(struct range range)
+{
+    struct rk_tree_key key = {range.shelf + 1, 0, 0};
+    uint64_t bytes = 0;
+    for (uint32_t kept = 0;; kept++) {
+        struct rk_tree_node *node = rk_tree_below(range.tree, key, range.key_of);
+        const struct rk_jobset *set = set_at(range, node);
+        if (set == NULL) return NULL;
+        bytes += rk_jobset_bytes(set);
+        if (kept == RK_JOBSET_KEPT || bytes > RK_JOBSET_KEPT_SIZE) return set;
+        key = range.key_of(node);
+    }
+}
+
+bool rk_jobsets_can_reclaim(const struct rk_machine *machine, bool retain)
+{
+    return machine->version >= RK_SET_KEYS_VERSION &&
+           last_evictable(range_of(machine, NULL, retain)) != NULL;
+}
+
+static enum rk_status shrink(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_jobset *set)
+{
+    enum rk_status status = rk_object_touch(machine, &set->object);
+    if (status != RK_OK) return status;
+    set->is_shrunk = true;
+    set->shrunk_total = set->total;
+    return rk_jobset_settle(machine, apply, set);
+}
+
+enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    const struct rk_topic *topic =
+        request->topic.size != 0 ? rk_topic_find(machine, request->topic) : NULL;
+    if (topic == NULL && request->topic.size != 0) return RK_OK;
+    const struct range range = range_of(machine, topic, request->retain);
+    const struct rk_jobset *last = last_evictable(range);
+    enum rk_status status = RK_OK;
+    while (status == RK_OK && last != NULL && apply->reply->count < request->number &&
+           rk_jobset_take_steps(machine, apply, 1)) {
+        struct rk_jobset *set =
+            set_at(range, rk_tree_seek(range.tree, (struct rk_tree_key){range.shelf, 0, 0},
+                                       range.key_of));
+        RK_ASSERT(set != NULL);
+        if (set == last) last = NULL;
+        bool stays = request->retain && rk_jobset_topic(machine, set) != NULL;
+        /* The page of a small set counts too, and an empty set is progress. */
+        apply->reply->count +=
+            stays ? rk_jobset_bytes(set) - set->object.bytes + RK_SET_PAGE_BYTES
+                  : rk_jobset_bytes(set);
+        status =
+            stays ? shrink(machine, apply, set) : rk_jobset_delete(machine, apply, set);
+    }
+    return status;
+}
