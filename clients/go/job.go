@@ -69,7 +69,7 @@ func (j *Job) String() string {
 
 // AckOptions modify Job.Ack.
 type AckOptions struct {
-	// Result is returned by Queue.Job if the topic has KeepMs set.
+	// Result is returned by JobSet.Results, and by Queue.Job if the topic has KeepMs set.
 	Result any
 	// Publish lists follow-up messages, which are published if and only if the ack is accepted.
 	Publish []Message
@@ -105,7 +105,14 @@ func (j *Job) ack(ctx context.Context, request *api.QueueAckRequest, mayPend boo
 	}
 	// If a fallback counted as progress, each rejected job would wait for another deadline.
 	isProgress := isWatched || j.runner != nil && j.pending.Load() == nil
+	result := j.batchedResult(ctx, request)
 	err := j.settle(ctx, request.Method(), func(timeout time.Duration) error {
+		if text := result; text != "" {
+			result = ""
+			if isFinal, err := j.runner.sendBatched(ctx, j, text); isFinal && codeOf(err) != ErrFull {
+				return err
+			}
+		}
 		err := j.client.send(ctx, request, nil, callOptions{timeout: timeout})
 		if isWatched && mayPend && codeOf(err) == ErrFull && j.runner.isWaitFutile(asError(err)) {
 			j.pending.Store(&pendingAck{request, asError(err)})

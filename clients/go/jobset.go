@@ -2,17 +2,10 @@ package rukun
 
 import (
 	"context"
-	"hash/crc32"
 	"time"
 
 	"rukun.invalid/rukun/api"
 )
-
-// submitBatchBytes is the size at which Submit starts another request.
-const submitBatchBytes = 512 << 10
-
-// submitShrink divides a request that does not fit. It is large because ErrBusy takes a deadline each time.
-const submitShrink = 8
 
 // JobSet is a set of jobs in one topic, with next steps that follow their end. It is safe for
 // concurrent use.
@@ -26,9 +19,14 @@ func (q *Queue) JobSet(name string) *JobSet { return &JobSet{q.client, q.topic, 
 
 // JobSets returns the topic's sets whose names start with prefix.
 func (q *Queue) JobSets(ctx context.Context, prefix string) ([]api.JobsetSummary, error) {
+	return q.JobSetsInState(ctx, prefix, "")
+}
+
+// JobSetsInState is JobSets for the sets in one state. "failed" means complete with dead jobs.
+func (q *Queue) JobSetsInState(ctx context.Context, prefix, state string) ([]api.JobsetSummary, error) {
 	return listAll(func(after string) ([]api.JobsetSummary, string, error) {
 		page, err := fetch[api.JobsetListResponse](ctx, q.client,
-			&api.JobsetListRequest{Topic: q.topic, Prefix: prefix, Limit: batchMax, After: after})
+			&api.JobsetListRequest{Topic: q.topic, Prefix: prefix, State: state, Limit: batchMax, After: after})
 		return page.Jobsets, page.After, err
 	})
 }
@@ -36,6 +34,11 @@ func (q *Queue) JobSets(ctx context.Context, prefix string) ([]api.JobsetSummary
 // JobSets returns the sets of all topics that start with prefix.
 func (c *Client) JobSets(ctx context.Context, prefix string) ([]api.JobsetSummary, error) {
 	return c.Queue("").JobSets(ctx, prefix)
+}
+
+// JobSetsInState is JobSets for the sets in one state. "failed" means complete with dead jobs.
+func (c *Client) JobSetsInState(ctx context.Context, prefix, state string) ([]api.JobsetSummary, error) {
+	return c.Queue("").JobSetsInState(ctx, prefix, state)
 }
 
 // JobSetInfo is the state and progress of a set. Only Open and Submit report Created.
@@ -57,8 +60,14 @@ type JobSetOptions struct {
 
 	// Jobs applies to each job of Submit. It cannot have an ID, Unique, Fence or JobSet.
 	Jobs PublishOptions
-	// SkipVerify lets a repeated Submit continue although its jobs differ, for example in a timestamp.
+	// SkipVerify makes a repeated Submit compare neither the jobs nor the next steps. Without Key, it
+	// skips as many items as the set has jobs, so the list must not change.
 	SkipVerify bool
+	// Key identifies an item of Submit, for example by its row ID. Items with the same key are one job.
+	// By default, the key is the item's data and its occurrence.
+	Key func(job any) string
+	// OnAbort is published once, if the set is cancelled or expires.
+	OnAbort *Message
 }
 
 // Open creates the set, or returns the existing one. It fails with ErrExists if the set has other
@@ -71,6 +80,9 @@ func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo
 	}
 	if err == nil {
 		request.OnSuccess, err = s.client.newNextStep(ctx, "OnSuccess", o.OnSuccess)
+	}
+	if err == nil {
+		request.OnAbort, err = s.client.newNextStep(ctx, "OnAbort", o.OnAbort)
 	}
 	if err != nil {
 		return JobSetInfo{}, err
@@ -99,122 +111,6 @@ func (c *Client) newNextStep(ctx context.Context, name string, step *Message) (*
 	}, err
 }
 
-// Submit opens the set, adds a job for each item and seals it. A repeat continues after the last job
-// that was added. It fails with ErrVersionMismatch unless it has the same jobs in the same order,
-// and with ErrGone if the set was cancelled or has expired.
-func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
-	o, err := only(options)
-	if err != nil {
-		return JobSetInfo{}, err
-	}
-	if each := o.Jobs; each.ID != "" || each.Unique != "" || each.Fence != 0 || each.JobSet != "" {
-		return JobSetInfo{}, newError(ErrInvalid, "Jobs cannot have an ID, Unique, Fence or JobSet; "+
-			"use Open, PublishMessages and Seal")
-	}
-	u := submission{set: s, options: o, requestMax: batchMax}
-	info, err := u.run(ctx, jobs)
-	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
-		err = withUnknownOutcome(err)
-	}
-	return info, err
-}
-
-// submission is one Submit. The set stores how many jobs of the list it has, and their checksum.
-type submission struct {
-	set                         *JobSet
-	options                     JobSetOptions
-	storedCount, storedChecksum int64
-	incarnation                 int64
-	requestMax                  int
-	isCreated, hasAdded         bool
-}
-
-func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
-	if err := u.open(ctx); err != nil {
-		return JobSetInfo{}, err
-	}
-	var batch []api.Message
-	var checksums []int64 // Of the list up to each job of the batch.
-	checksum, size := crc32.NewIEEE(), 0
-	for i, data := range jobs {
-		value, err := encodeValue("jobs", data)
-		if err != nil {
-			return JobSetInfo{}, err
-		}
-		m, _ := u.set.client.newMessage(ctx, "jobs", value, u.options.Jobs) // Only encoding can fail.
-		_, _ = checksum.Write(value.RawMsgpack())
-		batch, checksums = append(batch, m), append(checksums, int64(checksum.Sum32()))
-		size += len(value.RawMsgpack())
-		for name, text := range m.Headers {
-			size += len(name) + len(text)
-		}
-		if len(batch) == batchMax || size >= submitBatchBytes || i == len(jobs)-1 {
-			if err := u.flush(ctx, int64(i+1), batch, checksums); err != nil {
-				return JobSetInfo{}, err
-			}
-			batch, checksums, size = batch[:0], checksums[:0], 0
-		}
-	}
-	return fetch[JobSetInfo](ctx, u.set.client, &api.JobsetSealRequest{
-		Topic: u.set.topic, Name: u.set.name, Added: api.Ptr(int64(len(jobs))), Incarnation: u.incarnation})
-}
-
-func (u *submission) open(ctx context.Context) error {
-	info, err := u.set.Open(ctx, u.options)
-	if err != nil {
-		return err
-	}
-	if info.State == "cancelled" || info.State == "expired" {
-		return newError(ErrGone, "job set %q is %s; use another name", u.set.name, info.State)
-	}
-	if u.incarnation == 0 {
-		u.incarnation, u.isCreated = info.Incarnation, info.Created
-	}
-	u.storedCount, u.storedChecksum = info.Added, info.Checksum
-	return nil
-}
-
-// flush adds those jobs of the batch that the set lacks. The batch ends at the position end.
-func (u *submission) flush(ctx context.Context, end int64, batch []api.Message, checksums []int64) error {
-	for u.storedCount <= end {
-		stored := len(batch) - int(end-u.storedCount)
-		switch {
-		case stored < 0:
-			return newError(ErrVersionMismatch, "job set %q has lost jobs that were added; submit it again", u.set.name)
-		case stored > 0 && checksums[stored-1] != u.storedChecksum && !u.options.SkipVerify:
-			return newError(ErrVersionMismatch, "job set %q has %d jobs from another list; pass "+
-				"the same jobs in the same order, or set SkipVerify", u.set.name, u.storedCount)
-		case stored == len(batch):
-			return nil
-		}
-		missing := batch[stored:]
-		if len(missing) > u.requestMax {
-			missing = missing[:u.requestMax]
-		}
-		if err := u.publish(ctx, missing, checksums[stored+len(missing)-1]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// publish also returns nil if another attempt can succeed.
-func (u *submission) publish(ctx context.Context, jobs []api.Message, checksum int64) error {
-	err := u.set.client.Call(ctx, &api.QueuePublishRequest{
-		Topic: u.set.topic, Jobset: u.set.name, Messages: jobs, JobsetIncarnation: u.incarnation,
-		JobsetOffset: api.Ptr(u.storedCount), JobsetChecksum: checksum}, nil)
-	switch code := codeOf(err); {
-	case err == nil:
-		u.storedCount, u.storedChecksum, u.hasAdded = u.storedCount+int64(len(jobs)), checksum, true
-	case code == ErrVersionMismatch: // Another run of the creator is ahead.
-		return u.open(ctx)
-	case (code == ErrBusy || code == ErrFull) && len(jobs) > 1:
-		u.requestMax = (len(jobs) + submitShrink - 1) / submitShrink
-		return nil
-	}
-	return err
-}
-
 // Seal ends the adding. Only the follow-ups of a member can still join.
 func (s *JobSet) Seal(ctx context.Context) (JobSetInfo, error) {
 	return fetch[JobSetInfo](ctx, s.client, &api.JobsetSealRequest{Topic: s.topic, Name: s.name})
@@ -226,7 +122,7 @@ type JobSetCancelOptions struct {
 	Keep time.Duration
 }
 
-// Cancel removes the pending jobs. No next step is published afterwards.
+// Cancel removes the pending jobs. Of the next steps, only OnAbort is published afterwards.
 func (s *JobSet) Cancel(ctx context.Context, options ...JobSetCancelOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -255,8 +151,9 @@ func (s *JobSet) Wait(ctx context.Context, timeout time.Duration) (JobSetInfo, e
 func jobSetKey(topic, name string) string { return topic + "\x00" + name }
 
 // Results calls visit for each job that has ended, in the order in which they were added, until it
-// returns an error. state is "done", "dead", "removed", or "" for all. The Index of a job that
-// Submit has not added is -1.
+// returns an error. state is "done", "dead", "removed", or "" for all. "pending" visits the other
+// jobs instead. The Index of a job that Submit has not added is -1. If the set is Shrunk, Results
+// fails with ErrGone.
 func (s *JobSet) Results(ctx context.Context, state string, visit func(api.JobsetResult) error) error {
 	return s.pages(ctx, state, func(page []api.JobsetResult) error {
 		for _, result := range page {

@@ -123,6 +123,10 @@ type RedriveOptions struct {
 	To string
 	// Limit moves only this many of the oldest dead letters.
 	Limit int64
+	// ID moves only this job, if it is a dead letter.
+	ID string
+	// Data replaces the data of that job, which keeps its ID and its job set. For null, pass a Value.
+	Data any
 }
 
 // Redrive requeues the dead letters that exist now. It stops early if the destination is full. It
@@ -134,6 +138,9 @@ func (q *Queue) Redrive(ctx context.Context, options ...RedriveOptions) (int64, 
 	}
 	if o.Limit < 0 {
 		return 0, newError(ErrOutOfBounds, "Limit: got %d; pass a positive number, or 0 for all", o.Limit)
+	}
+	if o.ID != "" || o.Data != nil {
+		return q.redriveOne(ctx, o)
 	}
 	// Without this count, messages that fail again at once would keep the loop going forever.
 	wanted, err := q.countDead(ctx)
@@ -157,6 +164,20 @@ func (q *Queue) Redrive(ctx context.Context, options ...RedriveOptions) (int64, 
 			return moved, err
 		}
 	}
+}
+
+func (q *Queue) redriveOne(ctx context.Context, o RedriveOptions) (_ int64, err error) {
+	if o.ID == "" || o.Limit != 0 {
+		return 0, newError(ErrInvalid, "Data needs an ID, and an ID cannot be combined with Limit")
+	}
+	request := api.QueueRedriveRequest{Topic: q.topic, To: o.To, IDs: []string{o.ID}}
+	if o.Data != nil {
+		if request.Data, err = encodeValue("Data", o.Data); err != nil {
+			return 0, err
+		}
+	}
+	response, err := fetch[api.QueueRedriveResponse](ctx, q.client, &request)
+	return response.Count, err
 }
 
 // countDead returns an upper limit for the number of dead letters.

@@ -47,7 +47,7 @@ type runner struct {
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
 	return &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
-		acks:  ackBatcher{held: map[string]*ackBatch{}, sent: map[*Job]struct{}{}},
+		acks:  ackBatcher{held: map[ackBatchKey]*ackBatch{}, sent: map[*Job]struct{}{}},
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
 }
 

@@ -9,19 +9,33 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
-const ackBatchMax = 256
+const (
+	ackBatchMax = 256
+	// batchedResultMax limits a result that can share a request, as JSON.
+	batchedResultMax = 256
+	// batchedResultVersion is the machine version that added such requests.
+	batchedResultVersion = 20
+)
 
-// ackBatcher merges a worker's plain acks into one request per topic. An ack is sent at once, unless
+// ackBatcher merges a worker's acks without follow-ups into one request per topic and kind. An ack is sent at once, unless
 // the worker is starting goroutines for new jobs. It then leaves with the consume that follows. It
 // is guarded by runner.mu.
 type ackBatcher struct {
-	held       map[string]*ackBatch // By topic.
-	sent       map[*Job]struct{}    // The jobs of sent batches, until they are processed or held back.
+	held       map[ackBatchKey]*ackBatch
+	sent       map[*Job]struct{} // The jobs of sent batches, until they are processed or held back.
 	isStarting bool
 }
 
+type ackBatchKey struct {
+	topic      string
+	hasResults bool
+}
+
+func (b *ackBatch) isSingle() bool { return len(b.jobs) == 1 && b.results == nil }
+
 type ackBatch struct {
 	jobs     []*Job
+	results  []string // As JSON, for each job or for none.
 	done     chan struct{}
 	response api.QueueAckResponse
 	err      error
@@ -30,9 +44,7 @@ type ackBatch struct {
 // ack completes a job whose handler has returned. If its batch does not confirm the ack, it is sent
 // by itself, so that the job gets its own error.
 func (r *runner) ack(ctx context.Context, job *Job) error {
-	// No consume follows a suspect, and perhaps none follows a job with a rate limit. A worker with
-	// one slot stays strictly serial.
-	if r.options.Concurrency == 1 || job.alone || r.routeOf(job.Topic).pace != nil {
+	if !r.mayBatch(job) {
 		return job.Ack(ctx)
 	}
 	defer r.watchAck(job)()
@@ -40,17 +52,8 @@ func (r *runner) ack(ctx context.Context, job *Job) error {
 	err := job.settle(ctx, request.Method(), func(timeout time.Duration) error {
 		if isFirst {
 			isFirst = false
-			b, index := r.joinBatch(job)
-			if index == 0 {
-				runtime.Gosched() // Handlers that have returned at the same time can join.
-				r.sendUnlessStarting()
-			}
-			<-b.done
-			switch results := b.response.Results; {
-			case len(b.jobs) == 1 || b.err != nil && isTransient(asError(b.err)):
-				return b.err
-			case b.err == nil && index < len(results) && results[index].Ack:
-				return nil
+			if isFinal, err := r.sendBatched(context.Background(), job, ""); isFinal {
+				return err
 			}
 		}
 		return job.client.send(ctx, &request, nil, callOptions{timeout: timeout})
@@ -61,15 +64,61 @@ func (r *runner) ack(ctx context.Context, job *Job) error {
 	return err
 }
 
-func (r *runner) joinBatch(job *Job) (_ *ackBatch, index int) {
+func (r *runner) mayBatch(job *Job) bool {
+	// No consume follows a suspect, and perhaps none follows a job with a rate limit. A worker with
+	// one slot stays strictly serial.
+	return r.options.Concurrency > 1 && !job.alone && r.routeOf(job.Topic).pace == nil
+}
+
+// batchedResult returns the result as JSON if a handler's own ack can share a request, or else "".
+func (j *Job) batchedResult(ctx context.Context, request *api.QueueAckRequest) string {
+	value, hasValue := request.Value.(Value)
+	if !hasValue || len(request.Publish) > 0 || len(value.RawMsgpack()) > batchedResultMax || j.runner == nil ||
+		!j.runner.mayBatch(j) || ctx.Err() != nil ||
+		!j.client.cluster.HasVersion(batchedResultVersion) {
+		return ""
+	}
+	_, isRaw := value.Bytes()
+	text, err := value.MarshalJSON()
+	if isRaw || err != nil || len(text) > batchedResultMax {
+		return ""
+	}
+	return string(text)
+}
+
+// sendBatched makes the first attempt of an ack. Unless isFinal, the job must send it by itself.
+func (r *runner) sendBatched(ctx context.Context, job *Job, result string) (isFinal bool, _ error) {
+	b, index := r.joinBatch(job, result)
+	if index == 0 {
+		runtime.Gosched() // Handlers that have returned at the same time can join.
+		r.sendUnlessStarting()
+	}
+	select {
+	case <-b.done:
+	case <-ctx.Done():
+		return true, withUnknownOutcome(contextError(ctx))
+	}
+	switch results := b.response.Results; {
+	case b.isSingle() || b.err != nil && isTransient(asError(b.err)):
+		return true, b.err
+	default:
+		return b.err == nil && index < len(results) && results[index].Ack, nil
+	}
+}
+
+func (r *runner) joinBatch(job *Job, result string) (_ *ackBatch, index int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	b := r.acks.held[job.Topic]
+	key := ackBatchKey{job.Topic, result != ""}
+	b := r.acks.held[key]
 	if b == nil {
 		b = &ackBatch{done: make(chan struct{})}
-		r.acks.held[job.Topic] = b
+		r.acks.held[key] = b
 	}
 	b.jobs = append(b.jobs, job)
+	if key.hasResults {
+		b.results = append(b.results, result)
+	}
 	if len(b.jobs) == ackBatchMax {
 		r.sendHeldAcks()
 	}
@@ -107,10 +156,12 @@ func (r *runner) flushAcks() *sync.WaitGroup {
 // sendHeldAcks requires r.mu.
 func (r *runner) sendHeldAcks() *sync.WaitGroup {
 	var leaving sync.WaitGroup
-	for topic, b := range r.acks.held {
-		delete(r.acks.held, topic)
+	for key, b := range r.acks.held {
+		delete(r.acks.held, key)
 		for _, job := range b.jobs {
-			r.acks.sent[job] = struct{}{}
+			if !key.hasResults { // Otherwise its handler still runs, and needs its slot.
+				r.acks.sent[job] = struct{}{}
+			}
 		}
 		leaving.Add(1)
 		go r.sendAcks(b, &leaving)
@@ -119,11 +170,11 @@ func (r *runner) sendHeldAcks() *sync.WaitGroup {
 }
 
 func (r *runner) sendAcks(b *ackBatch, leaving *sync.WaitGroup) {
-	var request api.QueueAckRequest
+	request := api.QueueAckRequest{JSONValues: b.results}
 	for _, job := range b.jobs {
 		request.IDs = append(request.IDs, job.ID)
 	}
-	if len(b.jobs) == 1 {
+	if b.isSingle() {
 		request = api.QueueAckRequest{ID: b.jobs[0].ID}
 	}
 	leaving.Done()

@@ -13,6 +13,8 @@ const (
 	isolationMax = 8 * time.Second
 	// isolationRefill is how many seconds of ordinary work regain one second of isolation.
 	isolationRefill = 10
+	// See suspectRamp.
+	rampStep, rampReset = 2, 30 * time.Second
 )
 
 // isolationBudget is a token bucket of time. The zero value is full.
@@ -24,6 +26,36 @@ func (b *isolationBudget) left() time.Duration {
 
 func (b *isolationBudget) set(left time.Duration) {
 	b.fullAt = time.Now().Add(minDuration(isolationMax-left, isolationMax) * isolationRefill)
+}
+
+// suspectRamp is how many suspects with a single timeout may run at once. One kill of a worker makes
+// suspects of all its jobs, and each one that returns makes an innocent cause more likely.
+type suspectRamp struct {
+	extra  int // Besides one.
+	usedAt time.Time
+}
+
+// isFirstTimeout reports whether a single timeout has made a suspect of it, because it has one attempt left.
+func (j *Job) isFirstTimeout() bool { return j.alone && j.Failures == 1 }
+
+func (g *gate) noteSuspectStart() {
+	if len(g.suspects) == 0 && time.Since(g.ramp.usedAt) > rampReset {
+		g.ramp.extra = 0
+	}
+}
+
+func (g *gate) noteReturn(h *liveHandler) {
+	if h.job.isFirstTimeout() && !h.isAbandoned {
+		g.ramp = suspectRamp{g.ramp.extra + rampStep, time.Now()}
+	}
+}
+
+func (g *gate) fitsRamp(job *Job) bool {
+	fits := job.isFirstTimeout() && len(g.suspects) <= g.ramp.extra
+	for h := range g.suspects {
+		fits = fits && h.job.isFirstTimeout()
+	}
+	return fits
 }
 
 // suspectIn returns the job to isolate, or nil. The gate postpones suspects that cannot start.

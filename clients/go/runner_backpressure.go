@@ -62,6 +62,11 @@ func (r *runner) resumeAck(job *Job, result error) error {
 	if result != nil && !errors.Is(result, ErrFull) && !strings.Contains(fmt.Sprint(result), pending.rejection.Detail) {
 		return result
 	}
+	if pending.rejection.Field == "value" { // It would block its job set forever.
+		reason := fmt.Errorf("its result does not fit: %w", pending.rejection)
+		r.options.OnError(job, fmt.Errorf("rejecting the job: %w", reason))
+		return job.Reject(job.Context(), reason)
+	}
 	r.options.OnError(job, fmt.Errorf("the ack stays pending until its data fits: %w", pending.rejection))
 	return job.ack(job.Context(), pending.request, false)
 }

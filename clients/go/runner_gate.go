@@ -41,9 +41,10 @@ type nameInTopic struct{ topic, name string }
 type gate struct {
 	byMessage, byGroup map[nameInTopic]*liveHandler
 	suspects           map[*liveHandler]struct{} // Without the abandoned ones.
-	abandoned          map[string]int            // By topic.
-	hung               int                       // The written-off handlers that have not returned.
-	changed            chan struct{}             // Nil unless a job waits.
+	ramp               suspectRamp
+	abandoned          map[string]int // By topic.
+	hung               int            // The written-off handlers that have not returned.
+	changed            chan struct{}  // Nil unless a job waits.
 }
 
 func newGate() gate {
@@ -58,6 +59,7 @@ func (g *gate) add(job *Job) {
 		g.byGroup[nameInTopic{job.Topic, job.Group}] = h
 	}
 	if job.alone {
+		g.noteSuspectStart()
 		g.suspects[h] = struct{}{}
 	}
 }
@@ -115,7 +117,8 @@ func (r *runner) blocker(job *Job) (_ *liveHandler, why string) {
 		return h, sameGroup
 	}
 	// If the running suspect waits for this one, postponing it would be a deadlock.
-	if job.alone && !awaitedJobs.has(job.MessageID) && !awaitedJobs.has(jobSetKey(job.Topic, job.JobSet)) {
+	if job.alone && !r.gate.fitsRamp(job) && !awaitedJobs.has(job.MessageID) &&
+		!awaitedJobs.has(jobSetKey(job.Topic, job.JobSet)) {
 		return r.liveSuspect(), otherSuspect
 	}
 	return nil, ""
@@ -210,6 +213,7 @@ func (r *runner) leave(job *Job) {
 		r.gate.hung--
 		return
 	}
+	r.gate.noteReturn(h)
 	r.gate.remove(h)
 	if h.isAbandoned {
 		r.wake()

@@ -64,6 +64,14 @@ def message(data: int) -> rukun.Message:
     return rukun.Message("next", data)
 
 
+def test_follow_ups_after_the_handlers_own_ack_are_reported(
+        client: rukun.Client, caplog: pytest.LogCaptureFixture) -> None:
+    results = [message(0), [message(0)], (message(n) for n in [0])]
+    assert outcomes(client, lambda job: job.ack(7) or results[job.data], 3) == ["done"] * 3
+    assert [record.levelname for record in caplog.records
+            if "job.ack(result, publish=messages)" in record.getMessage()] == ["ERROR"] * 3
+
+
 class Row:
     def follow_up(self) -> rukun.Message:
         return message(0)

@@ -241,6 +241,23 @@ def test_long_suspects_run_one_at_a_time_beside_other_jobs(sdk: Sdk) -> None:
 
 @pytest.mark.full
 @needs("worker_concurrency")
+def test_one_kill_does_not_make_a_worker_serial(sdk: Sdk) -> None:
+    topic = sdk.topic(deliveries_max=2)
+    for number in range(8):
+        publish(sdk, topic, number)
+    sdk.admin("queue.consume", topic=topic, max=8, visibility_ms=100)
+    sdk.wait_for_stats(topic, ready=8)
+    worker = run(sdk, topic, concurrency=8)
+    first = started(worker)
+    assert worker.poll_event(QUIET_SECONDS) is None
+    finish(worker, first)
+    finish(worker, *[started(worker) for _ in range(3)])
+    stop(worker, *[started(worker) for _ in range(4)])
+    sdk.wait_for_stats(topic, acked=8, dead=0)
+
+
+@pytest.mark.full
+@needs("worker_concurrency")
 def test_a_last_attempt_does_not_wait_for_a_long_job(sdk: Sdk) -> None:
     topic = sdk.topic(deliveries_max=3, visibility_ms=LONG_MS)
     publish_suspects(sdk, topic, "suspect")

@@ -1,32 +1,12 @@
 """Job sets: a submit that can be repeated, and the methods of a set."""
 
-from typing import Any
-
 import pytest
-from harness.conformance.drivers import Command, Fields, encode
+from harness.conformance.drivers import encode
+from harness.conformance.job_sets import ITEMS, key_of, submit, take_all
 from harness.conformance.proxy import DropResponse, HoldRequest, Reject
-from harness.conformance.sdk import Client, Job, Sdk, scaled
+from harness.conformance.sdk import Job, Sdk, scaled
 
 needs = pytest.mark.needs
-#: More than one request can add.
-ITEMS = list(range(1100))
-
-
-def key_of(sdk: Sdk, **settings: Any) -> Fields:
-    return {"topic": sdk.topic(**settings), "name": "import"}
-
-
-def submit(client: Client, key: Fields, items: list[Any], **options: Any) -> Command:
-    """The next step goes to the topic's name with "-next"."""
-    return client.start("jobset.submit", **key, items=list(map(encode, items)), **{
-        "to": key["topic"] + "-next", "data": {"b": 1, "a": [2]}, **options})
-
-
-def take_all(sdk: Sdk, topic: str) -> list[Fields]:
-    jobs: list[Fields] = []
-    while batch := sdk.admin("queue.consume", topic=topic, max=1000)["messages"]:
-        jobs += batch
-    return jobs
 
 
 def test_the_plain_operations(sdk: Sdk) -> None:
@@ -75,12 +55,12 @@ def test_a_repeated_submit_adds_no_job_twice(sdk: Sdk) -> None:
     assert submit(client, key, ITEMS).error().outcome == "unknown"
     early = take_all(sdk, key["topic"])
     sdk.admin("queue.ack", ids=[job["id"] for job in early])
-    for other in ITEMS[::-1], ITEMS[:5]:
+    for items in ITEMS, ITEMS[::-1]:
+        assert submit(client, key, items).result() == {
+            "state": "running", "total": len(ITEMS), "created": False}
+    for other in [-1, *ITEMS[1:]], ITEMS[:5]:
         error = submit(client, key, other).error()
         assert (error.code, error.outcome) == ("version_mismatch", "not_done")
-    for _ in range(2):
-        assert submit(client, key, ITEMS).result() == {
-            "state": "running", "total": len(ITEMS), "created": False}
     late = take_all(sdk, key["topic"])
     assert [job["message"] for job in early + late] == ITEMS
     sdk.admin("queue.ack", ids=[job["id"] for job in late])

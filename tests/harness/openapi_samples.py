@@ -60,7 +60,8 @@ class Sample:
             "rules": ["lock.info"], "limits": "calls=100", "hash": "ab" * 32, "wait_ms": 1,
             "topics": [self.name], "publish": [{"topic": f"{self.name}-next", "data": 1}],
             "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
-            "timezone": "UTC", "on_complete": step, "on_success": step,
+            "timezone": "UTC", "on_complete": step, "on_success": step, "on_abort": step,
+            "jobset_keys": ["k"], "json_values": ["1"],
         } | self.known
         if self.operation.endswith("subscribe"):
             values["to"] = f"{self.name}-copy"

@@ -84,7 +84,8 @@ function handlers.wait_for_space(job, send)
         if details and is_unknown then details.outcome = "unknown" end
         local never_fits = details and (details.field == "publish" or details.field == "value")
         if code ~= "full" or never_fits or is_stalled(job) then
-            job.pending_ack = code == "full" and { send = send, rejection = message } or nil
+            job.pending_ack = code == "full" and
+                { send = send, rejection = message, field = details and details.field } or nil
             job.times_out_at = not ok and times_out_at or nil
             return ok, message, code, details
         end

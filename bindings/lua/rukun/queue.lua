@@ -159,11 +159,17 @@ end
 local function resume_ack(job, on_error)
     local pending = job.pending_ack
     job.pending_ack = nil
-    if on_error then
-        on_error("the ack stays pending until its follow-ups fit: " .. pending.rejection, job)
-    end
+    -- A result that can never fit would block its job set forever.
+    local never_fits = pending.field == "value"
+    local problem = (never_fits and "its result does not fit: "
+                     or "the ack stays pending until its follow-ups fit: ") .. pending.rejection
+    if on_error then on_error(problem, job) end
     local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
-    if not acked(job, pending.send()) then finish(job) end
+    if never_fits then
+        job:reject(problem)
+    elseif not acked(job, pending.send()) then
+        finish(job)
+    end
     core.retry_use(before)
 end
 

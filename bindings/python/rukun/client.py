@@ -275,9 +275,9 @@ class Client:
     def schedules(self, prefix: str = "") -> list[records.Schedule]:
         return paging.run(schedule.listing(self._codec, prefix), self.call)
 
-    def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
-        """Returns the job sets of all topics that start with the prefix."""
-        return paging.run(steps.listing(None, prefix), self.call)
+    def jobsets(self, prefix: str = "", *, state: str | None = None) -> list[records.JobSetInfo]:
+        """Returns the job sets of all topics that start with the prefix. See `Queue.jobsets`."""
+        return paging.run(steps.listing(None, prefix, state), self.call)
 
     def limiter(self, name: str, rate: int, *, per: Duration = 1,
                 burst: int | None = None) -> Limiter:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import logging
 import math
@@ -11,13 +12,15 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from . import _rukun, errors, failures, pauses, process, values
-from .handling import progress
+from .handling import nesting, progress, results
 from .messages import Message, ack_arguments
 from .settling import Settler, SpaceWait
 from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
+    from .jobsets import JobSet
+    from .records import JobSetInfo
 
 log = logging.getLogger("rukun")
 
@@ -85,6 +88,7 @@ class BaseJob:
     #: The name of its job set.
     jobset: str | None = None
     _group: str | None = None
+    _result: str | None = None  # as JSON, if the last ack has that and nothing else
     _is_batched = False  # the worker acks it after its `with` block
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
@@ -194,14 +198,30 @@ class BaseJob:
         return self.is_settled or self._is_kept or self._is_inherited
 
     def _ack(self, result: Any, publish: Message | Iterable[Message] | None) -> Request:
+        self._result = None
         if publish is not None:
             self._may_ack = False
             return "queue_ack_publish", (
                 self.id, *ack_arguments(self._client._codec, result, publish))
         if result is None:
             return "queue_ack", (self.id,)
-        fields = {"id": self.id, "value": self._client._codec.to_json(result)}
-        return "call", ("queue.ack", values.to_json(fields))
+        self._result = values.to_json(self._client._codec.to_json(result))
+        return "call", ("queue.ack", f'{{"id":{values.to_json(self.id)},"value":{self._result}}}')
+
+    def _join_batch(self, request: Request) -> tuple[results.Batch, bool] | None:
+        """See `ResultAcks.join`. None: the request must be sent by itself."""
+        if self._result is None or self._settler is None or not _is_ack(request) or \
+                len(self._result.encode()) > results.RESULT_SIZE_MAX or self._is_inherited or \
+                not self._settler.may_wait() or \
+                _rukun.client_machine_version(self._client._handle()) < results.MACHINE_VERSION:
+            return None
+        return self._settler.result_acks.join(self.topic, self.id, self._result)
+
+    def _wake_after(self, jobset: dict[str, str], snoozed_at: float) -> Snooze:
+        """Returns the exception that ends the handler of the snoozed job."""
+        waker = nesting.Waker() if self._settler is None else self._settler.waker
+        waker.add(nesting.Waiter(self._client, self.topic, self.message_id, jobset, snoozed_at))
+        return Snooze(nesting.SNOOZE_SECONDS)
 
     def _adds_data(self, request: Request) -> bool:
         """Whether it is an ack that needs space: for follow-ups, or for a result in a job set."""
@@ -286,9 +306,15 @@ class BaseJob:
             isinstance(error, Exception) and _wraps(error, self._pending_ack.rejection))
 
     def _resume_ack(self) -> Request | None:
-        """Returns the ack that the handler has left to the worker."""
+        """Returns the ack that the handler has left to the worker. A result that can never fit
+        would block its job set forever, so that job becomes a dead letter instead."""
         if self._pending_ack is None or not self._is_open:
             return None
+        if self._pending_ack.rejection.field == "value":
+            reason = f"its result does not fit: {self._pending_ack.rejection}"
+            log.error("rukun: %s: rejecting %s: %s", self.topic, BaseJob.__repr__(self), reason)
+            fields = {"id": self.id, "dead": True, "reason": failures.reason_of(reason)}
+            return "call", ("queue.nack", values.to_json(fields))
         log.warning("rukun: %s: the ack of %s stays pending until its data fits, and its "
                     "handler will not run again: %s", self.topic, BaseJob.__repr__(self),
                     self._pending_ack.rejection, exc_info=self._pending_ack.rejection)
@@ -358,8 +384,8 @@ class Job(BaseJob):
             publish: Message | Iterable[Message] | None = None) -> None:
         """The message is done. StaleDelivery: it was delivered again since, and is not.
 
-        result: what `Queue.job` tells afterwards, where the topic is configured with keep_ms;
-            what has a JSON form.
+        result: any value with a JSON form. `JobSet.results` returns it, and so does `Queue.job`
+            if the topic has keep_ms.
         publish: follow-up messages, which are published if and only if the ack is accepted.
             In a worker, the ack waits for space. It raises Full if they can never fit, or if the
             worker has acked nothing for a deadline. The handler can then settle the job in another
@@ -371,6 +397,26 @@ class Job(BaseJob):
         with self._settling(request):
             for pause in self._progress_pauses():
                 time.sleep(pause)
+            if (joined := self._join_batch(request)) is None:
+                self._send(request, wait)
+            elif joined[1]:
+                self._lead(joined[0], request, wait)
+            elif self.id not in joined[0].confirmed.result():
+                self._send(request, wait)
+
+    def _lead(self, batch: results.Batch, request: Request, wait: SpaceWait | None) -> None:
+        assert self._settler is not None
+        acks, response = self._settler.result_acks, None
+        try:
+            if batch.previous is not None:
+                concurrent.futures.wait([batch.previous], results.HOLD_SECONDS)
+            if not acks.close(batch):
+                return self._send(request, wait)
+            with contextlib.suppress(errors.Error):
+                response = self._client.call("queue.ack", **batch.fields)
+        finally:
+            acks.end(batch, response)
+        if self.id not in batch.confirmed.result():
             self._send(request, wait)
 
     def _send(self, request: Request, wait: SpaceWait | None = None) -> None:
@@ -417,6 +463,16 @@ class Job(BaseJob):
     def snooze(self, delay: Duration) -> None:
         """Postpones the job by `delay` seconds, up to 30 days, without using an attempt."""
         self._settle(self._snooze(delay))
+
+    def wait_for(self, jobset: JobSet) -> JobSetInfo:
+        """Returns the set's state if it has ended. Otherwise, this snoozes the job until then, and
+        raises `Snooze` to end the handler. The job holds no slot meanwhile, and uses no attempt.
+        Its handler then runs again from the start."""
+        if (info := jobset.info()).has_ended:
+            return info
+        snoozed_at = time.monotonic()
+        self.snooze(nesting.SNOOZE_SECONDS)
+        raise self._wake_after(jobset._key, snoozed_at)
 
     def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds. A

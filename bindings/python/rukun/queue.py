@@ -380,21 +380,33 @@ class Queue(Consumer):
         return paging.run(paging.cancel(id), self._client.call)
 
     def redrive(self, *, to: str | None = None, limit: int | None = None,
-                ids: Iterable[str] | None = None) -> int:
+                ids: Iterable[str] | None = None, data: Any = ...) -> int:
         """Requeues all dead letters that exist now, or the oldest `limit`, and returns their
         number. It stops early if the destination is full.
 
         to: any topic. By default, each dead letter returns to the topic that it came from.
-        ids: requeues only these jobs, and skips those that are not dead letters."""
-        return paging.run(paging.redrive(self._topic, to, limit, ids), self._client.call)
+        ids: requeues only these jobs, and skips those that are not dead letters.
+        data: replaces the data of the one job in `ids`, which keeps its ID and its job set."""
+        return paging.run(self._redrive(to, limit, ids, data), self._client.call)
+
+    def _redrive(self, to: str | None, limit: int | None, ids: Iterable[str] | None,
+                 data: Any) -> paging.Steps[int]:
+        if data is ...:
+            return paging.redrive(self._topic, to, limit, ids)
+        if ids is None or limit is not None:
+            raise TypeError("redrive: with data, pass one ID in ids, and no limit")
+        return steps.repair(self._client._codec, values.options(topic=self._topic, to=to),
+                            values.texts(ids, "ids"), data)
 
     def jobset(self, name: str) -> JobSet:
         """The topic's job set of that name. No I/O."""
         return JobSet(self._client, self._topic, name)
 
-    def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
-        """Returns the topic's job sets whose names start with the prefix."""
-        return paging.run(steps.listing(self._topic, prefix), self._client.call)
+    def jobsets(self, prefix: str = "", *, state: str | None = None) -> list[records.JobSetInfo]:
+        """Returns the topic's job sets whose names start with the prefix.
+
+        state: only the sets in that state, or with "failed" the complete ones with dead jobs."""
+        return paging.run(steps.listing(self._topic, prefix, state), self._client.call)
 
     def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         """Copies each message that is published to this topic to the topic `to`, if its headers

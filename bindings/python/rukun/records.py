@@ -162,6 +162,8 @@ class JobSetInfo:
     created: bool = False
     #: The approximate memory use of the set and its results.
     bytes: int = 0
+    #: Whether its results were evicted to free memory.
+    shrunk: bool = False
 
     @property
     def has_ended(self) -> bool:
@@ -176,8 +178,8 @@ class JobSetInfo:
 @dataclasses.dataclass(frozen=True)
 class JobSetResult:
     id: str
-    #: The position in the list of `submit`. None for a job that was added in another way.
+    #: The position among the jobs that `submit` has added. None for any other job.
     index: int | None
-    state: Ending
+    state: Ending | Literal["pending"]
     result: Any = None
     reason: str | None = None

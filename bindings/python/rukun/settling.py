@@ -11,7 +11,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _rukun, errors, retries
+from .handling.nesting import Waker
 from .handling.progress import LateReports
+from .handling.results import ResultAcks
 
 #: With a shorter deadline, a worker could not free a slot in time to drain the follow-ups' topic.
 _STALL_SECONDS_MIN = 2.0
@@ -28,6 +30,8 @@ class Settler:
         self.deadline = deadline
         self.retry: int = _rukun.RETRY_UNTIL_SETTLED
         self.late_reports = LateReports()
+        self.result_acks = ResultAcks()
+        self.waker = Waker()
         self._pending: set[Callable[[], object]] = set()
         self._timer: threading.Timer | None = None
         self._stalled_since = -math.inf
@@ -88,6 +92,7 @@ class Settler:
 
     def close(self) -> None:
         self.late_reports.close()
+        self.waker.close()
         if self._timer is not None and not self._pending:
             self._timer.cancel()
 

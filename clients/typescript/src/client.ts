@@ -15,7 +15,9 @@ import type {
   Subscription,
 } from "./generated/api";
 import { Limiter, LimiterSettings } from "./limiter";
-import { listJobSets, ListOptions, listQuotas, listSchedules, listSubscriptions } from "./listing";
+import {
+  JobSetListOptions, listJobSets, ListOptions, listQuotas, listSchedules, listSubscriptions,
+} from "./listing";
 import { Acquisition } from "./locks/acquire";
 import { Election } from "./locks/election";
 import { Lock } from "./locks/lock";
@@ -173,7 +175,7 @@ export class Client {
   }
 
   /** Yields the job sets of all topics. `prefix` selects topics. */
-  jobSets(options: ListOptions = {}): AsyncIterableIterator<JobsetSummary> {
+  jobSets(options: ListOptions | JobSetListOptions = {}): AsyncIterableIterator<JobsetSummary> {
     return listJobSets(this.core, undefined, options);
   }
 

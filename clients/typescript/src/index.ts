@@ -18,7 +18,7 @@ export { Limiter } from "./limiter";
 export type {
   Decision, LimiterAcquireOptions, LimiterSettings, LimiterTakeOptions,
 } from "./limiter";
-export type { ListOptions } from "./listing";
+export type { JobSetListOptions, ListOptions } from "./listing";
 export { Election, Leadership } from "./locks/election";
 export type { CampaignOptions, Leader, ObserveOptions, ResignOptions } from "./locks/election";
 export { Lock } from "./locks/lock";

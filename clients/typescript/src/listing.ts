@@ -12,6 +12,12 @@ export interface ListOptions extends CallOptions {
   prefix?: string | undefined;
 }
 
+export interface JobSetListOptions extends ListOptions {
+  /** Lists only the sets in this state. `failed` means complete with dead jobs. */
+  state?: "open" | "running" | "complete" | "failed" | "cancelled" | "expired" | undefined;
+}
+
+const JOB_SET_LIST_OPTIONS = optionNames<JobSetListOptions>("prefix", "state");
 const LIST_OPTIONS = optionNames<ListOptions>("prefix");
 
 /** @internal Yields the items of all pages. */
@@ -56,9 +62,10 @@ export function listQuotas(core: Core, options: ListOptions): AsyncIterableItera
 
 /** @internal */
 export function listJobSets(core: Core, topic: string | undefined,
-  options: ListOptions): AsyncIterableIterator<JobsetSummary> {
-  return pages(
-    (cursor) =>
-      core.request("jobset.list", { topic, prefix: prefixOf(options), ...cursor }, options),
-    (page) => page.jobsets);
+  options: JobSetListOptions): AsyncIterableIterator<JobsetSummary> {
+  return pages((cursor) => {
+    checkOptions(options, JOB_SET_LIST_OPTIONS);
+    const fields = { topic, prefix: options.prefix || undefined, state: options.state, ...cursor };
+    return core.request("jobset.list", fields, options);
+  }, (page) => page.jobsets);
 }

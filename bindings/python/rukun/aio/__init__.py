@@ -108,8 +108,9 @@ class Client:
     async def schedules(self, prefix: str = "") -> list[records.Schedule]:
         return await paging.run_async(_schedule.listing(self._inner._codec, prefix), self.call)
 
-    async def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
-        return await paging.run_async(steps.listing(None, prefix), self.call)
+    async def jobsets(self, prefix: str = "", *,
+                      state: str | None = None) -> list[records.JobSetInfo]:
+        return await paging.run_async(steps.listing(None, prefix, state), self.call)
 
     def limiter(self, name: str, rate: int, *, per: Duration = 1,
                 burst: int | None = None) -> Limiter:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterable, AsyncIterator, Iterable, Mapping
-from typing import Any
+from typing import Any, Literal
 
 from .. import jobsets, paging
 from ..handling import waits
 from ..jobsets import steps
+from ..jobsets.keys import KeyFunction
+from ..jobsets.submission import Submission
 from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
 from ..values import Duration
@@ -35,11 +37,13 @@ class JobSet:
                      ttl: Duration | None = None, keep: Duration | None = None, verify: bool = True,
                      group: str | None = None, delay: Duration = 0, priority: int = 0,
                      headers: Mapping[str, str] | None = None,
-                     tenant: str | None = None) -> JobSetInfo:
+                     tenant: str | None = None, on_abort: Message | None = None,
+                     key: KeyFunction | None = None) -> JobSetInfo:
         jobsets.check_jobs(jobs, Iterable, AsyncIterable)
-        submission = steps.Submission(
-            self._codec, self._inner._opening(on_complete, on_success, ttl, keep),
-            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify)
+        submission = Submission(
+            self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
+            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
+            key)
         await paging.run_async(submission.open(), self._call)
         async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
             if submission.add(data):
@@ -48,9 +52,10 @@ class JobSet:
         return await paging.run_async(submission.seal(), self._call)
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
-                   ttl: Duration | None = None, keep: Duration | None = None) -> JobSetInfo:
+                   ttl: Duration | None = None, keep: Duration | None = None,
+                   on_abort: Message | None = None) -> JobSetInfo:
         return JobSetInfo._of(await self._call(
-            "jobset.open", **self._inner._opening(on_complete, on_success, ttl, keep)))
+            "jobset.open", **self._inner._opening(on_complete, on_success, on_abort, ttl, keep)))
 
     async def seal(self) -> JobSetInfo:
         return JobSetInfo._of(await self._call("jobset.seal", **self._inner._key))
@@ -62,7 +67,8 @@ class JobSet:
         with waits.awaiting((self.topic, self.name)):
             return await paging.run_async(steps.wait(self._inner._key, timeout), self._call)
 
-    async def results(self, *, state: Ending | None = None) -> AsyncIterator[JobSetResult]:
+    async def results(self, *, state: Ending | Literal["pending"] | None = None,
+                      ) -> AsyncIterator[JobSetResult]:
         after = None
         while True:
             page, after = await paging.run_async(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import datetime
 import time
 import types
@@ -13,7 +14,7 @@ from .. import _rukun, errors, failures, filters, paging, records, restarts, run
 from .. import queue as _queue
 from .. import queues as _queues
 from .. import values
-from ..handling import progress, waits
+from ..handling import nesting, progress, results, waits
 from ..handling.limits import Limits
 from ..job import UNSETTLED, BaseJob, Request, Snooze
 from ..jobsets import steps
@@ -63,7 +64,34 @@ class Job(BaseJob):
         with self._settling(request):
             for pause in self._progress_pauses():
                 await asyncio.sleep(pause)
-            await self._send(outside_worker, request, wait)
+            if (joined := self._join_batch(request)) is None:
+                await self._send(outside_worker, request, wait)
+            elif joined[1]:
+                await self._lead(joined[0], lambda: self._send(outside_worker, request, wait))
+            elif self.id not in await asyncio.wrap_future(joined[0].confirmed):
+                await self._send(outside_worker, request, wait)
+
+    async def _lead(self, batch: results.Batch, send_alone: Callable[[], Awaitable[None]]) -> None:
+        assert self._settler is not None
+        acks, response = self._settler.result_acks, None
+        try:
+            if batch.previous is not None:
+                await asyncio.wait([asyncio.wrap_future(batch.previous)],
+                                   timeout=results.HOLD_SECONDS)
+            if not acks.close(batch):
+                return await send_alone()
+            # The other members need the response even if this task is cancelled.
+            call = asyncio.ensure_future(self._calls.call("queue.ack", **batch.fields))
+            try:
+                await asyncio.wait([call])
+            finally:
+                await until_over(call)
+                with contextlib.suppress(errors.Error):
+                    response = call.result()
+        finally:
+            acks.end(batch, response)
+        if self.id not in batch.confirmed.result():
+            await send_alone()
 
     async def _send(self, outside_worker: Callable[..., Awaitable[Any]], request: Request,
                     wait: SpaceWait | None = None) -> None:
@@ -119,6 +147,13 @@ class Job(BaseJob):
 
     async def snooze(self, delay: Duration) -> None:
         await self._settle(self._calls.run, self._snooze(delay))
+
+    async def wait_for(self, jobset: JobSet) -> records.JobSetInfo:
+        if (info := await jobset.info()).has_ended:
+            return info
+        snoozed_at = time.monotonic()
+        await self.snooze(nesting.SNOOZE_SECONDS)
+        raise self._wake_after(jobset._inner._key, snoozed_at)
 
     async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,
@@ -375,14 +410,15 @@ class Queue(Consumer):
         return await paging.run_async(paging.cancel(id), self._calls.call)
 
     async def redrive(self, *, to: str | None = None, limit: int | None = None,
-                      ids: Iterable[str] | None = None) -> int:
-        return await paging.run_async(paging.redrive(self.topic, to, limit, ids), self._calls.call)
+                      ids: Iterable[str] | None = None, data: Any = ...) -> int:
+        return await paging.run_async(self._inner._redrive(to, limit, ids, data), self._calls.call)
 
     def jobset(self, name: str) -> JobSet:
         return JobSet(self._inner.jobset(name), self._calls)
 
-    async def jobsets(self, prefix: str = "") -> list[records.JobSetInfo]:
-        return await paging.run_async(steps.listing(self.topic, prefix), self._calls.call)
+    async def jobsets(self, prefix: str = "", *,
+                      state: str | None = None) -> list[records.JobSetInfo]:
+        return await paging.run_async(steps.listing(self.topic, prefix, state), self._calls.call)
 
     async def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
         await self._call("queue.subscribe", to=to, **values.options(filter=filters.to_json(filter)))

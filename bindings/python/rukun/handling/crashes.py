@@ -16,6 +16,7 @@ ISOLATION_SECONDS_MAX = 8.0
 #: The seconds that a budget regains per second of ordinary work.
 _REFILL = 0.1
 _POSTPONEMENT_SECONDS_MIN, _POSTPONEMENT_SECONDS_MAX = 1.0, 10.0
+_RAMP_STEP, _RAMP_RESET_SECONDS = 2, 30.0
 BESIDE_SUSPECT = "another job that may crash the worker is running"
 
 
@@ -31,6 +32,28 @@ class Budget:
 
     def end_pause(self, now: float, allowed_until: float) -> None:
         self._empty_at = now - max(allowed_until - now, 0) / _REFILL
+
+
+def is_first_timeout(job: BaseJob) -> bool:
+    """Whether a single timeout has made it a suspect, because it has one attempt left."""
+    return job.alone and job.failures == 1
+
+
+class Ramp:
+    """How many suspects with a single timeout may run at once. One kill of a worker makes
+    suspects of all its jobs, and each one that returns makes an innocent cause more likely."""
+
+    def __init__(self) -> None:
+        self.width = 1
+        self._used_at = -math.inf
+
+    def note_start(self, now: float, is_only_one: bool) -> None:
+        if is_only_one and now - self._used_at > _RAMP_RESET_SECONDS:
+            self.width = 1
+
+    def note_return(self, now: float) -> None:
+        self.width += _RAMP_STEP
+        self._used_at = now
 
 
 def split(jobs: list[J], is_busy: bool) -> tuple[list[J], list[J]]:

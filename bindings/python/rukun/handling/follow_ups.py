@@ -56,21 +56,26 @@ def find(job: BaseJob, handle: object, result: Any, created: list[bool]) -> list
         return []
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         # Advancing a generator can block. Leaving that of `Executor.map` early cancels its tasks.
-        if _is_body_of(handle, result) or (
-                not job.is_settled and (created or _refers_to_message(result))):
-            raise TypeError("the handler returned a generator; return a list instead")
-        return _ignore(job, result)
+        is_body = _is_body_of(handle, result)
+        if not (is_body or created or _refers_to_message(result)):
+            return _ignore(job, result)
+        if job.is_settled and not is_body:
+            return _report_unpublished(job) if _refers_to_message(result) else _ignore(job, result)
+        raise TypeError("the handler returned a generator; return a list instead")
     items = _items(job, result, bool(created))
     if not any(isinstance(item, Message) for item in items):
         if _has_nested_message(items):
             raise TypeError(f"the handler returned messages within a {type(result).__name__}; "
                             "return a flat list of them instead")
         return []
-    if job.is_settled:
-        log.warning("rukun: %s: %r is already settled, so the messages that its handler "
-                    "returned are not published", job.topic, job)
-        return []
-    return items
+    return _report_unpublished(job) if job.is_settled else items
+
+
+def _report_unpublished(job: BaseJob) -> list[Any]:
+    log.error("rukun: %s: %r is already settled, so the messages that its handler returned are not "
+              "published; to store a result too, call job.ack(result, publish=messages)",
+              job.topic, job)
+    return []
 
 
 def _items(job: BaseJob, result: Any, has_created: bool) -> list[Any]:

@@ -39,6 +39,7 @@ class LiveHandlers:
         #: The newest of each group. Any older one has settled its job, or has timed out.
         self._by_group: dict[tuple[str, str | None], Handler] = {}
         self._suspects: set[Handler] = set()  # without the abandoned ones
+        self._ramp = crashes.Ramp()
 
     def of(self, job: BaseJob) -> Handler | None:
         handler = self._by_message.get((job.topic, job.message_id))
@@ -50,6 +51,7 @@ class LiveHandlers:
         if job._group:
             self._by_group[job.topic, job._group] = handler
         if job.alone:
+            self._ramp.note_start(now, not self._suspects)
             self._suspects.add(handler)
 
     def abandon(self, handler: Handler, now: float) -> None:
@@ -76,6 +78,10 @@ class LiveHandlers:
         self.remove(job)
         self.hung.add(job)
 
+    def note_return(self, job: BaseJob, now: float) -> None:
+        if crashes.is_first_timeout(job) and self.of(job) in self._suspects:
+            self._ramp.note_return(now)
+
     def remove(self, job: BaseJob) -> None:
         self.hung.discard(job)
         if (handler := self.of(job)) is None:
@@ -97,7 +103,11 @@ class LiveHandlers:
         if (handler := self._by_group.get((job.topic, job._group))) and not handler.job.is_settled:
             return handler, BESIDE_GROUP
         # A suspect that waits for another one would wait forever.
-        if job.alone and (handler := self.suspect()) and \
+        if job.alone and (handler := self.suspect()) and not self._fits_ramp(job) and \
                 not waits.is_awaited(job.message_id, (job.topic, job.jobset)):
             return handler, crashes.BESIDE_SUSPECT
         return None
+
+    def _fits_ramp(self, job: BaseJob) -> bool:
+        return len(self._suspects) < self._ramp.width and all(
+            map(crashes.is_first_timeout, [job, *(it.job for it in self._suspects)]))

@@ -161,6 +161,7 @@ class Scheduler:
 
     def leave(self, job: BaseJob) -> None:
         """The job's handler has returned, or will not start."""
+        self._live.note_return(job, self._clock())
         self._live.remove(job)
         self._cancellable.discard(job)
         if job not in self.jobs:  # otherwise `finish` follows

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from .. import paging, values
 from ..handling import waits
@@ -11,6 +11,8 @@ from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
 from ..values import Duration
 from . import steps
+from .keys import KeyFunction
+from .submission import Submission
 
 if TYPE_CHECKING:
     from ..client import Client
@@ -35,19 +37,24 @@ class JobSet:
                on_success: Message | None = None, ttl: Duration | None = None,
                keep: Duration | None = None, verify: bool = True, group: str | None = None,
                delay: Duration = 0, priority: int = 0, headers: Mapping[str, str] | None = None,
-               tenant: str | None = None) -> JobSetInfo:
-        """Opens the set, adds a job for each item and seals it. A repeat continues after the last
-        job that was added. It raises Gone if the set was cancelled or has expired.
+               tenant: str | None = None, on_abort: Message | None = None,
+               key: KeyFunction | None = None) -> JobSetInfo:
+        """Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
+        jobs that are missing, in any order. Afterwards it raises unless it has the same jobs. It
+        raises Gone if the set was cancelled or has expired.
 
-        verify: a repeat raises VersionMismatch unless it has the same jobs in the same order.
-            Pass False if they contain something like the current time.
+        key: returns a str or an int that identifies an item, such as its row ID. Items with the
+            same key are one job. By default, the key is the item's data and its occurrence.
+        verify: with False, a repeat compares neither the jobs nor the next steps. Without `key`,
+            it skips as many items as the set has jobs, so the list must not change.
         group, delay, priority, headers, tenant: apply to each job, as in `Queue.publish`.
 
         The other arguments are those of `open`."""
         check_jobs(jobs, Iterable)
-        submission = steps.Submission(
-            self._client._codec, self._opening(on_complete, on_success, ttl, keep),
-            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify)
+        submission = Submission(
+            self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
+            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
+            key)
         paging.run(submission.open(), self._client.call)
         for data in jobs:
             if submission.add(data):
@@ -55,23 +62,27 @@ class JobSet:
         return paging.run(submission.seal(), self._client.call)
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
-             ttl: Duration | None = None, keep: Duration | None = None) -> JobSetInfo:
+             ttl: Duration | None = None, keep: Duration | None = None,
+             on_abort: Message | None = None) -> JobSetInfo:
         """Creates the set, or returns the existing one. Add jobs with `publish(jobset=name)`.
         It raises Exists if the set has other next steps.
 
         on_complete: published once, when the set is sealed and no job is pending.
         on_success: published once, when the set is sealed and every job is done.
+        on_abort: published once, if the set is cancelled or expires.
         ttl: an unsealed set expires this long after its last addition. Default: 7 days.
         keep: how long the set and its results last after its end. Default: 7 days."""
         return JobSetInfo._of(self._client.call(
-            "jobset.open", **self._opening(on_complete, on_success, ttl, keep)))
+            "jobset.open", **self._opening(on_complete, on_success, on_abort, ttl, keep)))
 
     def _opening(self, on_complete: Message | None, on_success: Message | None,
-                 ttl: Duration | None, keep: Duration | None) -> dict[str, Any]:
+                 on_abort: Message | None, ttl: Duration | None,
+                 keep: Duration | None) -> dict[str, Any]:
         return values.options(
             **self._key,
             on_complete=steps.next_step(self._client._codec, on_complete, "on_complete"),
             on_success=steps.next_step(self._client._codec, on_success, "on_success"),
+            on_abort=steps.next_step(self._client._codec, on_abort, "on_abort"),
             ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"),
             keep_ms=None if keep is None else values.milliseconds(keep, "keep"))
 
@@ -88,8 +99,10 @@ class JobSet:
         with waits.awaiting((self.topic, self.name)):
             return paging.run(steps.wait(self._key, timeout), self._client.call)
 
-    def results(self, *, state: Ending | None = None) -> Iterator[JobSetResult]:
-        """Yields the jobs that have ended, in the order in which they were added."""
+    def results(self, *,
+                state: Ending | Literal["pending"] | None = None) -> Iterator[JobSetResult]:
+        """Yields the jobs that have ended, or those in one state, in the order in which they were
+        added. It raises Gone if the set is `shrunk`."""
         after = None
         while True:
             page, after = paging.run(steps.results(self._client._codec, self._key, state, after),
@@ -103,7 +116,7 @@ class JobSet:
         return paging.run(steps.redrive(self._key), self._client.call)
 
     def cancel(self, *, keep: Duration | None = None) -> JobSetInfo:
-        """Removes the pending jobs. No next step is published afterwards.
+        """Removes the pending jobs. Of the next steps, only `on_abort` is published afterwards.
 
         keep: deletes the set and its results after this time, even if it had already ended."""
         return paging.run(steps.cancel(self._key, keep), self._client.call)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
-import zlib
-from typing import Any, NamedTuple
+from typing import Any
 
 from .. import _rukun, errors, paging, values
 from ..messages import Message
@@ -16,17 +15,13 @@ from ..serializers import Codec
 Fields = dict[str, Any]
 
 _BATCH_MAX = 1000
-_BATCH_BYTES = 512 << 10
-#: Divides a request that does not fit. It is large because `busy` takes a deadline each time.
-_SHRINK = 8
 #: The cluster ignores these when it compares next steps. Other injected headers would differ.
 _TRACE_HEADERS = ("traceparent", "tracestate", "baggage")
-_to_sorted_json = json.JSONEncoder(sort_keys=True, separators=(",", ":")).encode
+to_sorted_json = json.JSONEncoder(sort_keys=True, separators=(",", ":")).encode
 
 
-def _payload(codec: Codec, data: Any) -> Fields:
+def payload_of(encoded: bytes, encoding: int) -> Fields:
     """A copy, because an iterator may change and yield the same object again."""
-    encoded, encoding = codec.encode(data)
     if encoding == _rukun.RAW:
         return {"data_base64": base64.b64encode(encoded).decode()}
     return {"data": json.loads(encoded)}
@@ -46,104 +41,8 @@ def next_step(codec: Codec, message: Message | None, name: str) -> Fields | None
         fields["deliver_at"] = fields.pop("deliver_at_ms")
     fields["headers"] = {key: text for key, text in fields.get("headers", {}).items()
                          if key in message._own_headers or key in _TRACE_HEADERS}
-    fields.update(json.loads(_to_sorted_json(_payload(codec, message.data))))
+    fields.update(json.loads(to_sorted_json(payload_of(*codec.encode(message.data)))))
     return fields
-
-
-class _Job(NamedTuple):
-    fields: Fields
-    checksum: int  # of the list up to and including this job
-
-
-class Submission:
-    """One `submit`. The set stores how many jobs of the list it has, and their checksum.
-
-    opening: the fields of jobset.open.
-    options: the publish fields of each job."""
-
-    def __init__(self, codec: Codec, opening: Fields, options: Fields, verify: bool):
-        self._codec = codec
-        self._opening = opening
-        self._options = options
-        self._options_bytes = len(values.to_json(options))
-        self._verify = verify
-        self._batch: list[_Job] = []
-        self._batch_bytes = 0
-        self._request_max = _BATCH_MAX
-        self._count = self._checksum = 0  # of the list so far
-        self._stored_count = self._stored_checksum = self._incarnation = 0
-        self._is_created = self._has_added = False
-
-    def open(self) -> Steps[None]:
-        info = yield from self._request("jobset.open", self._opening)
-        if info["state"] in ("cancelled", "expired"):
-            raise self._error(_rukun.EGONE, f"is {info['state']}; use another name")
-        self._is_created |= info["created"]
-        self._incarnation = self._incarnation or info["incarnation"]
-        self._stored_count, self._stored_checksum = info["added"], info["checksum"]
-
-    def add(self, data: Any) -> bool:
-        """Returns whether `flush` must follow."""
-        payload = _payload(self._codec, data)
-        canonical = _to_sorted_json(payload).encode()
-        self._count += 1
-        self._checksum = zlib.crc32(canonical, self._checksum)
-        self._batch.append(_Job(payload | self._options, self._checksum))
-        self._batch_bytes += len(canonical) + self._options_bytes
-        return len(self._batch) == _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES
-
-    def flush(self) -> Steps[None]:
-        while missing := self._missing()[:self._request_max]:
-            try:
-                yield from self._request("queue.publish", {
-                    "topic": self._opening["topic"], "jobset": self._opening["name"],
-                    "jobset_offset": self._stored_count, "jobset_checksum": missing[-1].checksum,
-                    "jobset_incarnation": self._incarnation,
-                    "messages": [job.fields for job in missing]})
-            except errors.VersionMismatch:  # another run of the creator is ahead
-                yield from self.open()
-            except (errors.Busy, errors.Full):
-                if len(missing) == 1:
-                    raise
-                self._request_max = max(len(missing) // _SHRINK, 1)
-            else:
-                self._has_added = True
-                self._stored_count += len(missing)
-                self._stored_checksum = missing[-1].checksum
-        self._batch, self._batch_bytes = [], 0
-
-    def seal(self) -> Steps[JobSetInfo]:
-        yield from self.flush()
-        info = yield from self._request("jobset.seal", {
-            "topic": self._opening["topic"], "name": self._opening["name"], "added": self._count,
-            "incarnation": self._incarnation})
-        return JobSetInfo._of(info | {"created": self._is_created})
-
-    def _missing(self) -> list[_Job]:
-        stored = self._stored_count - (self._count - len(self._batch))
-        if stored < 0:
-            raise self._error(_rukun.EVERSION, "has lost jobs that were added; submit it again")
-        if self._verify and 0 < stored <= len(self._batch) and \
-                self._batch[stored - 1].checksum != self._stored_checksum:
-            raise self._error(_rukun.EVERSION, f"has {self._stored_count} jobs from another list; "
-                              "pass the same jobs in the same order, or verify=False")
-        return self._batch[stored:]
-
-    def _request(self, operation: str, fields: Fields) -> Steps[Fields]:
-        try:
-            return (yield operation, fields)
-        except errors.Error as error:
-            self._set_outcome(error)
-            raise
-
-    def _error(self, status: int, text: str) -> errors.Error:
-        error = errors.make(status, f"job set {self._opening['name']!r} {text}")
-        self._set_outcome(error)
-        return error
-
-    def _set_outcome(self, error: errors.Error) -> None:
-        if self._is_created or self._has_added:
-            error.outcome = "unknown"
 
 
 def results(codec: Codec, key: Fields, state: str | None,
@@ -208,6 +107,12 @@ def wait(key: Fields, timeout: values.Duration | None) -> Steps[JobSetInfo]:
         (yield from paging.wait_for("jobset.info", key, JobSetInfo.ENDED_STATES, timeout)))
 
 
-def listing(topic: str | None, prefix: str) -> Steps[list[JobSetInfo]]:
-    lines = yield from paging.listing("jobset.list", "jobsets", topic=topic, prefix=prefix or None)
+def repair(codec: Codec, fields: Fields, ids: list[str], data: Any) -> Steps[int]:
+    response = yield "queue.redrive", fields | {"ids": ids} | payload_of(*codec.encode(data))
+    return int(response["count"])
+
+
+def listing(topic: str | None, prefix: str, state: str | None) -> Steps[list[JobSetInfo]]:
+    lines = yield from paging.listing("jobset.list", "jobsets", topic=topic, prefix=prefix or None,
+                                      state=state)
     return list(map(JobSetInfo._of, lines))

@@ -1,14 +1,35 @@
-// Merges a worker's plain acks into one request per topic.
+// Merges a worker's acks without follow-ups into one request per topic and kind.
 
 import type { Core } from "../core/core";
 import { nextTick, setImmediate } from "../core/timers";
+import { isRukunError } from "../errors";
+import type { QueueAckRequest } from "../generated/api";
+import { Encoded, isBytes } from "../msgpack/encode";
+import { decodeValue } from "../values";
 import type { Held } from "./keepalive";
 import { isTransient } from "./settling";
 
 const BATCH_MAX = 256;
+/** The limit on a result that can share a request, as JSON, and the machine version for that. */
+const RESULT_BYTES_MAX = 256;
+const RESULT_VERSION = 20;
+
+/** The result of an ack as JSON, if that ack can share a request. */
+export function batchedResult(core: Core, { value, publish }: QueueAckRequest): string | undefined {
+  if (publish !== undefined || !(value instanceof Encoded) ||
+    value.bytes.length > RESULT_BYTES_MAX || !core.hasVersion(RESULT_VERSION)) return undefined;
+  let isExact = true;
+  const text = JSON.stringify(decodeValue(value), (_, item: unknown) => {
+    isExact &&= typeof item !== "bigint" && !isBytes(item) && !Object.is(item, -0) &&
+      !(Number.isInteger(item) && !Number.isSafeInteger(item));
+    return isExact ? item : undefined;
+  });
+  return isExact && Buffer.byteLength(text) <= RESULT_BYTES_MAX ? text : undefined;
+}
 
 interface Member<J> {
   job: J;
+  result: string | undefined;
   resolve: (isConfirmed: boolean) => void;
   reject: (error: unknown) => void;
 }
@@ -26,15 +47,16 @@ export class AckBatcher<J extends Held> {
     private readonly onSent: (job: J) => void) {}
 
   /** Resolves with false if the job must send its ack by itself, to get its own error. */
-  add(job: J): Promise<boolean> {
+  add(job: J, result?: string): Promise<boolean> {
     if (this.held.size === 0 && !this.isStarting) {
       if (this.isNonBlocking) setImmediate(() => this.flush());
       else nextTick(() => this.flush());
     }
     return new Promise((resolve, reject) => {
-      const members = this.held.get(job.topic) ?? [];
-      this.held.set(job.topic, members);
-      if (members.push({ job, resolve, reject }) === BATCH_MAX) this.flush();
+      const key = result === undefined ? job.topic : `${job.topic}\0`;
+      const members = this.held.get(key) ?? [];
+      this.held.set(key, members);
+      if (members.push({ job, result, resolve, reject }) === BATCH_MAX) this.flush();
     });
   }
 
@@ -53,16 +75,21 @@ export class AckBatcher<J extends Held> {
 
   private async send(members: Member<J>[]): Promise<void> {
     const ids = members.map(({ job }) => job.id);
-    const isSingle = ids.length === 1;
-    const response =
-      this.core.request("queue.ack", isSingle ? { id: ids[0] } : { ids }, { isPart: true });
-    for (const { job } of members) this.onSent(job);
+    const values = members.flatMap(({ result }) => result ?? []);
+    const isSingle = ids.length === 1 && values.length === 0;
+    const response = this.core.request("queue.ack",
+      isSingle ? { id: ids[0] } : { ids, json_values: values.length > 0 ? values : undefined },
+      { isPart: true });
+    // The handler of an ack with a result still runs, and needs its slot.
+    for (const { job, result } of members) if (result === undefined) this.onSent(job);
     try {
       const { results } = await response;
       members.forEach(({ resolve }, i) => resolve(isSingle || results?.[i]?.ack === true));
     } catch (error) {
       for (const { resolve, reject } of members) {
-        if (isSingle || isTransient(error)) reject(error);
+        // Each result has its own reason not to fit.
+        const mayDiffer = values.length > 0 && isRukunError(error, "full");
+        if (isSingle || (isTransient(error) && !mayDiffer)) reject(error);
         else resolve(false);
       }
     }

@@ -1,10 +1,11 @@
 // Peek and redrive, which can each take many requests.
 
-import { checkOptions } from "../core/arguments";
+import { checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, withUnknownOutcome } from "../errors";
 import { optionNames, positiveInteger } from "../fields";
 import { QueuePeekMessage, QueuePeekResponse } from "../generated/api";
+import { encodeValue } from "../values";
 import { BATCH_MAX } from "./source";
 
 export interface PeekOptions extends CallOptions {
@@ -21,10 +22,14 @@ export interface RedriveOptions extends CallOptions {
   to?: string | undefined;
   /** Moves only the oldest dead letters, up to this number. */
   limit?: number | undefined;
+  /** Moves only this job, if it is a dead letter. */
+  id?: string | undefined;
+  /** Replaces the data of that job, which keeps its ID and its job set. */
+  data?: unknown;
 }
 
 const PEEK_OPTIONS = optionNames<PeekOptions>("dead", "state", "search");
-const REDRIVE_OPTIONS = optionNames<RedriveOptions>("to", "limit");
+const REDRIVE_OPTIONS = optionNames<RedriveOptions>("to", "limit", "id", "data");
 
 /** @internal */
 export async function* peek(core: Core, topic: string,
@@ -63,9 +68,21 @@ async function countDeadLetters(core: Core, topic: string, options: CallOptions)
   }
 }
 
+async function redriveOne(core: Core, topic: string, options: RedriveOptions): Promise<number> {
+  const { id, to, limit } = options;
+  if (id === undefined || limit !== undefined) {
+    throw invalid("id", "it is required with data, and cannot be combined with limit");
+  }
+  const data = options.data === undefined ? undefined : encodeValue(options.data, "data");
+  return (await core.request("queue.redrive", { topic, to, ids: [id], data }, options)).count;
+}
+
 /** @internal Counts first, or messages that fail again immediately would keep it going forever. */
 export async function redrive(core: Core, topic: string, options: RedriveOptions): Promise<number> {
   checkOptions(options, REDRIVE_OPTIONS);
+  if (options.id !== undefined || options.data !== undefined) {
+    return await redriveOne(core, topic, options);
+  }
   const wanted = Math.min(
     options.limit === undefined ? Infinity : positiveInteger("limit", options.limit),
     await countDeadLetters(core, topic, options));

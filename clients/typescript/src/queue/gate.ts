@@ -15,6 +15,10 @@ const POSTPONE_MAX_MS = 10_000;
 /** The time between two warnings about one blocking handler. */
 const LOG_INTERVAL_MS = 60_000;
 
+/** See `extraSuspects`. */
+const RAMP_STEP = 2;
+const RAMP_RESET_MS = 30_000;
+
 const SAME_JOB = "its previous handler is still running";
 const SAME_GROUP = "a handler of its ordering group is still running";
 const OTHER_SUSPECT = "another job that may crash the worker is running";
@@ -37,6 +41,11 @@ function keyOf({ topic }: { topic: string }, name: string | undefined): string {
   return `${topic}\0${name ?? ""}`;
 }
 
+/** Whether a single timeout has made it a suspect, because it has one attempt left. */
+function isFirstTimeout(job: Pick<Job, "mustRunAlone" | "failures">): boolean {
+  return job.mustRunAlone && job.failures === 1;
+}
+
 /** @internal The live handlers of one worker. */
 export class Gate<T> {
   private readonly byMessage = new Map<string, LiveHandler<T>>();
@@ -45,6 +54,12 @@ export class Gate<T> {
   private readonly suspects = new Set<LiveHandler<T>>();
   private readonly abandonedByTopic = new Map<string, number>();
   private readonly waiters = new Set<() => void>();
+  /**
+   * How many suspects with a single timeout may run besides one. One kill of a worker makes
+   * suspects of all its jobs, and each one that returns makes an innocent cause more likely.
+   */
+  private extraSuspects = 0;
+  private rampedAt = -Infinity;
 
   constructor(private readonly heldBack: ReadonlySet<Job<T>>,
     private readonly stopping: AbortSignal) {}
@@ -68,8 +83,17 @@ export class Gate<T> {
     const handler = { job, startedAt: now(), isAbandoned: false, loggedAt: -Infinity };
     this.byMessage.set(keyOf(job, job.messageId), handler);
     if (job.group) this.byGroup.set(keyOf(job, job.group), handler);
-    if (job.mustRunAlone) this.suspects.add(handler);
+    if (!job.mustRunAlone) return true;
+    if (this.suspects.size === 0 && now() - this.rampedAt > RAMP_RESET_MS) this.extraSuspects = 0;
+    this.suspects.add(handler);
     return true;
+  }
+
+  /** Call this before `leave` if the handler has returned. */
+  noteReturn(job: Job<T>): void {
+    if (!isFirstTimeout(job) || this.handlerOf(job)?.isAbandoned !== false) return;
+    this.extraSuspects += RAMP_STEP;
+    this.rampedAt = now();
   }
 
   /**
@@ -148,13 +172,18 @@ export class Gate<T> {
     return [...this.suspects].find(({ job }) => !this.heldBack.has(job));
   }
 
+  private fitsRamp(job: Job<T>): boolean {
+    return this.suspects.size <= this.extraSuspects && isFirstTimeout(job) &&
+      [...this.suspects].every((handler) => isFirstTimeout(handler.job));
+  }
+
   private blockage(job: Job<T>): Blockage<T> | undefined {
     const twin = this.byMessage.get(keyOf(job, job.messageId));
     if (twin) return { by: twin, why: SAME_JOB };
     const predecessor = this.byGroup.get(keyOf(job, job.group));
     if (predecessor) return { by: predecessor, why: SAME_GROUP };
     // If the running suspect waits for this one, postponing it would be a deadlock.
-    const mustWait = job.mustRunAlone && !isAwaited(job.messageId) &&
+    const mustWait = job.mustRunAlone && !this.fitsRamp(job) && !isAwaited(job.messageId) &&
       !isAwaited(jobSetKey(job.topic, job.jobSet));
     const suspect = mustWait ? this.liveSuspect() : undefined;
     return suspect && { by: suspect, why: OTHER_SUSPECT };

@@ -3,7 +3,7 @@
 import { checkOptions, describe, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, withUnknownOutcome } from "../errors";
-import { callOptions, optionalMs, optionNames } from "../fields";
+import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
 import type * as api from "../generated/api";
 import { pages } from "../listing";
 import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
@@ -15,6 +15,8 @@ export interface JobSetOptions extends CallOptions {
   onComplete?: NextStep | undefined;
   /** Published once, when the set is sealed and every job is done. */
   onSuccess?: NextStep | undefined;
+  /** Published once, if the set is cancelled or expires. */
+  onAbort?: NextStep | undefined;
   /** An unsealed set expires this long after its last addition. Default: 7 days. */
   ttlMs?: number | undefined;
   /** How long the set and its results last after its end. Default: 7 days. */
@@ -22,15 +24,23 @@ export interface JobSetOptions extends CallOptions {
 }
 
 /** The publish options apply to each job. */
-export interface SubmitOptions extends JobSetOptions,
+export interface SubmitOptions<T = unknown> extends JobSetOptions,
   Pick<DeliveryOptions, "group" | "priority" | "tenant" | "headers" | "delayMs"> {
-  /** With false, a repeat continues although its jobs differ, for example in a timestamp. */
+  /**
+   * Identifies an item, for example by its row ID. Items with the same key are one job. By default,
+   * the key is the item's data and its occurrence.
+   */
+  key?: ((job: T) => string | number | bigint) | undefined;
+  /**
+   * With false, a repeat compares neither the jobs nor the next steps. Without `key`, it skips as
+   * many items as the set has jobs, so the list must not change.
+   */
   verify?: boolean | undefined;
 }
 
 export interface JobSetResult<R = unknown> {
   id: string;
-  /** The position in the list of `submit`. Undefined for a job that was added in another way. */
+  /** The position among the jobs that `submit` has added. Undefined for any other job. */
   index: number | undefined;
   state: "done" | "dead" | "removed";
   result?: R;
@@ -47,10 +57,10 @@ export interface JobSetCancelOptions extends CallOptions {
 }
 
 const CANCEL_OPTIONS = optionNames<JobSetCancelOptions>("keepMs");
-const OPEN_NAMES = ["onComplete", "onSuccess", "ttlMs", "keepMs"] as const;
+const OPEN_NAMES = ["onComplete", "onSuccess", "onAbort", "ttlMs", "keepMs"] as const;
 const OPEN_OPTIONS = optionNames<JobSetOptions>(...OPEN_NAMES);
 const SUBMIT_OPTIONS = optionNames<SubmitOptions>(
-  ...OPEN_NAMES, "verify", "group", "priority", "tenant", "headers", "delayMs");
+  ...OPEN_NAMES, "key", "verify", "group", "priority", "tenant", "headers", "delayMs");
 const RESULTS_OPTIONS = optionNames<ResultsOptions>("state");
 
 /** `T` is the type of the jobs' data and `R` that of their results. Neither is checked. */
@@ -65,19 +75,20 @@ export class JobSet<T = unknown, R = unknown> {
   }
 
   /**
-   * Opens the set, adds a job for each item and seals it. A repeat continues after the last job
-   * that was added. It rejects with `version_mismatch` unless it has the same jobs in the same
-   * order, and with `gone` if the set was cancelled or has expired.
+   * Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the jobs
+   * that are missing, in any order. Afterwards it rejects unless it has the same jobs. It rejects
+   * with `gone` if the set was cancelled or has expired.
    */
   async submit(jobs: Iterable<T> | AsyncIterable<T>,
-    options: SubmitOptions = {}): Promise<api.JobsetOpenResponse> {
+    options: SubmitOptions<T> = {}): Promise<api.JobsetOpenResponse> {
     checkOptions(options, SUBMIT_OPTIONS);
     if (typeof jobs !== "object" || jobs === null || ArrayBuffer.isView(jobs) ||
         !(Symbol.iterator in jobs || Symbol.asyncIterator in jobs)) {
       throw invalid("jobs", `expected an array or an iterator, got ${describe(jobs)}`);
     }
-    const { verify = true, group, priority, tenant, headers, delayMs } = options;
-    return await new Submission(this.core, this.opening(options), verify, options)
+    if (options.key !== undefined) requireFunction("key", options.key);
+    const { verify = true, key, group, priority, tenant, headers, delayMs } = options;
+    return await new Submission(this.core, this.opening(options), verify, key, options)
       .run(jobs, { group, priority, tenant, headers, delayMs });
   }
 
@@ -95,7 +106,7 @@ export class JobSet<T = unknown, R = unknown> {
     return await this.core.request("jobset.seal", this.key, callOptions(options));
   }
 
-  /** Removes the pending jobs. No next step is published afterwards. */
+  /** Removes the pending jobs. Of the next steps, only `onAbort` is published afterwards. */
   async cancel(options: JobSetCancelOptions = {}): Promise<api.JobsetInfoResponse> {
     checkOptions(options, CANCEL_OPTIONS);
     const fields = { ...this.key, keep_ms: optionalMs("keepMs", options.keepMs) };
@@ -116,13 +127,24 @@ export class JobSet<T = unknown, R = unknown> {
       awaitEnd(this.core, "jobset.info", this.key, options));
   }
 
-  /** Yields the jobs that have ended, in the order in which they were added. */
+  /**
+   * Yields the jobs that have ended, in the order in which they were added. Rejects with `gone` if
+   * the set is `shrunk`.
+   */
   async *results(options: ResultsOptions = {}): AsyncIterableIterator<JobSetResult<R>> {
     checkOptions(options, RESULTS_OPTIONS);
     for await (const page of this.pages(options)) {
       for (const row of page) {
         yield { ...row, index: row.index < 0 ? undefined : row.index } as JobSetResult<R>;
       }
+    }
+  }
+
+  /** Yields the jobs that have not ended, in the order in which they were added. */
+  async *pending(
+    options: CallOptions = {}): AsyncIterableIterator<Pick<JobSetResult, "id" | "index">> {
+    for await (const page of this.pages({ ...callOptions(options), state: "pending" })) {
+      for (const { id, index } of page) yield { id, index: index < 0 ? undefined : index };
     }
   }
 
@@ -149,7 +171,8 @@ export class JobSet<T = unknown, R = unknown> {
     return moved;
   }
 
-  private pages(options: ResultsOptions): AsyncIterableIterator<api.JobsetResult[]> {
+  private pages(options: CallOptions & Pick<api.JobsetResultsRequest, "state">,
+  ): AsyncIterableIterator<api.JobsetResult[]> {
     const fields = { ...this.key, state: options.state };
     return pages((cursor) => this.core.request("jobset.results", { ...fields, ...cursor }, options),
       (page) => [page.results]);
@@ -160,6 +183,7 @@ export class JobSet<T = unknown, R = unknown> {
       ...this.key,
       on_complete: nextStepFields(options.onComplete, "onComplete"),
       on_success: nextStepFields(options.onSuccess, "onSuccess"),
+      on_abort: nextStepFields(options.onAbort, "onAbort"),
       ttl_ms: optionalMs("ttlMs", options.ttlMs),
       keep_ms: optionalMs("keepMs", options.keepMs),
     };

@@ -2,13 +2,17 @@
 
 import { onAbort } from "../core/abort";
 import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
+import { now } from "../core/clock";
 import { CallOptions, Core, ignore } from "../core/core";
 import { isOutage } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
 import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
-import { Delivery, QueueAckRequest, QueueNackRequest } from "../generated/api";
+import { Delivery, JobsetInfoResponse, QueueAckRequest, QueueNackRequest } from "../generated/api";
 import { encodeValue } from "../values";
+import { batchedResult } from "./acks";
+import type { JobSet } from "./job-set";
 import { Keepalive, Loss } from "./keepalive";
+import { NESTING_SNOOZE_MS, wakeAfter } from "./nesting";
 import { ProgressSender } from "./progress";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
@@ -18,7 +22,7 @@ import {
 } from "./settling";
 
 export interface AckOptions extends CallOptions {
-  /** What `queue.job` returns as the result, if the topic has `keepMs` set. */
+  /** Returned by `JobSet.results`, and by `queue.job` if the topic has `keepMs` set. */
   result?: unknown;
   /** Messages that are published if and only if the ack is accepted. */
   publish?: FollowUp | readonly FollowUp[] | Iterable<FollowUp> | undefined;
@@ -77,7 +81,7 @@ export class Job<T = unknown> {
   keepalive: Keepalive | undefined;
   /** @internal Set if a worker runs the job. */
   worker: Settler | undefined = undefined;
-  /** @internal Set once the handler has returned, if its ack can leave with the next consume. */
+  /** @internal Whether its ack can share a request, and leave with the next consume. */
   mayBatch = false;
   /** @internal Whether the job may have killed earlier workers. */
   readonly mustRunAlone: boolean;
@@ -89,6 +93,8 @@ export class Job<T = unknown> {
   endWatch: () => void = ignore;
   /** An ack that has rejected with `full` in a handler. The worker resumes it. */
   private pendingAck: { fields: QueueAckRequest; rejection: RukunError } | undefined;
+  /** What `waitFor` has thrown to end the handler. */
+  private waitError: RukunError | undefined;
   private settled = false;
   private settlementsInFlight = 0;
   /** Called when no settlement is in flight any more. */
@@ -223,6 +229,27 @@ export class Job<T = unknown> {
       "snooze"));
   }
 
+  /**
+   * Resolves with the set's state if it has ended. Otherwise, this snoozes the job until then, and
+   * rejects with `cancelled` to end the handler, which a worker does not report. The job holds no
+   * slot meanwhile, and uses no attempt. Its handler then runs again from the start.
+   */
+  async waitFor(set: Pick<JobSet, "topic" | "name" | "info">,
+    options: CallOptions = {}): Promise<JobsetInfoResponse> {
+    const info = await set.info(options);
+    if (info.ended_at !== undefined) return info;
+    const until = now() + NESTING_SNOOZE_MS;
+    await this.snooze(NESTING_SNOOZE_MS, options);
+    void wakeAfter(this.core, this, set, until, this.worker?.stopSignal ?? this.stop);
+    throw this.waitError =
+      new RukunError("cancelled", `the job is snoozed until job set "${set.name}" has ended`);
+  }
+
+  /** @internal Whether a handler that throws this error has ended because of `waitFor`. */
+  isWaitError(error: unknown): boolean {
+    return this.waitError !== undefined && wraps(error, this.waitError);
+  }
+
   /** Requeues the message immediately. This counts neither as a delivery nor as a failure. */
   release(options: CallOptions = {}): Promise<void> {
     return this.settle(() => requeue(this.core, { id: this.id }, callOptions(options)));
@@ -347,6 +374,11 @@ export class Job<T = unknown> {
     await this.untilQuiet();
     if (!this.isOpen || !this.pendingAck) return;
     const { fields, rejection } = this.pendingAck;
+    if (rejection.field === "value") { // It would block its job set forever.
+      const reason = `its result does not fit: ${rejection.message}`;
+      void report(new RukunError("full", `rejecting the job: ${reason}`, { cause: rejection }));
+      return await this.reject({ reason });
+    }
     void report(new RukunError("full",
       `the ack stays pending until its data fits: ${rejection.message}`,
       { cause: rejection, outcome: rejection.outcome, field: rejection.field }));
@@ -431,8 +463,15 @@ export class Job<T = unknown> {
   private sendAck(fields: QueueAckRequest, options: SendOptions, isProgress: boolean,
     isFinal?: (error: RukunError) => boolean): Promise<unknown> {
     const { core, worker } = this;
-    const ack = this.send("queue.ack", options,
-      (attempt) => core.request("queue.ack", fields, attempt), isFinal);
+    // A batch would not end with the caller's signal or deadline.
+    let result = this.mayBatch && !options.signal && options.deadlineMs === undefined ?
+      batchedResult(core, fields) : undefined;
+    const ack = this.send("queue.ack", options, async (attempt) => {
+      const first = result;
+      result = undefined;
+      return (first !== undefined && await worker?.batchAck(this, first)) ||
+        await core.request("queue.ack", fields, attempt);
+    }, isFinal);
     if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
     return worker && this.addsData(fields) ? worker.watchAck(this, ack) : ack;
   }

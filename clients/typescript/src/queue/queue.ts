@@ -5,7 +5,7 @@ import { CallOptions, Core } from "../core/core";
 import { isRukunError } from "../errors";
 import { callOptions, optionalMs, optionNames } from "../fields";
 import * as api from "../generated/api";
-import { listJobSets, ListOptions, listSubscriptions, pages } from "../listing";
+import { JobSetListOptions, listJobSets, ListOptions, listSubscriptions, pages } from "../listing";
 import { awaitEnd, JobWaitOptions, whileAwaited } from "./awaited";
 import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
 import { Consumer } from "./consumer";
@@ -149,7 +149,7 @@ export class Queue<T = unknown> extends Consumer<T> {
   }
 
   /** Yields the topic's job sets. */
-  jobSets(options: ListOptions = {}): AsyncIterableIterator<api.JobsetSummary> {
+  jobSets(options: ListOptions | JobSetListOptions = {}): AsyncIterableIterator<api.JobsetSummary> {
     return listJobSets(this.core, this.topic, options);
   }
 

@@ -121,8 +121,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     });
   }
 
-  batchAck(job: Job<T>): Promise<boolean> {
-    return this.acks.add(job);
+  batchAck(job: Job<T>, result?: string): Promise<boolean> {
+    return this.acks.add(job, result);
   }
 
   /** The follow-ups can never fit, or rejections have continued for a deadline without progress. */
@@ -148,6 +148,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
 
   onReturn(job: Job<T>): void {
     this.hung.noteReturn(job);
+    this.gate.noteReturn(job);
     this.gate.leave(job);
     if (!this.running.has(job)) this.wake();
   }
@@ -346,19 +347,19 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
         if (job.isOpen && !job.isLost) await this.source.requeue([job]);
       } else if (job.isOpen) { // Otherwise, the worker has reached its shutdown timeout.
         hasStarted = true;
+        // No consume follows a suspect, and perhaps none follows a job with a rate limit.
+        // A worker with one slot stays strictly serial.
+        job.mayBatch = this.settings.concurrency > 1 && !job.mustRunAlone && !route.admission;
         await job.process(async () => {
           try {
             await route.run(job, this);
           } catch (error) {
-            if (!job.keepsAck(error)) throw error;
+            if (!job.keepsAck(error) && !job.isWaitError(error)) throw error;
           } finally {
             // Timers do not fire between handlers that resume and block in the same iteration.
             Keepalives.of(this.source.core).catchUp();
           }
           await job.resumeAck(report);
-          // No consume follows a suspect, and perhaps none follows a job with a rate limit.
-          // A worker with one slot stays strictly serial.
-          job.mayBatch = this.settings.concurrency > 1 && !job.mustRunAlone && !route.admission;
         });
       }
     } catch (error) {

@@ -19,8 +19,8 @@ export interface Settler {
   readonly stopSignal: AbortSignal;
   /** Passes on the outcome of the job's ack that is batched or has follow-ups. */
   watchAck(job: { readonly topic: string }, ack: Promise<unknown>): Promise<unknown>;
-  /** Sends the first attempt of a plain ack. Resolves with false if the job must send it itself. */
-  batchAck(job: { readonly topic: string }): Promise<boolean>;
+  /** Sends the first attempt of an ack. Resolves with false if the job must send it itself. */
+  batchAck(job: { readonly topic: string }, result?: string): Promise<boolean>;
   /** Records a rejection of follow-ups, and returns whether waiting for space cannot help. */
   isWaitFutile(rejection: RukunError): boolean;
   noteProgress(): void;

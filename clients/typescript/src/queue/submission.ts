@@ -5,6 +5,7 @@ import { nextIteration } from "../core/timers";
 import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type * as api from "../generated/api";
 import type { Encoded } from "../msgpack/encode";
+import { MemberKeys } from "./member-keys";
 import { DeliveryOptions, messageFields } from "./publish";
 import { BATCH_MAX } from "./source";
 
@@ -14,96 +15,167 @@ const SHRINK = 8;
 const FNV_BASIS = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
-/** @internal The set stores how many jobs of the list it has, and their checksum. */
-export class Submission {
+/**
+ * @internal The state of the set decides what happens to a list:
+ *
+ * - A `keyed` set gets every job with its key, and skips those that it has.
+ * - A set that was sealed with a digest gets none. The list is compared with the digest.
+ * - Any other set gets the jobs after its position `added`, if the checksums agree up to there.
+ */
+export class Submission<T> {
   /** Each job has the checksum of the list up to and including itself. */
-  private batch: { message: api.Message; checksum: number }[] = [];
+  private batch: { message: api.Message; key: string; checksum: number }[] = [];
+  /** Without them, it resumes only by position. */
+  private readonly keys: MemberKeys<T> | undefined;
   private requestMax = BATCH_MAX;
   private count = 0;
   private checksum = FNV_BASIS;
   private stored = { added: 0, checksum: 0 };
+  /** The list has had the set's checksum at its position. */
+  private hasStoredPrefix = false;
   private incarnation: number | undefined;
+  private digest: number | undefined;
+  private isKeyed = false;
+  private isSealed = false;
   private isCreated = false;
   private hasAdded = false;
 
   constructor(private readonly core: Core, private readonly opening: api.JobsetOpenRequest,
-    private readonly verify: boolean, private readonly options: CallOptions) {}
+    private readonly verify: boolean, key: ((job: T) => unknown) | undefined,
+    private readonly options: CallOptions) {
+    this.keys = verify || key ? new MemberKeys(key) : undefined;
+  }
 
-  async run(jobs: Iterable<unknown> | AsyncIterable<unknown>,
+  async run(jobs: Iterable<T> | AsyncIterable<T>,
     each: DeliveryOptions): Promise<api.JobsetOpenResponse> {
-    const { topic, name } = this.opening;
     const optionsBytes = JSON.stringify(each).length;
     let size = 0;
     try {
       await this.open();
       for await (const data of jobs) {
-        size += this.add(messageFields(data, `jobs[${this.count}]`, each)) + optionsBytes;
+        size += this.add(data, messageFields(data, `jobs[${this.count}]`, each)) + optionsBytes;
         if (this.batch.length < BATCH_MAX && size < BATCH_BYTES) continue;
         await this.flush();
-        await nextIteration(); // A repeat skips the stored jobs without a request.
+        await nextIteration(); // A repeat may skip the stored jobs without a request.
         size = 0;
       }
       await this.flush();
-      const info = await this.core.request("jobset.seal",
-        { topic, name, added: this.count, incarnation: this.incarnation }, this.options);
-      return { ...info, created: this.isCreated };
+      return { ...await this.seal(), created: this.isCreated };
     } catch (error) {
       throw this.isCreated || this.hasAdded ? withUnknownOutcome(error) : error;
     }
   }
 
   private async open(): Promise<void> {
-    const info = await this.core.request("jobset.open", this.opening, this.options);
+    const { core, options, opening: { topic, name } } = this;
+    const info = await core.request("jobset.open", this.opening, options).catch(async (error) => {
+      if (this.verify || !isRukunError(error, "exists")) throw error;
+      // It keeps its steps.
+      return { ...await core.request("jobset.info", { topic, name }, options), created: false };
+    });
     if (info.state === "cancelled" || info.state === "expired") {
-      throw new RukunError("gone", `job set "${info.name}" is ${info.state}; use another name`);
+      throw this.error("gone", `is ${info.state}; use another name`);
     }
+    if (this.isKeyed && info.added < this.stored.added) throw this.lost();
     this.isCreated ||= info.created;
     this.incarnation ??= info.incarnation;
     this.stored = info;
+    this.isSealed = info.state !== "open";
+    if (this.keys) [this.isKeyed, this.digest] = [info.keyed === true, info.digest];
   }
 
-  /** Returns the size of the job's data. */
-  private add(message: api.Message): number {
-    const { bytes } = message.data as Encoded;
+  /** Returns the size of the job's data and key. */
+  private add(data: T, message: api.Message): number {
+    const encoded = message.data as Encoded;
+    const key = this.keys?.add(data, encoded) ?? "";
     this.checksum =
-      bytes.reduce((sum, byte) => Math.imul(sum ^ byte, FNV_PRIME), this.checksum) >>> 0;
-    this.count++;
-    this.batch.push({ message, checksum: this.checksum });
-    return bytes.length;
+      encoded.bytes.reduce((sum, byte) => Math.imul(sum ^ byte, FNV_PRIME), this.checksum) >>> 0;
+    if (++this.count === this.stored.added) {
+      this.hasStoredPrefix = this.checksum === this.stored.checksum;
+    }
+    this.batch.push({ message, key, checksum: this.checksum });
+    return encoded.bytes.length + key.length;
   }
 
   private async flush(): Promise<void> {
-    const { topic, name } = this.opening;
     for (let jobs = this.missing(); jobs.length > 0; jobs = this.missing()) {
-      const [messages, { checksum }] = [jobs.map(({ message }) => message), jobs[jobs.length - 1]];
       try {
-        await this.core.request("queue.publish", {
-          topic, messages, jobset: name, jobset_offset: this.stored.added,
-          jobset_checksum: checksum, jobset_incarnation: this.incarnation,
-        }, this.options);
-        this.hasAdded = true;
-        this.stored = { added: this.stored.added + jobs.length, checksum };
+        await this.publish(jobs);
       } catch (error) {
         const lacksSpace = isRukunError(error, "busy") || isRukunError(error, "full");
-        if (lacksSpace && jobs.length > 1) this.requestMax = Math.ceil(jobs.length / SHRINK);
-        else if (isRukunError(error, "version_mismatch")) await this.open(); // Another run leads.
-        else throw error;
+        if (lacksSpace && jobs.length > 1) {
+          this.requestMax = Math.ceil(jobs.length / SHRINK);
+        } else if (isRukunError(error, "version_mismatch")) {
+          await this.open(); // Another run leads.
+        } else {
+          const mayBeSealed = this.isKeyed && isRukunError(error, "invalid"); // By another run.
+          if (mayBeSealed) await this.open();
+          if (!(mayBeSealed && this.isSealed)) throw error;
+        }
       }
     }
     this.batch = [];
   }
 
-  private missing(): Submission["batch"] {
+  private async publish(jobs: Submission<T>["batch"]): Promise<void> {
+    const [{ topic, name }, { checksum }] = [this.opening, jobs[jobs.length - 1]];
+    const { added = this.stored.added + jobs.length } = await this.core.request("queue.publish", {
+      topic, messages: jobs.map(({ message }) => message), jobset: name,
+      jobset_offset: this.stored.added, jobset_checksum: checksum,
+      jobset_incarnation: this.incarnation,
+      jobset_keys: this.isKeyed ? jobs.map(({ key }) => key) : undefined,
+    }, this.options);
+    this.hasAdded = true;
+    this.stored = { added, checksum };
+    if (this.isKeyed) this.batch.splice(0, jobs.length);
+  }
+
+  private async seal(): Promise<api.JobsetInfoResponse> {
+    const { topic, name } = this.opening;
+    for (;;) {
+      if (this.digest) this.compare();
+      try {
+        return await this.core.request("jobset.seal", {
+          topic, name, added: this.isKeyed || this.digest ? this.stored.added : this.count,
+          digest: this.isKeyed ? this.keys?.digest : undefined, incarnation: this.incarnation,
+        }, this.options);
+      } catch (error) {
+        if (!this.isKeyed || !isRukunError(error, "version_mismatch")) throw error;
+      }
+      await this.open(); // Another run has added more.
+    }
+  }
+
+  /** Throws unless the sealed set has the jobs of the whole list. */
+  private compare(): void {
+    if (this.keys?.digest === this.digest) return;
+    const isPrefix = this.hasStoredPrefix || this.stored.added === 0 || !this.verify;
+    if (isPrefix && this.count > this.stored.added) {
+      throw this.error("invalid", "is sealed, and lacks some of these jobs; use another name");
+    }
+    if (this.verify && !(isPrefix && this.count === this.stored.added)) {
+      throw this.error("version_mismatch", "is sealed with other jobs; use another name");
+    }
+  }
+
+  private missing(): Submission<T>["batch"] {
+    if (this.isKeyed || this.digest) return this.batch.slice(0, this.isKeyed ? this.requestMax : 0);
     const { added, checksum } = this.stored;
     const stored = added - (this.count - this.batch.length);
-    if (stored < 0) {
-      throw new RukunError("version_mismatch",
-        `job set "${this.opening.name}" has lost jobs that were added; submit it again`);
-    }
-    if (this.verify && (this.batch[stored - 1]?.checksum ?? checksum) !== checksum) {
-      throw new RukunError("version_mismatch", `job set "${this.opening.name}" has ${added} jobs ` +
-        "from another list; pass the same jobs in the same order, or verify: false");
+    if (stored < 0) throw this.lost();
+    const isChecked = this.verify || (this.keys !== undefined && !this.isSealed);
+    if (isChecked && (this.batch[stored - 1]?.checksum ?? checksum) !== checksum) {
+      throw this.error("version_mismatch", `has ${added} jobs from another list, without keys; ` +
+        "pass the same jobs in the same order, or use another name");
     }
     return this.batch.slice(stored, stored + this.requestMax);
+  }
+
+  private lost(): RukunError {
+    return this.error("version_mismatch", "has lost jobs that were added; submit it again");
+  }
+
+  private error(code: "gone" | "invalid" | "version_mismatch", text: string): RukunError {
+    return new RukunError(code, `job set "${this.opening.name}" ${text}`);
   }
 }

@@ -67,6 +67,8 @@ class TaskCommands(Commands):
 
     async def queue_run(self, command: Fields) -> None:
         async def handle(job: rukun.aio.Job) -> Any:
+            if command.get("echo"):
+                return await job.ack(job.data)
             if command.get("quick"):
                 return None
             try:

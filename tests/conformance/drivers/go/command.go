@@ -60,11 +60,15 @@ type command struct {
 		Data          value
 	}
 
-	Deaf, Detailed, Quick bool
-	Verify                *bool
-	Jobset                string
-	WaitFor               *command `json:"wait_for"`
-	OnFull                string   `json:"on_full"`
+	Deaf, Detailed, Quick, Echo bool
+	KeyField                    string `json:"key_field"`
+	AbortTo                     string `json:"abort_to"`
+	State                       string
+	WaitForSet                  *command `json:"wait_for_set"`
+	Verify                      *bool
+	Jobset                      string
+	WaitFor                     *command `json:"wait_for"`
+	OnFull                      string   `json:"on_full"`
 
 	Cron, Timezone, Prefix string
 	EveryMs                millis `json:"every_ms"`

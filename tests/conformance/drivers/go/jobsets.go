@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"rukun.invalid/rukun"
 	"rukun.invalid/rukun/api"
@@ -13,8 +14,27 @@ var jobSetHandlers = map[string]handler{
 		for _, item := range c.Items {
 			items = append(items, item.native)
 		}
-		return setFields(c.jobSet().Submit(ctx, items, rukun.JobSetOptions{
-			OnComplete: &rukun.Message{Topic: *c.To, Data: c.Data.native}, SkipVerify: c.Verify != nil && !*c.Verify}))
+		options := rukun.JobSetOptions{
+			OnComplete: &rukun.Message{Topic: *c.To, Data: c.Data.native}, SkipVerify: c.Verify != nil && !*c.Verify}
+		if c.KeyField != "" {
+			options.Key = func(job any) string { return fmt.Sprint(job.(map[string]any)[c.KeyField]) }
+		}
+		if c.AbortTo != "" {
+			options.OnAbort = &rukun.Message{Topic: c.AbortTo}
+		}
+		return setFields(c.jobSet().Submit(ctx, items, options))
+	},
+	"jobset.pending": func(ctx context.Context, c *command) (fields, error) {
+		var indexes []int64
+		err := c.jobSet().Results(ctx, "pending", func(row api.JobsetResult) error {
+			indexes = append(indexes, row.Index)
+			return nil
+		})
+		return fields{"indexes": indexes}, err
+	},
+	"jobset.repair": func(ctx context.Context, c *command) (fields, error) {
+		moved, err := c.queue().Redrive(ctx, rukun.RedriveOptions{ID: c.MessageID, Data: c.Data.native})
+		return fields{"moved": moved}, err
 	},
 	"jobset.wait": func(ctx context.Context, c *command) (fields, error) {
 		timeout := rukun.Forever
@@ -40,7 +60,7 @@ var jobSetHandlers = map[string]handler{
 		return fields{"moved": moved}, err
 	},
 	"jobset.list": func(ctx context.Context, c *command) (fields, error) {
-		sets, err := c.client().JobSets(ctx, c.Topic)
+		sets, err := c.client().JobSetsInState(ctx, c.Topic, c.State)
 		var names []string
 		for _, set := range sets {
 			names = append(names, set.Name)

@@ -136,6 +136,9 @@ func run(ctx context.Context, c *command) (fields, error) {
 		if c.Quick {
 			return nil
 		}
+		if c.Echo {
+			return job.Ack(ctx, rukun.AckOptions{Result: job.Data})
+		}
 		waiting := ctx
 		if c.TimeoutMs != 0 || c.Deaf {
 			waiting = context.Background()
@@ -150,6 +153,9 @@ func run(ctx context.Context, c *command) (fields, error) {
 				status.State = "interrupted"
 			}
 			write(fields{"id": c.ID, "event": fields{"waited": job.ID, "state": status.State}})
+		case message.WaitForSet != nil:
+			_, err := job.WaitFor(ctx, c.client().Queue(message.WaitForSet.Topic).JobSet(message.WaitForSet.Name))
+			return err
 		case message.SnoozeMs != nil:
 			return rukun.Snooze(message.SnoozeMs.duration())
 		case message.Publish != nil:

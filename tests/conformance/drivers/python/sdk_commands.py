@@ -82,6 +82,11 @@ class WaitFor(NamedTuple):
     message_id: str
 
 
+class WaitForSet(NamedTuple):
+    topic: str
+    name: str
+
+
 def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     if "fail" in message:
@@ -90,6 +95,8 @@ def resumed(message: Fields) -> Any:
         raise rukun.Snooze(message["snooze_ms"] / 1000)
     if "wait_for" in message:
         return WaitFor(**message["wait_for"])
+    if "wait_for_set" in message:
+        return WaitForSet(**message["wait_for_set"])
     if "on_full" in message:
         return OwnAck(message)
     if "publish" in message:
@@ -275,6 +282,9 @@ class Commands:
         """Does what a `resume` has asked of a handler, and returns the handler's result."""
         if isinstance(result, OwnAck):
             return await result.run(job)
+        if isinstance(result, WaitForSet):
+            await done(job.wait_for(self._jobset(command | result._asdict())))
+            return None
         if not isinstance(result, WaitFor):
             return result
         try:
@@ -317,8 +327,11 @@ class Commands:
         return self.queue(command).jobset(command["name"])
 
     async def jobset_submit(self, command: Fields) -> Fields:
+        field, abort_to = command.get("key_field"), command.get("abort_to")
         info = await done(self._jobset(command).submit(
             map(decode, command["items"]), **options(command, "verify"),
+            key=field and (lambda item: item[field]),
+            on_abort=abort_to and rukun.Message(abort_to, None),
             on_complete=rukun.Message(command["to"], decode(command["data"]))))
         return {"state": info.state, "total": info.total, "created": info.created}
 
@@ -337,11 +350,21 @@ class Commands:
                           "reason": row.reason or "", "result": encode(row.result)}
                          for row in rows]}
 
+    async def jobset_pending(self, command: Fields) -> Fields:
+        results = self._jobset(command).results(state="pending")
+        rows = [row async for row in results] if inspect.isasyncgen(results) else results
+        return {"indexes": [row.index for row in rows]}
+
+    async def jobset_repair(self, command: Fields) -> Fields:
+        return {"moved": await done(self.queue(command).redrive(
+            ids=[command["message_id"]], data=decode(command["data"])))}
+
     async def jobset_redrive(self, command: Fields) -> Fields:
         return {"moved": await done(self._jobset(command).redrive())}
 
     async def jobset_list(self, command: Fields) -> Fields:
-        sets = await done(self.client(command).jobsets(command["topic"]))
+        sets = await done(self.client(command).jobsets(
+            command["topic"], **options(command, "state")))
         return {"names": [info.name for info in sets]}
 
     # Schedules and rate limiters

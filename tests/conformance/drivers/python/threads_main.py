@@ -75,6 +75,8 @@ class ThreadCommands(Commands):
         def handle(job: rukun.Job) -> Any:
             if command.get("quick"):
                 return None
+            if command.get("echo"):
+                return job.ack(job.data)
             result = self._callback(command, self.job_fields(job))
             try:
                 self.conclude(command, job, result).send(None)

@@ -23,7 +23,8 @@ export interface Command {
   detailed?: boolean; unique?: string; fence?: number; filter?: Record<string, string>;
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
-  quick?: boolean; jobset?: string; verify?: boolean;
+  quick?: boolean; jobset?: string; verify?: boolean; echo?: boolean;
+  key_field?: string; abort_to?: string; state?: "running";
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;
   cache: string; value: Value | string; delta: Value;
@@ -40,6 +41,7 @@ export interface Control {
   publish?: FollowUps;
   lazy?: boolean;
   wait_for?: { topic: string; message_id: string };
+  wait_for_set?: { topic: string; name: string };
   on_full?: string;
 }
 

@@ -10,8 +10,12 @@ function setOf({ topic, name }: Command, { client }: Task): JobSet {
 
 export const jobSetHandlers: Handlers = {
   async "jobset.submit"(c, task) {
-    const { state, total, created } = await setOf(c, task).submit(c.items.map(decode),
-      { onComplete: { topic: c.to, data: decode(c.data) }, verify: c.verify });
+    const field = c.key_field;
+    const { state, total, created } = await setOf(c, task).submit(c.items.map(decode), {
+      onComplete: { topic: c.to, data: decode(c.data) }, verify: c.verify,
+      onAbort: c.abort_to ? { topic: c.abort_to, data: null } : undefined,
+      key: field ? (job) => (job as Record<string, number>)[field] ?? "" : undefined,
+    });
     return { state, total, created };
   },
 
@@ -27,11 +31,21 @@ export const jobSetHandlers: Handlers = {
     return { rows };
   },
 
+  async "jobset.pending"(c, task) {
+    const indexes = [];
+    for await (const { index } of setOf(c, task).pending()) indexes.push(index);
+    return { indexes };
+  },
+
+  async "jobset.repair"({ topic, message_id: id, data }, { client }) {
+    return { moved: await client.queue(topic).redrive({ id, data: decode(data) }) };
+  },
+
   "jobset.redrive": async (c, task) => ({ moved: await setOf(c, task).redrive() }),
 
-  async "jobset.list"({ topic }, { client }) {
+  async "jobset.list"({ topic, state }, { client }) {
     const names = [];
-    for await (const { name } of client.jobSets({ prefix: topic })) names.push(name);
+    for await (const { name } of client.jobSets({ prefix: topic, state })) names.push(name);
     return { names };
   },
 };

@@ -61,8 +61,10 @@ export const queueHandlers: Handlers = {
     const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
     await consumer.run(async (job) => {
       if (c.quick) return;
-      const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other } =
-        await task.untilResumed(keep(job), job.id);
+      if (c.echo) return job.ack({ result: job.data });
+      const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other,
+        wait_for_set: set } = await task.untilResumed(keep(job), job.id);
+      if (set) await job.waitFor(task.client.queue(set.topic).jobSet(set.name));
       if (other) {
         const { state } = await task.client.queue(other.topic).wait(other.message_id)
           .catch(() => ({ state: "interrupted" }));
@@ -82,7 +84,7 @@ export const queueHandlers: Handlers = {
     }, {
       concurrency: c.concurrency, visibilityMs: c.visibility_ms, timeoutMs: c.timeout_ms,
       limiter: limit && task.client.limiter(limit.name, { rate: limit.rate, perMs: limit.per_ms }),
-      nonBlocking: c.quick === true, signal: task.signal,
+      nonBlocking: c.quick === true || c.echo === true, signal: task.signal,
     });
   },
 

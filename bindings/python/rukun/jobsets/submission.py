@@ -1,0 +1,180 @@
+"""The requests of one `submit`, shared by both clients. See `rukun.paging`."""
+
+from __future__ import annotations
+
+import zlib
+from typing import Any, NamedTuple
+
+from .. import _rukun, errors, values
+from ..paging import Steps
+from ..records import JobSetInfo
+from ..serializers import Codec
+from .keys import KeyFunction, Keys
+from .steps import Fields, payload_of, to_sorted_json
+
+_BATCH_MAX = 1000
+_BATCH_BYTES = 512 << 10
+#: Divides a request that does not fit. It is large because `busy` takes a deadline each time.
+_SHRINK = 8
+
+
+class _Job(NamedTuple):
+    fields: Fields
+    key: str
+    checksum: int  # of the list up to and including this job
+
+
+class Submission:
+    """The state of the set decides what happens to a list:
+
+    - A `keyed` set gets every job with its key, and skips those that it has.
+    - A set that was sealed with a digest gets none. The list is compared with the digest.
+    - Any other set gets the jobs after its position `added`, if the checksums agree up to there.
+
+    opening: the fields of jobset.open.
+    options: the publish fields of each job."""
+
+    def __init__(self, codec: Codec, opening: Fields, options: Fields, verify: bool,
+                 key: KeyFunction | None):
+        self._codec = codec
+        self._opening = opening
+        self._key = {"topic": opening["topic"], "name": opening["name"]}
+        self._options = options
+        self._options_bytes = len(values.to_json(options))
+        self._verify = verify
+        self._keys = Keys(key) if verify or key is not None else None
+        self._batch: list[_Job] = []
+        self._batch_bytes = 0
+        self._request_max = _BATCH_MAX
+        self._count = self._checksum = 0  # of the list so far
+        self._stored_count = self._stored_checksum = self._incarnation = self._digest = 0
+        self._is_keyed = self._is_sealed = self._is_created = self._has_added = False
+        self._has_stored_prefix = False  # the list has had the set's checksum at its position
+
+    def open(self) -> Steps[None]:
+        info = yield from self._open()
+        if info["state"] in ("cancelled", "expired"):
+            raise self._error(_rukun.EGONE, f"is {info['state']}; use another name")
+        if self._is_keyed and info["added"] < self._stored_count:
+            raise self._lost()
+        self._is_created |= info.get("created", False)
+        self._incarnation = self._incarnation or info["incarnation"]
+        self._stored_count, self._stored_checksum = info["added"], info["checksum"]
+        self._is_sealed = info["state"] != "open"
+        if self._keys is not None:
+            self._is_keyed, self._digest = info.get("keyed", False), info.get("digest", 0)
+
+    def _open(self) -> Steps[Fields]:
+        try:
+            return (yield from self._request("jobset.open", self._opening))
+        except errors.Exists:
+            if self._verify:
+                raise
+        return (yield from self._request("jobset.info", self._key))  # it keeps its steps
+
+    def add(self, data: Any) -> bool:
+        """Returns whether `flush` must follow."""
+        encoded, encoding = self._codec.encode(data)
+        payload = payload_of(encoded, encoding)
+        key = "" if self._keys is None else self._keys.add(data, encoded, payload)
+        canonical = to_sorted_json(payload).encode()
+        self._count += 1
+        self._checksum = zlib.crc32(canonical, self._checksum)
+        if self._count == self._stored_count:
+            self._has_stored_prefix = self._checksum == self._stored_checksum
+        self._batch.append(_Job(payload | self._options, key, self._checksum))
+        self._batch_bytes += len(canonical) + len(key) + self._options_bytes
+        return len(self._batch) == _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES
+
+    def flush(self) -> Steps[None]:
+        while jobs := self._missing()[:self._request_max]:
+            try:
+                yield from self._publish(jobs)
+            except errors.VersionMismatch:  # another run of the creator is ahead
+                yield from self.open()
+            except errors.Invalid:
+                if not self._is_keyed:
+                    raise
+                yield from self.open()  # another run may have sealed the set
+                if not self._is_sealed:
+                    raise
+            except (errors.Busy, errors.Full):
+                if len(jobs) == 1:
+                    raise
+                self._request_max = max(len(jobs) // _SHRINK, 1)
+        self._batch, self._batch_bytes = [], 0
+
+    def _publish(self, jobs: list[_Job]) -> Steps[None]:
+        response = yield from self._request("queue.publish", values.options(
+            topic=self._key["topic"], jobset=self._key["name"], jobset_offset=self._stored_count,
+            jobset_checksum=jobs[-1].checksum, jobset_incarnation=self._incarnation,
+            jobset_keys=[job.key for job in jobs] if self._is_keyed else None,
+            messages=[job.fields for job in jobs]))
+        self._has_added = True
+        if self._is_keyed:
+            self._stored_count = response["added"]
+            del self._batch[:len(jobs)]
+        else:
+            self._stored_count += len(jobs)
+            self._stored_checksum = jobs[-1].checksum
+
+    def seal(self) -> Steps[JobSetInfo]:
+        yield from self.flush()
+        while True:
+            if self._digest:
+                self._compare()
+            try:
+                info = yield from self._request("jobset.seal", self._key | values.options(
+                    added=self._stored_count if self._is_keyed or self._digest else self._count,
+                    digest=self._keys.digest if self._keys and self._is_keyed else None,
+                    incarnation=self._incarnation))
+                return JobSetInfo._of(info | {"created": self._is_created})
+            except errors.VersionMismatch:
+                if not self._is_keyed:
+                    raise
+            yield from self.open()  # another run has added more
+
+    def _compare(self) -> None:
+        """Raises unless the sealed set has the jobs of the whole list."""
+        assert self._keys is not None
+        if self._keys.digest == self._digest:
+            return
+        is_prefix = self._has_stored_prefix or self._stored_count == 0 or not self._verify
+        if is_prefix and self._count > self._stored_count:
+            raise self._error(_rukun.EINVAL, "is sealed, and lacks some of these jobs; use another "
+                              "name")
+        if self._verify and not (is_prefix and self._count == self._stored_count):
+            raise self._error(_rukun.EVERSION, "is sealed with other jobs; use another name")
+
+    def _missing(self) -> list[_Job]:
+        if self._is_keyed or self._digest:
+            return self._batch if self._is_keyed else []
+        stored = self._stored_count - (self._count - len(self._batch))
+        if stored < 0:
+            raise self._lost()
+        is_checked = self._verify or (self._keys is not None and not self._is_sealed)
+        if is_checked and 0 < stored <= len(self._batch) and \
+                self._batch[stored - 1].checksum != self._stored_checksum:
+            raise self._error(_rukun.EVERSION, f"has {self._stored_count} jobs from another list, "
+                              "without keys; pass the same jobs in the same order, or use "
+                              "another name")
+        return self._batch[stored:]
+
+    def _request(self, operation: str, fields: Fields) -> Steps[Fields]:
+        try:
+            return (yield operation, fields)
+        except errors.Error as error:
+            self._set_outcome(error)
+            raise
+
+    def _lost(self) -> errors.Error:
+        return self._error(_rukun.EVERSION, "has lost jobs that were added; submit it again")
+
+    def _error(self, status: int, text: str) -> errors.Error:
+        error = errors.make(status, f"job set {self._key['name']!r} {text}")
+        self._set_outcome(error)
+        return error
+
+    def _set_outcome(self, error: errors.Error) -> None:
+        if self._is_created or self._has_added:
+            error.outcome = "unknown"
