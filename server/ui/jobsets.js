@@ -1,17 +1,33 @@
 /* Job sets: their progress, their failed jobs, and the actions on them. */
 
-const JOBSETS_VERSION = 17;
+const JOBSETS_VERSION = 17, SET_KEYS_VERSION = 20;
+/* The diagnosis uses the same limit. */
+const ABANDONED_MS = 600000;
 const jobSetList = { search: "", stack: [""] };
 const failedJobList = { path: null, stack: [""] };
+const pendingJobList = { path: null, stack: [""] };
 
 const jobSetKey = set => ({ topic: set.topic, name: set.name });
 const isStopped = set => set.state === "cancelled" || set.state === "expired";
 const canRedrive = set => set.dead > 0 && !isStopped(set);
 const canCancel = set => !isStopped(set) && (set.state !== "complete" || set.dead > 0);
 
+const isAbandoned = set => set.idle_ms >= ABANDONED_MS;
+const jobSetLink = (topic, setName) => link(name(setName), "jobsets", topic, setName);
+
+function jobSetTag(set) {
+  if (set.state === "complete" && set.dead > 0) return stateTag("failed");
+  return stateTag(isAbandoned(set) ? "abandoned" : set.state);
+}
+
+/* Only a sealed set knows its total, and a stopped one ended its jobs by removing them. */
 function jobSetProgress(set) {
   const ended = set.total - set.pending;
-  return [meter(set.total > 0 ? ended / set.total : Number(set.state === "complete"), set.dead > 0),
+  if (isStopped(set))
+    return `${count(set.done)} of ${count(set.total)} done, then ${set.state}`;
+  if (set.state === "open")
+    return ["Not sealed", el("small", null, `${count(ended)} of ${count(set.total)} ended so far`)];
+  return [meter(set.total > 0 ? ended / set.total : 1, set.dead > 0),
     el("small", null, `${count(ended)} of ${count(set.total)} ended`)];
 }
 
@@ -43,7 +59,7 @@ const redriveJobSet = set => act("redrive the failed jobs", async () => {
 async function cancelJobSet(set) {
   const isSure = await ask({ title: "Cancel this job set?", verb: "Remove the pending jobs",
     isDanger: true, text: `This removes ${counted(set.pending, "pending job")} of `
-      + `"${visible(set.name)}". The set will publish no further step.` });
+      + `"${visible(set.name)}". The set will publish no further step except on_abort.` });
   if (isSure)
     await act("cancel the set", () => call("/jobset/cancel", jobSetKey(set)), "Job set cancelled.");
 }
@@ -53,53 +69,103 @@ const jobSetButtons = set => [
   canCancel(set) && button("Cancel set …", () => cancelJobSet(set), { class: "danger" })];
 
 const jobSetRow = set => [
-  [link(name(set.name), "jobsets", set.topic, set.name), stateTag(set.state)],
+  [jobSetLink(set.topic, set.name), jobSetTag(set)],
   topicLink(set.topic), jobSetProgress(set), worry(set.dead), relative(set.created_at),
   actions(jobSetButtons(set))];
+
+/* The list shows one state after another, and the sets that need attention first. */
+const STATE_ORDER = ["running", "failed", "open", "expired", "cancelled", "complete"];
+
+/* Returns a page, and the cursor of the next one: a position in `states`, and a key. */
+async function listJobSets(states, filter) {
+  const sets = new Map();
+  let [position, after] = jobSetList.stack.at(-1) || [0];
+  while (position < states.length && sets.size < PAGE) {
+    const state = states[position];
+    const take = part => part.jobsets.filter(set => state !== "complete" || set.dead === 0)
+      .forEach(set => sets.set(JSON.stringify(jobSetKey(set)), set));
+    after = await steps("/jobset/list", { ...filter, state, limit: PAGE - sets.size, after },
+      take, () => sets.size >= PAGE);
+    if (after === undefined) position++;
+  }
+  return { sets: [...sets.values()], after: position < states.length && [position, after] };
+}
+
+/* Old nodes can only filter by a topic prefix. */
+async function findJobSets() {
+  const text = jobSetList.search || undefined;
+  return await hasVersion(SET_KEYS_VERSION) ? listJobSets(STATE_ORDER, { search: text })
+    : listJobSets([undefined], { prefix: text });
+}
 
 async function jobSetsView({ query }) {
   const heading = el("h1", null, "Job sets");
   if (!await hasVersion(JOBSETS_VERSION)) return [heading, upgradeNotice()];
   listState("jobsets", jobSetList, query);
-  const sets = [];
-  const found = await ifAllowed(steps("/jobset/list", page(jobSetList),
-    part => sets.push(...part.jobsets), () => sets.length >= PAGE).then(after => ({ after })));
+  const found = await ifAllowed(findJobSets()), sets = found?.sets ?? [];
   const empty = !found ? "Your token does not have permission to list these job sets."
-    : jobSetList.search ? "No topic with this prefix has a job set."
+    : jobSetList.search ? "No job set matches."
       : "No job sets. A job set runs a next step when all of its jobs have ended.";
   return [heading,
-    el("div", { class: "bar" }, searchBox(jobSetList, "Search job sets", "Filter by topic prefix")),
+    el("div", { class: "bar" }, searchBox(jobSetList, "Search job sets", "Filter by name or topic")),
     table([{ text: "Job set" }, { text: "Topic", wide: 1 }, { text: "Progress" },
       { text: "Failed", n: 1 }, { text: "Created", wide: 1 }, { text: "", wide: 1 }],
     sets.map(jobSetRow), { label: "Job sets", empty }),
     pager(jobSetList, found?.after, sets.length)];
 }
 
-async function failedJobsPart(set) {
-  const jobs = [];
+/* One page of the jobs in a state, of which the set has `total`. */
+async function memberTable(set, { state, total, list, label }) {
+  const jobs = [], hasReason = state === "dead";
   /* A response can be short or empty before the end. */
-  const after = await steps("/jobset/results",
-    page(failedJobList, { ...jobSetKey(set), state: "dead" }),
-    found => jobs.push(...found.results), () => jobs.length >= Math.min(PAGE, set.dead));
+  const after = await steps("/jobset/results", page(list, { ...jobSetKey(set), state }),
+    found => jobs.push(...found.results), () => jobs.length >= Math.min(PAGE, total));
+  const reason = text => !text ? "–" : text.includes("\n") ? textBlock("Reason", text) : name(text);
   const row = job => [job.index < 0 ? "–" : job.index, link(name(job.id), "jobs", job.id),
-    job.reason ? name(job.reason) : "–"];
-  return [table([{ text: "Index", n: 1 }, { text: "Job" }, { text: "Reason" }], jobs.map(row),
-    { label: "Failed jobs", empty: "No more failed jobs." }),
-  pager(failedJobList, after, jobs.length)];
+    ...hasReason ? [reason(job.reason)] : []];
+  return [table([{ text: "Index", n: 1 }, { text: "Job" }, ...hasReason ? [{ text: "Reason" }] : []],
+    jobs.map(row), { label, empty: `No more ${label.toLowerCase()}.` }),
+  (after || list.stack.length > 1) && pager(list, after, jobs.length)];
+}
+
+const mutedText = text => el("p", { class: "muted" }, text);
+
+const memberPart = async (set, part) => [el("h2", null, part.label),
+  part.total === 0 ? mutedText(part.none) : await ifAllowed(memberTable(set, part),
+    () => mutedText("Your token does not have permission to read the results."))];
+
+const STEP_STATES = { waiting: "Not published yet", published: "Published, not yet acked",
+  finished: "Published and finished", skipped: "Will not be published" };
+
+function nextStepsPart(set) {
+  const rows = ["on_complete", "on_success", "on_abort"].filter(step => set[step]).map(step =>
+    [el("code", null, step), STEP_STATES[set[step]], set[step + "_topic"] ? topicLink(set[step + "_topic"]) : "–"]);
+  return [el("h2", null, "Next steps"), rows.length === 0 ? mutedText("The set has no next step.")
+    : table([{ text: "Step" }, { text: "State" }, { text: "Topic" }], rows, { label: "Next steps" })];
+}
+
+function jobSetNotice(set) {
+  if (set.shrunk) return mutedText("The results were evicted to free memory. The counts remain.");
+  return isAbandoned(set) && el("p", { class: "bad" }, `No job was added for ${span(set.idle_ms)}, `
+    + "and the set is not sealed. Submit it again to resume it, or cancel it.");
 }
 
 async function jobSetView({ parts: [topic, setName], path }) {
-  if (failedJobList.path !== path) Object.assign(failedJobList, { path, stack: [""] });
+  for (const list of [failedJobList, pendingJobList])
+    if (list.path !== path) Object.assign(list, { path, stack: [""] });
   const set = await call("/jobset/info", { topic, name: setName });
-  const muted = text => el("p", { class: "muted" }, text);
-  return [el("h1", null, link("Job sets", "jobsets"), " / ", name(setName), stateTag(set.state)),
+  const hasDetails = await hasVersion(SET_KEYS_VERSION);
+  return [el("h1", null, link("Job sets", "jobsets"), " / ", name(setName), jobSetTag(set)),
+    jobSetNotice(set),
     facts([["Topic", topicLink(topic)], ["Progress", jobSetProgress(set)],
       ["Pending", count(set.pending)], ["Done", count(set.done)], ["Failed", worry(set.dead)],
       ["Removed", count(set.removed)], ["Created", moment(set.created_at)],
       set.ended_at && ["Ended", moment(set.ended_at)],
       set.expires_at && [set.state === "open" ? "Expires" : "Kept until", moment(set.expires_at)]]),
     el("div", { class: "bar" }, jobSetButtons(set)),
-    el("h2", null, "Failed jobs"),
-    set.dead === 0 ? muted("No job has failed.") : await ifAllowed(failedJobsPart(set),
-      () => muted("Your token does not have permission to read the results."))];
+    hasDetails && nextStepsPart(set),
+    await memberPart(set, { state: "dead", total: set.dead, list: failedJobList,
+      label: "Failed jobs", none: "No job has failed." }),
+    hasDetails && await memberPart(set, { state: "pending", total: set.pending, list: pendingJobList,
+      label: "Pending jobs", none: "No job is pending." })];
 }

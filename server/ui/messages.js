@@ -60,10 +60,25 @@ const putBack = (messages, topic) => act("requeue the messages", async () => {
 const canGoBack = message => isDeadLetter(message) || message.state === "delayed";
 const goBackText = messages => messages.every(message => message.state === "delayed") ? "Deliver now" : "Redrive";
 
+async function repair(message, topic, text) {
+  const id = message.message_id;
+  const reply = await post("/queue/redrive", `{"topic":${JSON.stringify(topic)},"ids":[${JSON.stringify(id)}],"data":${text}}`);
+  if (JSON.parse(reply).count === 0) throw new Error("the dead letter no longer exists");
+  updateSearch([id]);
+}
+
+const leavesSet = messages => messages.some(message => message.jobset) ? " A copy does not count in the job set of the original." : "";
+
+/* The dead letter of a job set's member is repaired in place, because a copy would leave the set. */
 async function edit(message, topic) {
-  const answer = await ask({ title: "Edit and republish", verb: "Republish", text: "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original.",
-    fields: [{ name: "topic", label: "Topic", value: sourceOf(message) ?? topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: checkJson, isFirst: true }] });
-  if (answer && await act("republish the message", () => resend(message, answer.topic, answer.data), "Message republished.")) closeMessage();
+  const isRepair = Boolean(message.jobset) && isDeadLetter(message) && await hasVersion(SET_KEYS_VERSION);
+  const answer = await ask({ title: "Edit and republish", verb: "Republish",
+    text: isRepair ? "This redrives the job with the edited payload. It keeps its ID and its job set."
+      : "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original." + leavesSet([message]),
+    fields: [!isRepair && { name: "topic", label: "Topic", value: sourceOf(message) ?? baseOf(topic), required: true, max: 512 },
+      { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: checkJson, isFirst: true }] });
+  const send = () => isRepair ? repair(message, topic, answer.data) : resend(message, answer.topic, answer.data);
+  if (answer && await act("republish the message", send, "Message republished.")) closeMessage();
 }
 
 const baseOf = topic => isDeadName(topic) ? topic.slice(0, -DEAD.length) : topic;
@@ -80,7 +95,7 @@ async function remove(ids, isDead = viewed.isDead || isDeadName(viewed.topic)) {
 const closeMessage = () => { if (viewed.shown) { viewed.shown = null; refresh(); } };
 
 async function sendSelected(messages) {
-  const answer = (await ask({ title: messages.length === 1 ? "Move this message" : `Move ${messages.length} messages`, verb: "Move", fields: [{ name: "topic", label: "Destination topic", required: true, max: 512 }] }))?.topic;
+  const answer = (await ask({ title: messages.length === 1 ? "Move this message" : `Move ${messages.length} messages`, verb: "Move", text: leavesSet(messages) || null, fields: [{ name: "topic", label: "Destination topic", required: true, max: 512 }] }))?.topic;
   if (answer) await act("move the messages", async () => {
     for (const message of messages) { await resend(message, answer); viewed.selected.delete(message.message_id); }
     return `Moved ${counted(messages.length, "message")} to "${answer}".`;
@@ -103,6 +118,7 @@ function messageDetails(message, topic, job, canClose) {
     task && taskDetails(task),
     facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
       message.tenant && ["Tenant", name(message.tenant)], message.published_at && ["Published", moment(message.published_at)], sourceOf(message) && ["Failed in", topicLink(sourceOf(message))],
+      message.jobset && ["Job set", jobSetLink(sourceOf(message) ?? baseOf(topic), message.jobset)],
       message.failed_at && ["Failed", moment(message.failed_at)],
       message.due_at && [message.state === "delayed" ? "Due" : "Times out", moment(message.due_at)],
       job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
@@ -111,7 +127,7 @@ function messageDetails(message, topic, job, canClose) {
     headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
     task ? el("details", null, el("summary", null, "Raw payload"),
       task.summary !== undefined && task.args?.length > 0 && textBlock("Raw arguments", task.args.join(",\n")), payload) : [el("h3", null, "Payload"), payload],
-    el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
+    el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, topic)),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }
 

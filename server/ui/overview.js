@@ -11,11 +11,12 @@ function lastBackup(health) {
   return el("p", null, health.last_backup_at ? `Last backup: ${span(backupAge(health))} ago.` : "No backup is recorded.");
 }
 
-const CHECK_PAGES = { quotas: "limits", jobsets: "jobsets", dead_letters: "topics?sort=dead",
-  outboxes: "subscriptions", backlogs: "topics", schedules: "schedules", locks: "locks" };
+const CHECK_PAGES = { quotas: "limits", jobsets: "jobsets", abandoned_jobsets: "jobsets",
+  dead_letters: "topics?sort=dead", outboxes: "subscriptions", backlogs: "topics",
+  schedules: "schedules", locks: "locks" };
 
 function findingLink({ check, topic, lock, schedule }) {
-  if (topic && check !== "jobsets") return link("View", "topics", topic);
+  if (topic && CHECK_PAGES[check] !== "jobsets") return link("View", "topics", topic);
   if (lock) return link("View", "locks", lock);
   const href = schedule ? listAddress("schedules", { search: schedule })
     : "#/" + (CHECK_PAGES[check] ?? "nodes");

@@ -53,3 +53,48 @@ def test_a_set_is_cancelled_after_a_confirmation(node, open_page):
     shows(page, "h1", "cancelled")
     wait_until(lambda: ok(node, "jobset.info", topic="export", name="march")["removed"] == 2)
     assert "Redrive" not in page.text()
+    assert "%" not in fact(page, "Progress")
+
+
+def test_unfinished_sets_come_first_and_a_search_finds_a_name(node, open_page):
+    for number in range(40):
+        for verb in "open", "seal":
+            ok(node, f"jobset.{verb}", topic="videos", name=f"clip-{number:02}")
+    start_import(node, "videos", "clip-99")
+    ok(node, "jobset.open", topic="videos", name="clip-98")
+    page = open_page("jobsets?search=clip-")
+    shows(page, "table[aria-label='Job sets']", "clip-00", "Not sealed")
+    names = "[...document.querySelectorAll('tbody td:first-child a')].map(a => a.textContent)"
+    first = page.run(names)
+    assert first[:3] == ["clip-99", "clip-98", "clip-00"]
+    page.click("Next ›")
+    shows(page, "table[aria-label='Job sets']", "clip-39")
+    assert first[2:] + page.run(names) == [f"clip-{number:02}" for number in range(40)]
+
+
+@pytest.mark.parametrize("dead_topic", ["", "rejected"])
+def test_an_edited_job_stays_in_its_set(node, open_page, dead_topic):
+    key = {"topic": f"rows-{dead_topic}", "name": "orders"}
+    ok(node, "queue.configure", topic=key["topic"], dead_topic=dead_topic)
+    ok(node, "jobset.open", **key, on_success={"topic": "imported", "data": 1})
+    bad, pending = ok(node, "queue.publish", topic=key["topic"], jobset="orders",
+                      messages=[{"data": "month 13"}, {"data": "month 1"}])["ids"]
+    ok(node, "queue.nack", id=ok(node, "queue.consume", topic=key["topic"])["id"], dead=True,
+       reason="Traceback:\n  line 2")
+    page = open_page(f"jobsets/{key['topic']}/orders")
+    shows(page, "[aria-label='Pending jobs']", pending)
+    shows(page, "[aria-label='Next steps']", "on_success", "Not published yet", "imported")
+    assert page.run("document.querySelector('td pre').textContent") == "Traceback:\n  line 2"
+    page.click(bad)
+    if dead_topic:
+        page.click("Find its dead letter in rejected")
+        page.click('"month 13"')
+    shows(page, ".message", "month 13")
+    assert fact(page, "Job set") == "orders"
+    page.click("Edit and republish")
+    shows(page, "dialog", "keeps its ID and its job set")
+    page.run("""document.querySelector('dialog textarea').value = '"month 12"'""")
+    page.click("Republish")
+    wait_until(lambda: ok(node, "jobset.info", **key)["pending"] == 2)
+    [job] = ok(node, "queue.peek", topic=key["topic"], id=bad)["messages"]
+    assert (job["message"], job["jobset"]) == ("month 12", "orders")
