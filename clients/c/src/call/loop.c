@@ -333,21 +333,41 @@ bool rk_io_only_reads(struct rukun_client *client)
     return event_base_get_num_events(client->base, kinds) == client->drive.standby.count;
 }
 
-void rk_io_once(struct rukun_client *client, uint64_t until, bool is_thread)
+/* A caller's caches are cold, so leaving libevent out saves it much of its time. */
+static void read_directly(struct rukun_client *client, uint64_t wait_ms)
 {
-    rk_io_flush(client);
+    int fd = rk_standby_next(&client->drive.standby, wait_ms);
+    if (fd == client->wakeup.fd) rk_wakeup_clear(&client->wakeup);
+    for (uint32_t i = 0; i < client->transport->link_count; i++) {
+        struct rk_link *link = client->transport->links[i];
+        if (!link->input.is_on_standby || link->input.fd != fd) continue;
+        rk_link_read(link);
+        return;
+    }
+}
+
+static void run_libevent(struct rukun_client *client, uint64_t wait_ms, bool is_thread)
+{
     /* libevent writes without MSG_NOSIGNAL. The I/O thread blocks all signals. */
     sigset_t before;
-    bool is_guarded = !is_thread && !rk_io_only_reads(client) && rk_sigpipe_block(&before);
-    uint64_t now = rk_now_ms();
-    uint64_t next = rk_io_next(client, now);
-    if (next > until) next = until;
-    uint64_t left = next > now ? next - now : 0;
-    struct timeval span = {(time_t)(left / 1000), (suseconds_t)(left % 1000) * 1000};
+    bool is_guarded = !is_thread && rk_sigpipe_block(&before);
+    struct timeval span = {(time_t)(wait_ms / 1000), (suseconds_t)(wait_ms % 1000) * 1000};
     event_add(client->timer, &span);
     event_base_loop(client->base, EVLOOP_ONCE);
     event_del(client->timer);
     if (is_guarded) rk_sigpipe_restore(&before);
+}
+
+void rk_io_once(struct rukun_client *client, uint64_t until, bool is_thread)
+{
+    rk_io_flush(client);
+    uint64_t now = rk_now_ms();
+    uint64_t next = rk_sooner(rk_io_next(client, now), until);
+    uint64_t wait_ms = next > now ? next - now : 0;
+    if (!is_thread && rk_io_only_reads(client))
+        read_directly(client, wait_ms);
+    else
+        run_libevent(client, wait_ms, is_thread);
     rk_io_turn(client, is_thread);
 }
 

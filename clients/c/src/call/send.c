@@ -86,11 +86,15 @@ static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t 
         rk_envelope_uint(out, first_seq < call->open.seq ? first_seq : call->open.seq);
     }
     if (has_position) {
-        char text[64];
-        int size = snprintf(text, sizeof(text), "%llx:%u=%llu", (unsigned long long)history,
-                            call->group, (unsigned long long)index);
+        struct rk_position_item item = {.group = call->group, .index = index};
+        struct rk_buf text;
+        rk_buf_init(&text);
+        rk_position_print(
+            &text, &(struct rk_position){.history = history, .items = &item, .count = 1});
         rk_pack_string(out, "position");
-        rk_pack_text(out, rk_slice_of(text, (size_t)size));
+        rk_pack_text(out, rk_buf_slice(&text));
+        out->is_failed |= text.is_failed;
+        rk_buf_fini(&text);
     }
     if (!may_forward) {
         rk_pack_string(out, "forward");
@@ -134,22 +138,19 @@ void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
     if (call->is_wait && ++link->wait_count > RK_WAITS_FIRST)
         link->reading_ms =
             now + (uint64_t)(link->wait_count - RK_WAITS_FIRST) * RK_WAIT_READ_MS;
-    struct rk_buf out;
-    rk_buf_init(&out);
-    rk_envelope_request(&out, call->rpc_id, rk_op_info(call->op)->name);
-    pack_call_fields(&out, call, now, may_forward);
-    call->sent_size = out.size;
-    if (!out.is_failed && !rk_link_takes(link, call, out.size)) {
-        rk_buf_fini(&out);
-        return;
-    }
-    bool is_written =
-        rk_buf_check(&out) == RK_OK && rk_link_write(link, out.data, out.size);
-    rk_buf_fini(&out);
-    if (!is_written) {
+    struct rk_buf *out = &link->out;
+    size_t start = out->size;
+    rk_envelope_request(out, call->rpc_id, rk_op_info(call->op)->name);
+    pack_call_fields(out, call, now, may_forward);
+    call->sent_size = out->size - start;
+    out->size = start; /* until the request is known to be whole and acceptable */
+    if (out->is_failed) {
+        out->is_failed = false;
         rk_io_finish(call, RK_ENOMEM, "out of memory");
         return;
     }
+    if (!rk_link_takes(link, call, call->sent_size)) return;
+    out->size += call->sent_size;
     rk_list_remove(&call->link);
     rk_list_push_back(&link->sent, &call->link);
     call->state = RK_CALL_SENT;

@@ -14,6 +14,7 @@ enum {
 bool rk_input_start(struct rk_input *input, struct rukun_client *client, int fd,
                     const struct timeval *limit, event_callback_fn ready, void *context)
 {
+    input->fd = fd;
     input->event = event_new(client->base, fd, EV_READ | EV_PERSIST, ready, context);
     if (input->event == NULL || event_add(input->event, limit) != 0) return false;
     input->is_on_standby = rk_standby_add(&client->drive.standby, fd);
@@ -22,8 +23,7 @@ bool rk_input_start(struct rk_input *input, struct rukun_client *client, int fd,
 
 void rk_input_stop(struct rk_input *input, struct rukun_client *client)
 {
-    if (input->is_on_standby)
-        rk_standby_remove(&client->drive.standby, event_get_fd(input->event));
+    if (input->is_on_standby) rk_standby_remove(&client->drive.standby, input->fd);
     if (input->event != NULL) event_free(input->event);
     rk_buf_fini(&input->bytes);
     *input = (struct rk_input){0};
@@ -41,7 +41,7 @@ static enum rk_input_result read_once(struct rk_input *input, struct rk_channel 
     uint8_t *end = bytes->data + bytes->size;
     size_t free_size = bytes->capacity - bytes->size;
     if (channel != NULL && free_size > SMALL_MAX) free_size = SMALL_MAX;
-    ssize_t size = recv(event_get_fd(input->event), end, free_size, 0);
+    ssize_t size = recv(input->fd, end, free_size, 0);
     if (size == 0) return RK_INPUT_CLOSED;
     if (size < 0)
         return errno == EAGAIN || errno == EINTR ? RK_INPUT_NONE : RK_INPUT_FAILED;

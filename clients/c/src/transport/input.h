@@ -12,6 +12,7 @@
 
 struct rk_input {
     struct event *event; /* NULL: not started */
+    int fd;
     bool is_on_standby;  /* the socket is in the client's rk_standby */
     struct rk_buf bytes; /* plaintext that the link has not consumed */
     uint64_t large_ms;   /* when it last held more than a small buffer does */

@@ -400,6 +400,11 @@ static void on_readable(evutil_socket_t fd, short what, void *context)
     if (result == RK_INPUT_TLS_FAILED && link->close_count == close_count) tls_failed(link);
 }
 
+void rk_link_read(struct rk_link *link)
+{
+    on_readable(link->input.fd, EV_READ, link);
+}
+
 /* --- the way to a node: all addresses that its name has, one after the other */
 
 /* With TLS the hello waits until hands are shaken. */

@@ -131,6 +131,8 @@ struct rk_link *rk_link_of(struct rukun_client *client, const char *address);
 struct rk_link *rk_link_second(const struct rk_link *link, struct rk_link **place);
 void rk_link_connect(struct rk_link *link, uint64_t now);
 void rk_link_close(struct rk_link *link, const char *why);
+/* Handles the input of a link whose socket is readable. */
+void rk_link_read(struct rk_link *link);
 void rk_link_free(struct rk_link *link);
 
 /* output.c */

@@ -198,7 +198,8 @@ void rk_wakeup_clear(const struct rk_wakeup *wakeup)
 #ifdef USE_LINUX
 static bool watch(int set_fd, int operation, int fd, uint32_t events)
 {
-    return epoll_ctl(set_fd, operation, fd, &(struct epoll_event){.events = events}) == 0;
+    struct epoll_event event = {.events = events, .data.fd = fd};
+    return epoll_ctl(set_fd, operation, fd, &event) == 0;
 }
 
 void rk_standby_init(struct rk_standby *standby)
@@ -237,6 +238,12 @@ void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_
     pthread_mutex_lock(mutex);
 }
 
+int rk_standby_next(const struct rk_standby *standby, uint64_t ms)
+{
+    struct epoll_event event;
+    return epoll_wait(standby->set_fd, &event, 1, (int)ms) == 1 ? event.data.fd : -1;
+}
+
 void rk_standby_mute(struct rk_standby *standby)
 {
     (void)watch(standby->wait_fd, EPOLL_CTL_MOD, standby->set_fd, 0);
@@ -272,16 +279,31 @@ void rk_standby_remove(struct rk_standby *standby, int fd)
     standby->has_changed = true;
 }
 
+static nfds_t list_fds(struct pollfd fds[RK_STANDBY_MAX], const struct rk_standby *standby)
+{
+    for (int i = 0; i < standby->count; i++)
+        fds[i] = (struct pollfd){.fd = standby->fds[i], .events = POLLIN};
+    return (nfds_t)standby->count;
+}
+
+int rk_standby_next(const struct rk_standby *standby, uint64_t ms)
+{
+    struct pollfd fds[RK_STANDBY_MAX];
+    nfds_t count = list_fds(fds, standby);
+    if (poll(fds, count, (int)ms) <= 0) return -1;
+    for (nfds_t i = 0; i < count; i++)
+        if (fds[i].revents != 0) return fds[i].fd;
+    return -1;
+}
+
 /* A poll cannot be muted. The pause spares a run of calls a wake-up for each response. */
 void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_t ms)
 {
     struct pollfd fds[RK_STANDBY_MAX];
-    int count = standby->count;
-    for (int i = 0; i < count; i++)
-        fds[i] = (struct pollfd){.fd = standby->fds[i], .events = POLLIN};
+    nfds_t count = list_fds(fds, standby);
     standby->has_changed = false;
     pthread_mutex_unlock(mutex);
-    (void)poll(fds, (nfds_t)count, (int)ms);
+    (void)poll(fds, count, (int)ms);
     if (atomic_load(&standby->is_muted)) (void)poll(NULL, 0, 2);
     pthread_mutex_lock(mutex);
 }

@@ -76,6 +76,8 @@ void rk_standby_remove(struct rk_standby *standby, int fd);
 /* Unlocks the mutex until a descriptor is readable, for `ms` at most. It may return early.
  */
 void rk_standby_wait(struct rk_standby *standby, pthread_mutex_t *mutex, uint64_t ms);
+/* Returns a readable descriptor, or -1 after `ms` or a signal. For the reading thread. */
+int rk_standby_next(const struct rk_standby *standby, uint64_t ms);
 /* In between, a readable descriptor does not end the wait. Without epoll, it does so after
  * 2 ms. False: the wait may miss a descriptor, so the caller must end it. */
 void rk_standby_mute(struct rk_standby *standby);
