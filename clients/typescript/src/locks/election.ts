@@ -32,8 +32,8 @@ export type CampaignOptions =
   WaitOptions & Pick<LockOptions, "priority" | "minHoldMs" | "maxHoldMs" | "lockDelayMs">;
 
 export interface ObserveOptions extends WaitOptions {
-  /** Also yield undefined when there is no leader, at the start or after one. Default: false. */
-  vacancies?: boolean | undefined;
+  /** Also yield undefined when there is no leader, at the start or after one. */
+  vacancies: boolean | undefined;
 }
 
 export interface ResignOptions extends CallOptions {
@@ -132,10 +132,10 @@ export class Election {
    * Yields the current leader, then each new one. Ends after `waitMs` without a change. It
    * polls five times per second, so it can miss a shorter term. It continues after an outage.
    */
-  observe(options?: WaitOptions & { vacancies?: false }): AsyncGenerator<Leader, void, undefined>;
   observe(options: ObserveOptions): AsyncGenerator<Leader | undefined, void, undefined>;
+  observe(options?: WaitOptions): AsyncGenerator<Leader, void, undefined>;
   async *observe(
-    options: ObserveOptions = {},
+    options: Partial<ObserveOptions> = {},
   ): AsyncGenerator<Leader | undefined, void, undefined> {
     checkOptions(options, OBSERVE_OPTIONS);
     const { signal, deadlineMs } = withHandlerSignal(options);
