@@ -186,7 +186,8 @@ local function json_route(operation)
 end
 
 -- The response of a /raw route as that of cache.get. Asking for JSON by name would also mark
--- bytes that look like JSON as a document. `is_msgpack`: the node did not convert the value.
+-- bytes that look like JSON as a document. `is_unusable`: the node did not convert the value,
+-- or a proxy has removed its version.
 local function read_entry(status, headers, text)
     if status ~= 200 then
         local problem, why = decode(text)
@@ -195,9 +196,8 @@ local function read_entry(status, headers, text)
     end
     local kind, why = headers["content-type"] or "", nil
     local entry = { found = true, value = text, version = tonumber(headers["rukun-version"]),
-                    stale = headers["rukun-stale"] == "true",
-                    is_msgpack = kind:find("msgpack", 1, true) ~= nil }
-    if not entry.version then return nil, "the response has no Rukun-Version header" end
+                    stale = headers["rukun-stale"] == "true" }
+    if not entry.version or kind:find("msgpack", 1, true) then return { is_unusable = true } end
     if kind:find("^application/json") then entry.value, why = decode(text) end
     return entry.value ~= nil and entry or nil, why
 end
@@ -407,7 +407,7 @@ function Calls:get_entry(name, fields)
     local started = now()
     local entry, message, code, details =
         travel(self, entry_route(fields), name, no_body, started + self.deadline_ms / 1000)
-    if entry and entry.is_msgpack then return self:call("cache.get", name, fields) end
+    if entry and entry.is_unusable then return self:call("cache.get", name, fields) end
     if details then code, details.request_id = read_failed(code, details), 0 end
     report(self, "cache.get", started, code, details)
     return entry, message, code, details

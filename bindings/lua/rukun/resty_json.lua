@@ -5,11 +5,12 @@
 
 local json = require "rukun.json"
 
+local ngx = ngx
 local has_cjson, cjson = pcall(require, "cjson.safe")
-if not has_cjson or math.type then return json.decode end -- cjson has no integer subtype
+-- cjson has no integer subtype, and nginx can be built without regular expressions.
+if not has_cjson or math.type or type(ngx.re) ~= "table" then return json.decode end
 cjson = cjson.new() -- the application may change the settings of the shared instance
 
-local ngx = ngx
 local UNSAFE = [=[[0-9]{16}|\[\s*\]]=]
 
 local function adopt(value)
