@@ -107,7 +107,8 @@ async function jobSetsView({ query }) {
     : jobSetList.search ? "No job set matches."
       : "No job sets. A job set runs a next step when all of its jobs have ended.";
   return [heading,
-    el("div", { class: "bar" }, searchBox(jobSetList, "Search job sets", "Filter by name or topic")),
+    el("div", { class: "bar" },
+      searchBox(jobSetList, "Search job sets", "Filter by name or topic")),
     table([{ text: "Job set" }, { text: "Topic", wide: 1 }, { text: "Progress" },
       { text: "Failed", n: 1 }, { text: "Created", wide: 1 }, { text: "", wide: 1 }],
     sets.map(jobSetRow), { label: "Job sets", empty }),
@@ -120,11 +121,13 @@ async function memberTable(set, { state, total, list, label }) {
   /* A response can be short or empty before the end. */
   const after = await steps("/jobset/results", page(list, { ...jobSetKey(set), state }),
     found => jobs.push(...found.results), () => jobs.length >= Math.min(PAGE, total));
-  const reason = text => !text ? "–" : text.includes("\n") ? textBlock("Reason", text) : name(text);
+  const reason = text => !text ? "–"
+    : text.includes("\n") ? textBlock("Reason", text) : name(text);
   const row = job => [job.index < 0 ? "–" : job.index, link(name(job.id), "jobs", job.id),
     ...hasReason ? [reason(job.reason)] : []];
-  return [table([{ text: "Index", n: 1 }, { text: "Job" }, ...hasReason ? [{ text: "Reason" }] : []],
-    jobs.map(row), { label, empty: `No more ${label.toLowerCase()}.` }),
+  const columns = [{ text: "Index", n: 1 }, { text: "Job" }, hasReason && { text: "Reason" }];
+  return [table(columns.filter(Boolean), jobs.map(row),
+    { label, empty: `No more ${label.toLowerCase()}.` }),
   (after || list.stack.length > 1) && pager(list, after, jobs.length)];
 }
 
@@ -139,9 +142,11 @@ const STEP_STATES = { waiting: "Not published yet", published: "Published, not y
 
 function nextStepsPart(set) {
   const rows = ["on_complete", "on_success", "on_abort"].filter(step => set[step]).map(step =>
-    [el("code", null, step), STEP_STATES[set[step]], set[step + "_topic"] ? topicLink(set[step + "_topic"]) : "–"]);
+    [el("code", null, step), STEP_STATES[set[step]],
+      set[step + "_topic"] ? topicLink(set[step + "_topic"]) : "–"]);
   return [el("h2", null, "Next steps"), rows.length === 0 ? mutedText("The set has no next step.")
-    : table([{ text: "Step" }, { text: "State" }, { text: "Topic" }], rows, { label: "Next steps" })];
+    : table([{ text: "Step" }, { text: "State" }, { text: "Topic" }], rows,
+      { label: "Next steps" })];
 }
 
 function jobSetNotice(set) {
@@ -166,6 +171,6 @@ async function jobSetView({ parts: [topic, setName], path }) {
     hasDetails && nextStepsPart(set),
     await memberPart(set, { state: "dead", total: set.dead, list: failedJobList,
       label: "Failed jobs", none: "No job has failed." }),
-    hasDetails && await memberPart(set, { state: "pending", total: set.pending, list: pendingJobList,
-      label: "Pending jobs", none: "No job is pending." })];
+    hasDetails && await memberPart(set, { state: "pending", total: set.pending,
+      list: pendingJobList, label: "Pending jobs", none: "No job is pending." })];
 }
