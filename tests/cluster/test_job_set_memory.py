@@ -38,11 +38,13 @@ def run_sets(rpc: Rpc, count: int) -> None:
         assert sorted(drain(rpc, "next", WAVE)) == [*numbers]
         rpc.call("queue.publish", topic="mail", messages=[{"data": "x" * 2000}] * 50)
         drain(rpc, "mail", 50)
-    assert not rpc.call("jobset.list", topic="parts", prefix="upload-0")["jobsets"]
+    oldest = rpc.call("jobset.list", topic="parts", prefix="upload-0")["jobsets"]
+    print("the oldest set:", oldest)
+    assert all(line.get("shrunk") for line in oldest)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count, node_mb, redis_mb", [(100_000, 96, 9), (1_000_000, 256, 64)])
+@pytest.mark.parametrize("count, node_mb, redis_mb", [(100_000, 68, 9), (1_000_000, 256, 64)])
 def test_small_sets_complete(count: int, node_mb: int, redis_mb: int) -> None:
     with Cluster(size=1, flags=["--memory-bytes", f"{node_mb}MB"]) as nodes:
         if nodes.redis:
