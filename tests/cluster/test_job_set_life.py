@@ -60,7 +60,7 @@ def test_the_seal_frees_the_keys(rpc: Rpc) -> None:
 
 def test_a_set_that_was_filled_by_position_takes_no_keys(rpc: Rpc) -> None:
     jobs = JobSet(rpc, 1)
-    assert not jobs.call("info").get("keyed")
+    assert jobs.opened["keyed"] and not jobs.call("info").get("keyed")
     assert error(jobs.add, 1, jobset_keys=["a"])[1] == "jobset_keys"
 
 

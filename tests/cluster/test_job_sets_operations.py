@@ -147,7 +147,10 @@ def test_a_million_jobs_complete_across_kills_within_the_memory_limit() -> None:
     count, limit = 1_000_000, 256_000_000
     with Cluster(flags=["--memory-bytes", "256MB", "--groups", "1"]) as nodes:
         with nodes.wait_ready()["n1"].connect() as rpc:
-            jobs = JobSet(rpc, count)
+            jobs = JobSet(rpc)
+            for at in range(0, count, 1000):
+                numbers = range(at, at + 1000)
+                jobs.add(*numbers, jobset_keys=list(map(str, numbers)))
             jobs.call("seal")
             assert nodes["n1"].metric("rukun_backlog_disk_messages") > count / 2
             doomed, worker = (multiprocessing.get_context("fork").Process(

@@ -252,7 +252,7 @@ static void step(struct model *model)
         work(model);
     else if (what < 82)
         repair(model, what < 77 ? at : pick(model, count));
-    else if (what < 88)
+    else if (what < 88 && count > SETS / 2) /* until then, no set may be evicted */
         ack_steps(model);
     else if (what < 94)
         evict(model, what < 92);
