@@ -134,3 +134,13 @@ def test_a_scrape_does_not_look_at_all_topics():
     total, turn = (float(re.search(pattern, done.stdout)[1]) for pattern in (
         r"([\d.]+) ms of the node's CPU", r"longest event loop iteration: ([\d.]+) ms"))
     assert 0 < total < 50 * SLOW and 0 < turn < 10 * SLOW, done.stdout
+
+
+def test_quota_requests_do_not_count_as_queue_latency(cluster):
+    def count(area):
+        return over_all(cluster, "rukun_request_duration_seconds_count", area=area)
+
+    queue, others = count("queue"), count("cluster")
+    for _ in range(20):
+        assert cluster["n1"].post("/quota/list", {}).status == 200
+    assert count("queue") < queue + 20 and count("cluster") >= others + 20

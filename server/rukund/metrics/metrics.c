@@ -23,9 +23,9 @@ static const char *const class_names[RK_METRICS_CLASSES] = {"session", "lock", "
 static int class_of(enum rk_op op)
 {
     const struct rk_op_info *info = rk_op_info(op);
-    /* Two letters tell all areas apart. */
+    /* Two letters would not tell "queue" from "quota". */
     for (int i = 0; info != NULL && i < RK_METRICS_CLASSES; i++)
-        if (memcmp(info->name, class_names[i], 2) == 0) return i;
+        if (memcmp(info->name, class_names[i], 3) == 0) return i;
     if (info != NULL && memcmp(info->name, "jo", 2) == 0) return class_of(RK_OP_QUEUE_JOB);
     return RK_METRICS_CLASSES - 1;
 }
