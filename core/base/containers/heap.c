@@ -18,7 +18,8 @@ void rk_heap_fini(struct rk_heap *heap)
 static void place(struct rk_heap *heap, size_t at, struct rk_heap_node *node)
 {
     RK_ARRAY_AT(&heap->nodes, struct rk_heap_node *, at) = node;
-    node->position = at + 1;
+    RK_ASSERT(at < UINT32_MAX);
+    node->position = (uint32_t)at + 1;
 }
 
 /* Moves the node, whose slot `at` counts as empty, towards the top. */

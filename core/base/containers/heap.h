@@ -8,7 +8,7 @@
 
 /* Embedded in the object. position is 0 when it is in no heap, else its place + 1. */
 struct rk_heap_node {
-    size_t position;
+    uint32_t position;
 };
 
 /* True if a comes before b. A total order gives the same pops on every node. */

@@ -4,7 +4,8 @@
 #include "base/containers/blob.h"
 #include "base/hash.h"
 
-_Static_assert(sizeof(struct rk_entry) <= RK_ENTRY_BYTES, "logical bytes follow memory");
+_Static_assert(sizeof(struct rk_entry) + 16 <= 224,
+               "with a short key, an entry stays in this size class of jemalloc");
 _Static_assert(sizeof(struct rk_cache) <= RK_CACHE_BYTES, "logical bytes follow memory");
 
 void rk_caches_init(struct rk_caches *caches)
@@ -62,7 +63,6 @@ enum rk_status rk_cache_enter(struct rk_machine *machine, struct rk_slice name, 
     rk_list_init(&cache->purged[RK_CACHE_SMALL]);
     rk_list_init(&cache->purged[RK_CACHE_MAIN]);
     rk_list_init(&cache->sweeps);
-    rk_list_init(&cache->samples);
     cache->name_node.name = rk_cache_name(cache);
     if (id == 0) cache->floor_all = machine->gone.cache_floor;
     enum rk_status status = rk_map_insert(&machine->caches->by_name, &cache->node);
@@ -96,8 +96,7 @@ enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
     struct rk_entry *entry = rk_calloc(1, sizeof(*entry) + key.size);
     if (entry == NULL) return RK_ENOMEM;
     if (key.size != 0) memcpy(entry->key, key.data, key.size);
-    entry->key_size = (uint32_t)key.size;
-    entry->node.key = rk_entry_key(entry);
+    entry->node.key = rk_slice_of(entry->key, key.size);
     entry->value = rk_blob_new(value);
     entry->value_size = (uint32_t)value.size;
     enum rk_status status = entry->value != NULL ? RK_OK : RK_ENOMEM;
@@ -163,13 +162,6 @@ void rk_cache_tell_stored(struct rk_apply *apply, const struct rk_entry *entry)
 
 /* --- removal */
 
-static void sample_forget(struct rk_cache *cache, struct rk_entry *entry)
-{
-    if (!rk_list_is_linked(&entry->sample_link)) return;
-    rk_list_remove(&entry->sample_link);
-    if (--cache->sample_count == 0) rk_list_remove(&cache->sampled_link);
-}
-
 static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *apply,
                                    struct rk_entry *entry, uint64_t version,
                                    bool needs_floor)
@@ -182,7 +174,7 @@ static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *
         status = rk_cache_sweeps_count(machine, cache, entry, apply->now);
     if (status != RK_OK) return status;
     if (version != 0) rk_cache_tell(apply, cache, rk_entry_key(entry), version);
-    sample_forget(cache, entry);
+    rk_cache_sample_remove(entry);
     rk_map_remove(&cache->entries, &entry->node);
     rk_cache_sweeps_unlink(cache, entry);
     rk_list_remove(&entry->queue_link);

@@ -71,8 +71,8 @@ struct rk_cache {
     uint64_t fills; /* since this node started */
     struct rk_rank by_size;
     struct rk_rank by_evictable;
-    struct rk_list changed; /* in rk_caches.changed while not in the totals */
-    struct rk_list samples; /* entries that were read since the last batch */
+    struct rk_list changed;  /* in rk_caches.changed while not in the totals */
+    struct rk_array samples; /* struct rk_entry *: see caches_samples.c */
     uint32_t sample_count;
     struct rk_list sampled_link; /* in rk_caches.sampled while there are samples */
 
@@ -80,23 +80,26 @@ struct rk_cache {
     uint8_t name[];
 };
 
+/* Its timer holds the time at which it expires: see rk_entry_expires_at. */
 struct rk_entry {
     struct rk_object object; /* first */
-    struct rk_map_node node;
+    struct rk_map_node node; /* its key points to `key` */
     struct rk_cache *cache;
-    struct rk_list queue_link;
-    struct rk_list sample_link;
-    uint64_t cache_id;
+    union {
+        struct rk_list queue_link;
+        struct {
+            uint64_t cache_id, expires_at;
+        } restored; /* from its record, until it is attached to its cache */
+    };
     uint64_t order; /* place in its queue */
     uint64_t version;
-    uint64_t expires_at; /* group time; 0: never */
-    uint64_t soft_at;    /* stale from then on; 0: never */
-    uint8_t *value;      /* a blob, held */
+    uint64_t soft_at; /* stale from then on; 0: never */
+    uint8_t *value;   /* a blob, held */
     uint32_t value_size;
     uint8_t encoding;
-    uint8_t queue;     /* enum rk_cache_queue */
-    uint8_t frequency; /* touches since it entered or was looked at for eviction */
-    uint32_t key_size;
+    unsigned queue : 1;     /* enum rk_cache_queue */
+    unsigned frequency : 2; /* touches since it entered or was looked at for eviction */
+    uint16_t sample;        /* its position among the cache's samples, from 1; 0: none */
     uint8_t key[];
 };
 
@@ -131,11 +134,16 @@ static inline bool rk_cache_evicts(const struct rk_cache *cache)
 }
 static inline struct rk_slice rk_entry_key(const struct rk_entry *entry)
 {
-    return rk_slice_of(entry->key, entry->key_size);
+    return entry->node.key;
+}
+/* A group time, or 0 for never. It stays after the timer has fired. */
+static inline uint64_t rk_entry_expires_at(const struct rk_entry *entry)
+{
+    return entry->object.timer.duration_ms;
 }
 static inline bool rk_entry_is_expired(const struct rk_entry *entry, uint64_t now)
 {
-    return entry->expires_at != 0 && now >= entry->expires_at;
+    return rk_entry_expires_at(entry) != 0 && now >= rk_entry_expires_at(entry);
 }
 /* Enters a cache with default settings. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_cache_enter(struct rk_machine *machine,
@@ -257,6 +265,15 @@ uint32_t rk_caches_to_evict(const struct rk_machine *machine,
                             struct rk_slice names[RK_EVICT_CACHES_MAX]);
 /* RK_OP_EVICT with at least one cache name. */
 enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- caches_samples.c */
+
+/* Does nothing if the entry is a sample already, or if there is no space for it. */
+void rk_cache_sample_add(struct rk_machine *machine, struct rk_entry *entry);
+struct rk_entry *rk_cache_sample_at(const struct rk_cache *cache, uint32_t at);
+void rk_cache_sample_relink(struct rk_entry *entry); /* after it was moved */
+void rk_cache_sample_remove(struct rk_entry *entry); /* if it is a sample */
+void rk_cache_samples_clear(struct rk_cache *cache);
 
 /* --- caches_record.c */
 

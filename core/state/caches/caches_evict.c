@@ -53,7 +53,7 @@ static enum rk_status ghost_note(struct rk_machine *machine, struct rk_cache *ca
 static void enqueue(struct rk_cache *cache, struct rk_entry *entry,
                     enum rk_cache_queue queue)
 {
-    entry->queue = (uint8_t)queue;
+    entry->queue = queue == RK_CACHE_MAIN;
     entry->order = ++cache->order;
     rk_list_push_back(&cache->queues[queue], &entry->queue_link);
     cache->queue_bytes[queue] += entry->object.bytes;
@@ -127,7 +127,7 @@ static enum rk_status requeue(struct rk_machine *machine, struct rk_entry *entry
 {
     enum rk_status status = rk_object_touch(machine, &entry->object);
     if (status != RK_OK) return status;
-    entry->frequency = frequency;
+    entry->frequency = frequency & 3u;
     dequeue(entry->cache, entry);
     enqueue(entry->cache, entry, RK_CACHE_MAIN);
     return RK_OK;
@@ -247,16 +247,11 @@ bool rk_machine_touch_take(struct rk_machine *machine, struct rk_buf *out)
     if (first == NULL) return false;
     struct rk_cache *cache = RK_CONTAINER(first, struct rk_cache, sampled_link);
     struct rk_slice keys[RK_CACHE_SAMPLES_MAX];
-    uint32_t count = 0;
-    rk_list_each_safe (link, &cache->samples) {
-        struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, sample_link);
-        keys[count++] = rk_entry_key(entry);
-        rk_list_remove(link);
-    }
-    RK_ASSERT(count == cache->sample_count);
-    cache->sample_count = 0;
-    rk_list_remove(&cache->sampled_link);
-    if (count == 0) return false;
+    uint32_t count = cache->sample_count;
+    RK_ASSERT(count > 0);
+    for (uint32_t i = 0; i < count; i++)
+        keys[i] = rk_entry_key(rk_cache_sample_at(cache, i));
+    rk_cache_samples_clear(cache);
     struct rk_request request = {
         .op = RK_OP_TOUCH,
         .cache = rk_cache_name(cache),

@@ -60,10 +60,7 @@ bool rk_cache_is_vast(const struct rk_machine *machine, const struct rk_cache *c
 
 void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t now)
 {
-    rk_list_each_safe (link, &cache->samples)
-        rk_list_remove(link);
-    cache->sample_count = 0;
-    rk_list_remove(&cache->sampled_link);
+    rk_cache_samples_clear(cache);
     rk_map_fini(&cache->entries);
     for (int i = 0; i < 2; i++) {
         rk_list_splice_back(&cache->purged[i], &cache->queues[i]);

@@ -11,12 +11,7 @@ static void sample(struct rk_machine *machine, struct rk_cache *cache,
     if (rk_cache_bytes(cache) < cache->bytes_max / RK_CACHE_SAMPLE_DIVISOR) return;
     if (cache->policy == RK_CACHE_S3FIFO && entry->frequency == RK_CACHE_FREQUENCY_MAX)
         return;
-    if (rk_list_is_linked(&entry->sample_link)) return;
-    if (cache->sample_count == RK_CACHE_SAMPLES_MAX) return;
-    if (cache->sample_count == 0)
-        rk_list_push_back(&machine->caches->sampled, &cache->sampled_link);
-    rk_list_push_back(&cache->samples, &entry->sample_link);
-    cache->sample_count++;
+    rk_cache_sample_add(machine, entry);
 }
 
 static struct rk_entry *read_one(struct rk_machine *machine, struct rk_cache *cache,
@@ -94,7 +89,8 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
     reply->stale = first->stale;
     reply->value = first->value;
     reply->version = first->version;
-    if (last != NULL && last->expires_at != 0) reply->ttl_ms = last->expires_at - now;
+    if (last != NULL && rk_entry_expires_at(last) != 0)
+        reply->ttl_ms = rk_entry_expires_at(last) - now;
     if (last != NULL && last->soft_at > now) reply->lease_ms = last->soft_at - now;
     bool is_filling = request->fill_ms != 0 && (!first->found || first->stale);
     return is_filling ? give_token(machine, request, keys[0], arena, reply) : RK_OK;

@@ -126,6 +126,7 @@ void rk_cache_free(struct rk_object *object)
     rk_map_fini(&cache->entries);
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
+    rk_array_fini(&cache->samples);
     rk_free(cache->ghosts);
     rk_free(cache);
 }
@@ -134,10 +135,10 @@ static void entry_encode(const struct rk_machine *machine, const struct rk_objec
                          struct rk_buf *out)
 {
     const struct rk_entry *entry = (const void *)object;
-    rk_buf_varint(out, entry->cache_id);
+    rk_buf_varint(out, entry->cache->object.id);
     rk_buf_varint(out, entry->order);
     rk_buf_varint(out, entry->version);
-    rk_buf_varint(out, entry->expires_at);
+    rk_buf_varint(out, rk_entry_expires_at(entry));
     rk_buf_varint(out, entry->soft_at);
     rk_buf_u8(out, entry->encoding);
     rk_buf_u8(out, entry->queue);
@@ -166,14 +167,14 @@ static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader
     struct rk_entry *entry;
     status = rk_entry_enter(machine, key, value, id, &entry);
     if (status != RK_OK) return status;
-    entry->cache_id = numbers[0];
+    entry->restored.cache_id = numbers[0];
     entry->order = numbers[1];
     entry->version = numbers[2];
-    entry->expires_at = numbers[3];
+    entry->restored.expires_at = numbers[3];
     entry->soft_at = numbers[4];
     entry->encoding = encoding;
-    entry->queue = queue;
-    entry->frequency = RK_MUTANT(recency_not_restored) ? 0 : frequency;
+    entry->queue = queue & 1u;
+    entry->frequency = RK_MUTANT(recency_not_restored) ? 0 : frequency & 3u;
     *out = &entry->object;
     return RK_OK;
 }
@@ -191,7 +192,8 @@ static int by_cache_queue_order(const void *a, const void *b)
 {
     const struct rk_entry *left = *(struct rk_entry *const *)a;
     const struct rk_entry *right = *(struct rk_entry *const *)b;
-    if (left->cache_id != right->cache_id) return left->cache_id < right->cache_id ? -1 : 1;
+    if (left->restored.cache_id != right->restored.cache_id)
+        return left->restored.cache_id < right->restored.cache_id ? -1 : 1;
     if (left->queue != right->queue) return left->queue < right->queue ? -1 : 1;
     if (left->order != right->order) return left->order < right->order ? -1 : 1;
     return 0;
@@ -201,8 +203,11 @@ static enum rk_status attach_restored(struct rk_machine *machine,
                                       struct rk_object *restored)
 {
     struct rk_entry *entry = RK_CONTAINER(restored, struct rk_entry, object);
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_CACHE, entry->cache_id);
-    if (object == NULL) return RK_EPROTO;
+    struct rk_object *object =
+        rk_object_find(machine, RK_OBJECT_CACHE, entry->restored.cache_id);
+    if (object == NULL || entry->restored.expires_at != rk_entry_expires_at(entry))
+        return RK_EPROTO;
+    entry->queue_link = (struct rk_list){0};
     struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
     if (entry->order > cache->order) return RK_EPROTO;
     bool is_purged = entry->order <= cache->purged_order;

@@ -10,7 +10,7 @@ void rk_entry_relocate(struct rk_relocation *move, struct rk_object *object)
     if (to == NULL) return;
     rk_relink_map(&to->cache->entries, &to->node, &from->node);
     rk_relink_list(&to->queue_link, &from->queue_link);
-    rk_relink_list(&to->sample_link, &from->sample_link);
+    rk_cache_sample_relink(to);
     rk_cache_sweeps_relink(to, from);
 }
 
@@ -33,7 +33,6 @@ void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->by_size.link, &from->by_size.link);
     rk_relink_list(&to->by_evictable.link, &from->by_evictable.link);
     rk_relink_list(&to->changed, &from->changed);
-    rk_relink_list(&to->samples, &from->samples);
     rk_relink_list(&to->sampled_link, &from->sampled_link);
     for (int i = 0; i < 2; i++) {
         rk_relink_list(&to->purged[i], &from->purged[i]);

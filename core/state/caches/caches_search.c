@@ -20,11 +20,12 @@ static void show_entry(void *context, struct rk_map_node *node)
     const struct scan *scan = context;
     const struct rk_entry *entry = RK_CONTAINER(node, struct rk_entry, node);
     if (rk_entry_is_expired(entry, scan->now)) return;
-    const struct rk_entry_hit hit = {
-        .key = rk_entry_key(entry),
-        .version = entry->version,
-        .size = entry->value_size,
-        .ttl_ms = entry->expires_at != 0 ? entry->expires_at - scan->now : 0};
+    const struct rk_entry_hit hit = {.key = rk_entry_key(entry),
+                                     .version = entry->version,
+                                     .size = entry->value_size,
+                                     .ttl_ms = rk_entry_expires_at(entry) != 0
+                                                   ? rk_entry_expires_at(entry) - scan->now
+                                                   : 0};
     scan->visit(scan->context, &hit);
 }
 

@@ -43,11 +43,12 @@ static struct rk_entry *live_find(const struct rk_cache *cache, struct rk_slice 
 static void time_entry(struct rk_machine *machine, struct rk_entry *entry,
                        uint64_t expires_at)
 {
-    entry->expires_at = expires_at;
-    if (expires_at != 0)
+    if (expires_at != 0) {
         rk_timer_start_at(machine, &entry->object, expires_at);
-    else
+    } else {
         rk_timer_stop(machine, &entry->object);
+        entry->object.timer.duration_ms = 0;
+    }
 }
 
 static enum rk_status entry_new(struct rk_machine *machine, struct rk_cache *cache,
@@ -57,7 +58,6 @@ static enum rk_status entry_new(struct rk_machine *machine, struct rk_cache *cac
     enum rk_status status = rk_entry_enter(machine, key, value, 0, out);
     if (status != RK_OK) return status;
     (*out)->cache = cache;
-    (*out)->cache_id = cache->object.id;
     status = rk_map_insert(&cache->entries, &(*out)->node);
     if (status != RK_OK) return status;
     rk_cache_admit(cache, *out);
@@ -78,7 +78,8 @@ static enum rk_status entry_replace(struct rk_machine *machine, struct rk_entry 
     entry->value_size = (uint32_t)value.size;
     uint64_t *bytes = &entry->cache->queue_bytes[entry->queue];
     *bytes -= entry->object.bytes;
-    rk_object_count(machine, &entry->object, rk_entry_cost(entry->key_size, value.size));
+    rk_object_count(machine, &entry->object,
+                    rk_entry_cost(entry->node.key.size, value.size));
     *bytes += entry->object.bytes;
     return RK_OK;
 }
@@ -276,7 +277,7 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
         .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
     };
     if (live != NULL) {
-        content.expires_at = live->expires_at;
+        content.expires_at = rk_entry_expires_at(live);
         content.soft_at = live->soft_at;
     }
     apply->reply->number_value = number;

@@ -81,17 +81,16 @@ enum rk_deadline {
 
 struct rk_timer {
     struct rk_heap_node node; /* in the heap: armed */
-    uint64_t deadline_ms;     /* this node's opinion; only the leader acts on it */
-    uint64_t duration_ms;     /* replicated; with is_absolute the group time itself */
-    uint64_t look_ms;         /* when the leader is to look at it: its place in the heap */
-    uint64_t counted_ms;      /* up to then the time that passed is in duration_ms */
     bool is_absolute;         /* does not restart with a leader */
     bool is_calendar;         /* besides, duration_ms is a calendar time */
     bool begins_again;        /* leader only: to be written down; see RK_OP_ELAPSED */
     uint8_t basis;            /* enum rk_deadline, as of settled_lead */
+    uint64_t deadline_ms;     /* this node's opinion; only the leader acts on it */
+    uint64_t duration_ms;     /* replicated; with is_absolute the group time itself */
+    uint64_t look_ms;         /* when the leader is to look at it: its place in the heap */
+    uint64_t counted_ms;      /* up to then the time that passed is in duration_ms */
     uint32_t settled_lead;    /* the machine's lead_count that deadline_ms reflects */
     uint32_t paused_ms;       /* likewise its paused_ms */
-    uint32_t noted_lead;      /* lead_count of an RK_OP_ELAPSED that is not applied yet */
 };
 
 struct rk_object {
@@ -101,6 +100,9 @@ struct rk_object {
     uint64_t place;            /* increases along the list; not replicated */
     uint64_t generation;       /* raised whenever the timer is set or cleared */
     struct rk_timer timer;
+    /* The lead_count of an RK_OP_ELAPSED for the timer that is not applied yet. Inside the
+     * timer, it would add 8 bytes to every object. */
+    uint32_t noted_lead;
     uint32_t bytes;    /* logical bytes now counted for it */
     uint32_t saved_in; /* number of the snapshot whose side buffer has it */
     uint8_t kind;

@@ -93,7 +93,7 @@ static void arm(struct rk_machine *machine, struct rk_object *object, uint64_t n
     object->timer.basis = RK_DEADLINE_KNOWN;
     object->timer.settled_lead = machine->lead_count;
     object->timer.paused_ms = machine->paused_ms;
-    object->timer.noted_lead = 0;
+    object->noted_lead = 0;
     if (rk_heap_has(&object->timer.node)) {
         rk_heap_update(&machine->timers, &object->timer.node);
         return;
@@ -209,7 +209,7 @@ bool rk_timer_prolong(struct rk_machine *machine, struct rk_object *object, uint
     timer->basis = RK_DEADLINE_KNOWN;
     /* What was answered now would be shorter at the next leader. */
     if (timer->duration_ms != full_ms ||
-        (machine->lead_count != 0 && timer->noted_lead == machine->lead_count)) {
+        (machine->lead_count != 0 && object->noted_lead == machine->lead_count)) {
         if (!timer->begins_again) look_at(machine, object, 0);
         timer->begins_again = true;
         return false;
@@ -349,7 +349,7 @@ static void said(struct rk_machine *machine, const struct word *word, uint64_t n
     /* Where this entry is lost, less is written off than could be. */
     timer->counted_ms = word->number == 0 ? now : timer->counted_ms + word->number;
     timer->begins_again = false;
-    timer->noted_lead = machine->lead_count;
+    word->object->noted_lead = machine->lead_count;
     look_at(machine, word->object, next_look(word->object));
 }
 
@@ -413,7 +413,7 @@ enum rk_status rk_timers_apply_elapsed(struct rk_machine *machine, struct rk_app
             continue;
         enum rk_status status = rk_object_touch(machine, object);
         if (status != RK_OK) return status;
-        object->timer.noted_lead = 0;
+        object->noted_lead = 0;
         if (number > 0)
             object->timer.duration_ms -= number;
         else

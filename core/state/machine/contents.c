@@ -241,7 +241,7 @@ static enum rk_status entry_give(const struct rk_entry *entry, rk_content_take *
         .value = rk_slice_of(entry->value, entry->value_size),
         .encoding = entry->encoding,
         .entry = {.version = entry->version,
-                  .expires_at = entry->expires_at,
+                  .expires_at = rk_entry_expires_at(entry),
                   .soft_at = entry->soft_at},
     };
     return take(context, &content);

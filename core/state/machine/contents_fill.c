@@ -218,17 +218,15 @@ static enum rk_status entry_fill(struct rk_machine *machine,
         rk_entry_enter(machine, content->key, content->value, 0, &entry);
     if (status != RK_OK) return status;
     entry->cache = cache;
-    entry->cache_id = cache->object.id;
     status = rk_map_insert(&cache->entries, &entry->node);
     if (status != RK_OK) return status;
     rk_cache_admit(cache, entry);
     cache_grow(cache, entry);
     entry->version = content->entry.version;
-    entry->expires_at = content->entry.expires_at;
     entry->soft_at = content->entry.soft_at;
     entry->encoding = content->encoding;
-    if (entry->expires_at != 0)
-        rk_timer_start_at(machine, &entry->object, entry->expires_at);
+    if (content->entry.expires_at != 0)
+        rk_timer_start_at(machine, &entry->object, content->entry.expires_at);
     return RK_OK;
 }
 
