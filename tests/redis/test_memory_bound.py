@@ -197,7 +197,9 @@ def test_keyed_requests_cannot_fill_redis(call: Bounded, method: str,
     count = call.fill("x" * 2000)
     for _ in range(200):
         call.keyed(method, **fields)
-    assert call.peak < 1.1 and not any(call.keyed(method, **fields))
+    # Redis shrinks its buffers from time to time, and a few more records then fit.
+    wait_until(lambda: not any(call.keyed(method, **fields)), 20, "all requests are rejected")
+    assert call.peak < 1.1
     call.drain(count, "t")
 
 
