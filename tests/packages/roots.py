@@ -77,7 +77,7 @@ def documented(page, words):
 def interpreters():
     """By version: those that the wheels are for and this machine has, also pyenv's."""
     found = {}
-    for minor in range(9, 14):
+    for minor in range(9, 16):
         name = f"python3.{minor}"
         others = pathlib.Path.home().glob(f".pyenv/versions/3.{minor}.*/bin/{name}")
         for path in (f"/usr/bin/{name}", *sorted(others)):
