@@ -328,6 +328,19 @@ class Store:
         later(at + "and counts again", "jobset.info",
               {"pending": 1, "done": 3, "dead": 0, "removed": pending}, **named)
 
+    def keyed_sets(self, at):
+        store, later = self, self.later
+        topic, aborts = at + "rows", at + "aborts"
+        named = {"topic": topic, "name": "rows"}
+        store("jobset.open", **named, on_abort={"topic": aborts, "data": "aborted"})
+        rows = {"topic": topic, "jobset": "rows", "messages": [{"data": 1}, {"data": 2}]}
+        store("queue.publish", **rows, jobset_keys=["a", "b"])
+        later(at + "a set knows its keys", "queue.publish", {"added": 3}, **rows,
+              jobset_keys=["b", "c"])
+        later(at + "is cancelled", "jobset.cancel", {"state": "cancelled"}, **named)
+        later(at + "and reports that", "queue.consume", {"message": "aborted"}, topic=aborts,
+              wait_ms=20000)
+
     # --- caches
 
     def caches(self, at):
@@ -381,6 +394,10 @@ class Store:
                   key=at + "fenced", value=1, fence=9, fence_name="l")
         if not self.is_redis:  # there it is over after a minute
             token = store("cache.get", key=at + "filled", fill_ms=60000)["fill_token"]
+            void = store("cache.get", key=at + "users/1", fill_ms=60000)["fill_token"]
+            store("cache.invalidate", prefix=at + "users/")
+            later(at + "an invalidated prefix", "cache.put", {"status": 409}, key=at + "users/1",
+                  value=1, fill_token=void)
             later(at + "a fill token", "cache.put", {"ok": True}, {"status": 409},
                   key=at + "filled", value=1, fill_token=token)
 
@@ -486,6 +503,7 @@ class Store:
             self.jobs(at)
             self.failures(at)
             self.job_sets(at)
+            self.keyed_sets(at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)
