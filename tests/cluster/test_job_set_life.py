@@ -149,6 +149,22 @@ def test_a_set_outlives_its_unacked_steps(rpc: Rpc, verb: str) -> None:
     wait_until(lambda: not exists(jobs))
 
 
+@pytest.mark.parametrize("verb", ["ack", "nack"])
+def test_a_name_is_free_after_its_keep(rpc: Rpc, verb: str) -> None:
+    """The set is retained by its unacked steps, and after a nack by its dead letter too."""
+    jobs = JobSet(rpc, 1, keep_ms=100)
+    jobs.dead_letters(False)
+    jobs.call("seal")
+    jobs.queue(verb, id=jobs.take())
+    assert outlives_its_keep(jobs)
+    again = jobs.call("open", **jobs.steps)
+    assert again["created"] and again["incarnation"] != jobs.opened["incarnation"]
+    jobs.add(1, 2, jobset_offset=0)
+    jobs.queue("redrive")
+    assert jobs.counts() == ("open", 2, 0, 0, 0)
+    assert not jobs.call("open", **jobs.steps).get("created")
+
+
 def test_one_ack_stores_several_results(rpc: Rpc) -> None:
     jobs = JobSet(rpc, 3)
     ids = [line["id"] for line in jobs.queue("consume", max=3)["messages"]]

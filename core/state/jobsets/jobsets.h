@@ -162,6 +162,10 @@ void rk_set_keys_free(struct rk_set_keys *keys);
 /* Moves a set to the index that its state calls for. A deleted one leaves them all. */
 void rk_jobset_shelve(struct rk_machine *machine, struct rk_jobset *set);
 void rk_jobset_unshelve(struct rk_machine *machine, struct rk_jobset *set);
+/* The set that jobset.open returns at that time. NULL: it creates one, which replaces a set
+ * that only its dead letters or steps retain. */
+struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
+                                          const struct rk_request *request, uint64_t now);
 /* When an ended set is deleted, unless it then has dead letters. */
 uint64_t rk_jobset_deadline(const struct rk_jobset *set);
 /* Whether a touched set stays after its deadline, which this then moves. */

@@ -83,7 +83,7 @@ static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
 static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
-    struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
+    struct rk_jobset *set = rk_jobset_find_reopened(machine, request, apply->now);
     uint64_t fingerprint = rk_jobset_fingerprint(request);
     if (set != NULL && fingerprint != 0 && fingerprint != set->fingerprint)
         return rk_refuse(apply->reply, RK_ERROR(JOBSET_STEPS));

@@ -83,6 +83,16 @@ uint64_t rk_jobset_deadline(const struct rk_jobset *set)
     return awaits_steps(set) && limit_ms > set->expires_ms ? limit_ms : set->expires_ms;
 }
 
+struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
+                                          const struct rk_request *request, uint64_t now)
+{
+    struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
+    bool is_past_keep = set != NULL && machine->version >= RK_SET_KEYS_VERSION &&
+                        set->state == RK_JOBSET_COMPLETE && !set->is_released &&
+                        now >= set->ended_ms + set->keep_ms;
+    return is_past_keep ? NULL : set;
+}
+
 enum rk_status rk_jobset_step_ended(struct rk_machine *machine, struct rk_apply *apply,
                                     uint64_t number)
 {

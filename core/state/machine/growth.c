@@ -111,7 +111,9 @@ static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *m
 {
     size_t key_size = request->topic.size + 1 + request->name.size;
     growth->bytes += key_size; /* of the response */
-    if (rk_jobset_find(machine, request->topic, request->name) != NULL) {
+    uint64_t now =
+        command->stamp_ms > machine->time_ms ? command->stamp_ms : machine->time_ms;
+    if (rk_jobset_find_reopened(machine, request, now) != NULL) {
         growth->purpose = RK_FOR_FREEING;
         return;
     }

@@ -10,7 +10,12 @@ local function unknown() return refuse(RK_ENOENT, 'name', 'the job set does not 
 
 -- The number says whether the set is new.
 function operations.open(topic, jobset)
-    local fingerprint = ARGV[RK_OPEN_FINGERPRINT] + 0
+    local fingerprint, replaced = ARGV[RK_OPEN_FINGERPRINT] + 0, nil
+    -- As in rk_jobset_find_reopened.
+    if jobset and jobset.state == sets.COMPLETE and jobset.released == 0 and
+        now >= jobset.ended_at + jobset.keep_ms then
+        replaced, jobset = jobset, nil
+    end
     if jobset and fingerprint ~= 0 and fingerprint ~= jobset.fingerprint then
         return refuse(RK_EEXIST, 'name', 'the job set has other next steps')
     elseif jobset then
@@ -26,6 +31,7 @@ function operations.open(topic, jobset)
     -- A topic stays on the watch list while it has sets. That runs their timers, and lists them.
     local unwatched = outboxes().unwatched(topic)
     if unwatched then return unwatched end
+    if replaced then sets.delete(replaced) end
     -- A burst of sets can outrun the topic's checks.
     if topic.jobsets then sets_relieve(topic, SETS_KEPT, true) end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
