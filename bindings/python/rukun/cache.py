@@ -191,7 +191,8 @@ class Cache:
 
         stale_if_error: for this many seconds after the ttl, callers get the old value if the
         function raises an exception. The exception goes to on_error, or else to the log. The
-        function then runs at most once per second in the whole cluster."""
+        function then runs at most once per second in the whole cluster, unless wait is 0 or the
+        cache rejects writes."""
         settings = memoize.Settings(self, ttl, stale, wait, stale_if_error)
 
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
