@@ -403,8 +403,8 @@ def test_each_setting_there_and_back(redis, tmp_path):
 
 def test_what_is_not_there_is_named(redis, tmp_path):
     assert "no Rukun data" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=2)
-    redis("HSET", "m:rukun:meta", "format", "7", "cluster", "c", "history", "5")
-    assert "format 7" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
+    redis("HSET", "m:rukun:meta", "format", "99", "cluster", "c", "history", "5")
+    assert "format 99" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
     redis("HSET", "m:rukun:meta", "format", "1", "cluster", "(migration not finished)")
     assert "incomplete" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
     for count in "0", "4x", "-1", "":
