@@ -4274,6 +4274,7 @@ paths:
                 incarnation: 1798744596000012
                 created_at: 1798744596000
                 expires_at: 1799349396000
+                keyed: true
                 created: true
             application/vnd.msgpack:
               schema:
@@ -4454,6 +4455,8 @@ paths:
                 bytes: 2048
                 incarnation: 1798744596000012
                 created_at: 1798744596000
+                on_complete: "waiting"
+                on_complete_topic: "summaries"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/jobset.info.reply"
