@@ -346,6 +346,7 @@ def test_keyed_consumers_drain_and_can_retry(call: Bounded) -> None:
 @pytest.mark.parametrize("what", ["records", "fill tokens", "fences"])
 def test_caches_leave_memory_to_queues(call: Bounded, what: str) -> None:
     call("cache.put", key="k", value=1)
+    call("queue.publish", topic="t", data=1)  # Its scripts take several percent of this Redis.
     call.redis("SETRANGE", "other data", 6 << 20, "x")
     while call.share() < 0.88:
         call.redis("SETRANGE", next(call.clients), 60000, "x")
