@@ -7,7 +7,7 @@ import functools
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from .. import _rukun, batches, errors, memoize_keys
+from .. import _rukun, batches, memoize_keys
 from .. import cache as _cache
 from .. import near as _near
 from .. import values

@@ -1,6 +1,6 @@
 -- Adds or removes the rules of invalidations in one slot: see cache_cleared.lua. KEYS: the rules.
--- ARGV has a row RULE for each. The response has the time. A rule is never replaced or removed for an
--- older task.
+-- ARGV has a row RULE for each. The response has the time. A rule is never replaced or removed for
+-- an older task.
 --- @include "lib/clock.lua"
 for at = 0, #ARGV - 1, RK_RULE_END do
     local start, id = ARGV[at + RK_RULE_START], ARGV[at + RK_RULE_ID]

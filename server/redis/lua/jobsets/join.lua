@@ -50,7 +50,9 @@ local function joining()
         return too_many(jobset, new_count), function()
             local fields, count = {}, jobset.keys - jobset.added
             for field, first in pairs(firsts) do
-                if first.ordinal then fields[#fields + 1], fields[#fields + 2] = field, first.ordinal end
+                if first.ordinal then
+                    fields[#fields + 1], fields[#fields + 2] = field, first.ordinal
+                end
             end
             if count > 0 then
                 call('HSET', key, unpack(fields))

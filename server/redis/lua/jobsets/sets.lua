@@ -209,7 +209,8 @@ function jobsets()
         end
         step.body = with_headers(step.body, headers)
         if jobset.is_extended then
-            step.body = sets.tagged(step.body, STEP_HEADER, jobset.incarnation, number - 1, topic.name)
+            step.body = sets.tagged(step.body, STEP_HEADER, jobset.incarnation, number - 1,
+                topic.name)
             call('HSET', topic.base .. ':sets:steps', 'w' .. text(jobset.incarnation), jobset.name)
             schedule(jobset)
         end
@@ -285,7 +286,9 @@ function jobsets()
     -- budget ends first, the timer stays due.
     local function outlives_letters(jobset, at)
         local ROWS_PER_TIMER = 8
-        if not jobset.is_extended or jobset.state ~= COMPLETE or jobset.dead == 0 then return false end
+        if not jobset.is_extended or jobset.state ~= COMPLETE or jobset.dead == 0 then
+            return false
+        end
         sets.touch(jobset, 0)
         for ordinal = jobset.letters_from, jobset.total - 1 do
             jobset.letters_from, timers_left = ordinal, timers_left - 1 / ROWS_PER_TIMER
