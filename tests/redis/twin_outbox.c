@@ -23,20 +23,22 @@ static struct {
     struct seq_pair seqs[SEQS_MAX];
     uint32_t count;
     uint64_t lane; /* of the current request */
-    bool has_delivered, has_dead_topic;
+    bool has_delivered, has_notices;
 } known;
 
 void twin_outbox_reset(void)
 {
     known.count = 0;
-    known.has_delivered = known.has_dead_topic = false;
+    known.has_delivered = known.has_notices = false;
 }
 
 void twin_outbox_request(struct rk_request *request)
 {
     known.has_delivered |= request->op == RK_OP_DELIVER || request->op == RK_OP_JOBSET_OPEN;
-    known.has_dead_topic |= request->op == RK_OP_ROUTES && request->value.bytes.size != 0 &&
-                            request->value.bytes.data[0] != 0;
+    /* The end of a step sends a notice too, which is longer in the store. */
+    known.has_notices |= request->op == RK_OP_JOBSET_OPEN;
+    known.has_notices |= request->op == RK_OP_ROUTES && request->value.bytes.size != 0 &&
+                         request->value.bytes.data[0] != 0;
     if (request->op != RK_OP_OUTBOX_READ && request->op != RK_OP_OUTBOX_TRIM) return;
     known.lane = rk_hash_seeded(request->to, rk_hash(request->topic));
     for (uint32_t i = 0; i < known.count; i++) {
@@ -160,7 +162,7 @@ static void entries_across(const struct rk_reply *expected, struct rk_reply *rep
 
 static void forgive_bytes(uint64_t expected, uint64_t *bytes, uint64_t count)
 {
-    if (known.has_dead_topic && *bytes >= expected &&
+    if (known.has_notices && *bytes >= expected &&
         *bytes <= expected + count * ID_GROWTH_MAX + (count != 0) * NOTICE_GROWTH_MAX)
         *bytes = expected;
 }
