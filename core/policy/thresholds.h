@@ -38,6 +38,7 @@ enum {
     RK_SPILL_DIVISOR = 8,          /* waiting messages */
     RK_LAST_REQUEST_DIVISOR = 16,  /* a request that may always use the last reserve */
     RK_PROPOSED_DIVISOR = 32,      /* entries that are not applied yet */
+    RK_SETS_KEEP_DIVISOR = 20,     /* job sets, and their results. Also of a quota. */
     RK_LAST_DIVISOR = 32,          /* all messages, for the last reserve to open */
     RK_CACHES_KEEP_DIVISOR = 64,
     RK_LITTLE_DIVISOR = 256, /* a topic or an owner that holds little */

@@ -98,8 +98,9 @@ bool rk_machine_evict_spare_jobs(struct rk_machine *machine, uint64_t bytes,
 /* The oldest job records of an eligible topic that has many. */
 bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
                            rk_name_filter *is_eligible, void *context, struct rk_buf *out);
-/* The oldest successful job sets. With `retain` they shrink, and otherwise shrunk ones go.
- */
+/* What all job sets hold: with `retain` their rows and results, and otherwise the rest. */
+uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain);
+/* The oldest successful job sets. With `retain` they shrink, and otherwise they go. */
 bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
                            struct rk_buf *out);
 

@@ -36,6 +36,7 @@ def run_sets(rpc: Rpc, count: int) -> None:
         pipelined(rpc, "jobset.seal", keys)
         drain(rpc, "parts", WAVE * PARTS, value=7)
         assert sorted(drain(rpc, "next", WAVE)) == [*numbers]
+        assert len(rpc.call("jobset.results", **keys[-100])["results"]) == PARTS
         rpc.call("queue.publish", topic="mail", messages=[{"data": "x" * 2000}] * 50)
         drain(rpc, "mail", 50)
     oldest = rpc.call("jobset.list", topic="parts", prefix="upload-0")["jobsets"]

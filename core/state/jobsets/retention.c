@@ -159,9 +159,8 @@ struct range {
 };
 
 static struct range range_of(const struct rk_machine *machine, const struct rk_topic *topic,
-                             bool retain)
+                             enum rk_shelf shelf)
 {
-    enum rk_shelf shelf = retain ? RK_SHELF_SPARE : RK_SHELF_SHRUNK;
     if (topic == NULL) return (struct range){&machine->jobsets->by_age, age_key, shelf};
     return (struct range){&machine->jobsets->by_topic, topic_key,
                           topic_shelf(topic->object.id, shelf)};
@@ -190,10 +189,20 @@ static const struct rk_jobset *last_evictable(struct range range)
     }
 }
 
+/* Shrunk sets are deleted first. Sets without rows may never have been shrunk. */
+static struct range range_to_reclaim(const struct rk_machine *machine,
+                                     const struct rk_topic *topic, bool retain)
+{
+    const struct range shrunk = range_of(machine, topic, RK_SHELF_SHRUNK);
+    return !retain && last_evictable(shrunk) != NULL
+               ? shrunk
+               : range_of(machine, topic, RK_SHELF_SPARE);
+}
+
 bool rk_jobsets_can_reclaim(const struct rk_machine *machine, bool retain)
 {
     return machine->version >= RK_SET_KEYS_VERSION &&
-           last_evictable(range_of(machine, NULL, retain)) != NULL;
+           last_evictable(range_to_reclaim(machine, NULL, retain)) != NULL;
 }
 
 static enum rk_status shrink(struct rk_machine *machine, struct rk_apply *apply,
@@ -212,7 +221,7 @@ enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *a
     const struct rk_topic *topic =
         request->topic.size != 0 ? rk_topic_find(machine, request->topic) : NULL;
     if (topic == NULL && request->topic.size != 0) return RK_OK;
-    const struct range range = range_of(machine, topic, request->retain);
+    const struct range range = range_to_reclaim(machine, topic, request->retain);
     const struct rk_jobset *last = last_evictable(range);
     enum rk_status status = RK_OK;
     while (status == RK_OK && last != NULL && apply->reply->count < request->number &&

@@ -115,6 +115,13 @@ bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
     return evict_request(&request, bytes, out);
 }
 
+uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain)
+{
+    const uint64_t *bytes = machine->kind_bytes;
+    return retain ? bytes[RK_OBJECT_SET_PAGE] + bytes[RK_OBJECT_SET_VALUE]
+                  : bytes[RK_OBJECT_JOBSET];
+}
+
 bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
                            struct rk_buf *out)
 {

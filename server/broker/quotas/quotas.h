@@ -54,7 +54,11 @@ struct rk_gauge {
 /* The eviction of successful job sets under one quota. See relief.c. */
 struct rk_set_relief {
     uint64_t request_id; /* of the step in flight; 0: no eviction is running */
-    uint64_t bytes;      /* left to free */
+    uint64_t wanted;     /* bytes that are left to free */
+    uint64_t bytes;      /* of those, what the current pass may free */
+    /* By the last measurement. internal.topic_usage reports what the sets themselves hold
+     * as `number_value`, and their rows and results as `version`. */
+    uint64_t set_bytes, row_bytes;
     uint64_t began_ms;
     uint64_t rest_ms; /* none starts before */
     uint64_t epoch;   /* only later measurements show what it has freed */
@@ -146,9 +150,8 @@ void rk_quotas_writes_free(struct rk_quotas_module *module);
 
 /* relief.c */
 
-/* Starts an eviction if the measured usage and `bytes` more come near the limit. */
-void rk_quota_relieve(struct rk_quota_state *quota, uint64_t bytes);
-/* The same for a write that does not fit. True: it should wait for the effect. */
+/* Evicts job sets for a write of `bytes` that does not fit. True: it should wait for that.
+ */
 bool rk_quota_awaits_relief(struct rk_quota_state *quota, uint64_t bytes);
 
 /* memory.c */

@@ -1,15 +1,14 @@
-/* Frees the successful job sets under a quota that is nearly full.
+/* Frees successful job sets for a write that a quota would reject.
  *
  * An eviction visits each topic that has sets, and shrinks the oldest ones. If that is not
- * enough, a second pass deletes shrunk sets. Any node that measures the quota does this. */
+ * enough, a second pass deletes sets. Each pass frees only what exceeds its reserve. */
 #include "broker/quotas/quotas.h"
 
 #include "api/jobset.h"
+#include "policy/thresholds.h"
 #include "state/machine.h"
 
 enum {
-    START_PERCENT = 80,
-    GOAL_PERCENT = 70,
     REST_MS = 1000,     /* after an eviction that has found nothing */
     PATIENCE_MS = 500,  /* for which writes wait for one that has found nothing yet */
     DEADLINE_MS = 2000, /* of each step */
@@ -57,6 +56,30 @@ static void find_topic(struct rk_quota_state *quota, struct rk_slice after)
     send_step(quota, &request, on_listed);
 }
 
+static uint64_t reserve_of(const struct rk_quota_state *quota)
+{
+    return quota->max.bytes / RK_SETS_KEEP_DIVISOR;
+}
+
+/* False: the pass has nothing to free. */
+static bool begin_pass(struct rk_quota_state *quota, bool retain)
+{
+    struct rk_set_relief *relief = &quota->relief;
+    uint64_t held = retain ? relief->row_bytes : relief->set_bytes;
+    if (relief->wanted == 0 || held <= reserve_of(quota)) return false;
+    uint64_t excess = held - reserve_of(quota);
+    relief->bytes = excess < relief->wanted ? excess : relief->wanted;
+    relief->retain = retain;
+    relief->topic_size = 0;
+    find_topic(quota, RK_SLICE_EMPTY);
+    return true;
+}
+
+static void end_pass(struct rk_quota_state *quota)
+{
+    if (!quota->relief.retain || !begin_pass(quota, false)) finish(quota);
+}
+
 static void on_reclaimed(void *context, const struct rk_reply *reply);
 
 static void reclaim(struct rk_quota_state *quota)
@@ -78,8 +101,9 @@ static void on_reclaimed(void *context, const struct rk_reply *reply)
     uint64_t freed = reply->status == RK_OK ? reply->count : 0;
     uint8_t key[RK_JOBSET_KEY_MAX];
     relief->has_freed |= freed != 0;
+    relief->wanted -= freed < relief->wanted ? freed : relief->wanted;
     if (freed >= relief->bytes) {
-        finish(quota);
+        end_pass(quota);
     } else if (freed != 0) {
         relief->bytes -= freed;
         reclaim(quota);
@@ -103,39 +127,34 @@ static void on_listed(void *context, const struct rk_reply *reply)
         reclaim(quota);
     } else if (is_listed && reply->after.size != 0) {
         find_topic(quota, reply->after);
-    } else if (is_listed && relief->retain && relief->topic_size != 0) {
-        relief->retain = false;
-        relief->topic_size = 0;
-        find_topic(quota, RK_SLICE_EMPTY);
+    } else if (is_listed) {
+        end_pass(quota);
     } else {
         finish(quota);
     }
 }
 
-void rk_quota_relieve(struct rk_quota_state *quota, uint64_t bytes)
+static void relieve(struct rk_quota_state *quota, uint64_t bytes)
 {
     struct rk_broker *broker = quota->module->broker;
     struct rk_set_relief *relief = &quota->relief;
-    uint64_t limit = quota->max.bytes, used = rk_quota_usage(quota).bytes;
-    if (bytes <= limit) used += bytes; /* a write that can never fit evicts nothing */
-    if (limit == 0 || used * 100 <= limit * START_PERCENT || relief->request_id != 0 ||
+    uint64_t limit = quota->max.bytes, needed = rk_quota_usage(quota).bytes + bytes;
+    /* A write that can never fit evicts nothing. */
+    if (bytes > limit || needed <= limit || relief->request_id != 0 ||
         rk_broker_now(broker) < relief->rest_ms ||
         quota->gauges[RK_QUOTA_TOPICS].epoch <= relief->epoch ||
-        quota->gauges[RK_QUOTA_TOPICS].measured.bytes == 0 ||
         rk_broker_version(broker) < RK_SET_KEYS_VERSION)
         return;
-    relief->bytes = used - limit * GOAL_PERCENT / 100;
+    relief->wanted = needed - limit + reserve_of(quota); /* for the next writes too */
     relief->began_ms = rk_broker_now(broker);
-    relief->retain = true;
     relief->has_freed = false;
-    relief->topic_size = 0;
-    find_topic(quota, RK_SLICE_EMPTY);
+    if (!begin_pass(quota, true)) (void)begin_pass(quota, false);
 }
 
 bool rk_quota_awaits_relief(struct rk_quota_state *quota, uint64_t bytes)
 {
     const struct rk_set_relief *relief = &quota->relief;
-    rk_quota_relieve(quota, bytes);
+    relieve(quota, bytes);
     if (relief->request_id == 0)
         return relief->has_freed &&
                rk_gauge_await(&quota->gauges[RK_QUOTA_TOPICS], relief->epoch);

@@ -416,6 +416,10 @@ static bool part_add(struct rk_arena *arena, struct rk_reply *whole,
     whole->ack = whole->ack && reply->ack;
     whole->deleted = whole->deleted && reply->deleted;
     whole->count += reply->count;
+    if (whole->op == RK_OP_TOPIC_USAGE) {
+        whole->version += reply->version;
+        whole->number_value += reply->number_value;
+    }
     if (reply->visibility_ms > whole->visibility_ms)
         whole->visibility_ms = reply->visibility_ms;
     return lists_add(arena, whole, reply) && stats_add(arena, whole, reply);

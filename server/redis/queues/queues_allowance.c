@@ -1,4 +1,4 @@
-/* Divides each master's reserve for finished jobs among its topics.
+/* Divides each master's reserves for finished jobs and for job sets among its topics.
  *
  * A script sees only its own topic, so it cannot tell whether finished jobs or other data
  * have filled Redis. The node reads the sizes of all topics from the statistics, and passes
@@ -39,9 +39,10 @@ static uint32_t master_of(const struct rk_redis *redis, struct rk_slice key)
 }
 
 /* Forgets the masters if their numbers have changed. */
-static struct rk_allowances *allowances_of(const struct rk_store *store)
+static struct rk_allowances *allowances_of(const struct rk_store *store,
+                                           enum rk_reserve kind)
 {
-    struct rk_allowances *allowances = &store->queues->allowances;
+    struct rk_allowances *allowances = &store->queues->allowances[kind];
     uint64_t seen = rk_redis_masters_seen(store->redis);
     if (allowances->masters_seen != seen)
         memset(allowances->masters, 0, sizeof(allowances->masters));
@@ -49,10 +50,17 @@ static struct rk_allowances *allowances_of(const struct rk_store *store)
     return allowances;
 }
 
+/* The reserve that a read of the sizes is for. */
+static enum rk_reserve kind_of(const struct rk_ask *job)
+{
+    const struct rk_allowances *allowances = job->context;
+    return (enum rk_reserve)(allowances - job->store->queues->allowances);
+}
+
 static void sizes_read(struct rk_ask *job, const struct redisReply *reply)
 {
     struct rk_store *store = job->store;
-    struct rk_allowances *allowances = allowances_of(store);
+    struct rk_allowances *allowances = allowances_of(store, kind_of(job));
     struct {
         uint32_t master;
         uint64_t size;
@@ -86,23 +94,32 @@ static void sizes_read(struct rk_ask *job, const struct redisReply *reply)
 static void read_ended(struct rk_ask *job, const struct rk_reply *reply)
 {
     (void)reply; /* after a failure, the last allowances stay */
-    job->store->queues->allowances.next_ms = rk_store_now() + READ_MS;
+    job->store->queues->allowances[kind_of(job)].next_ms = rk_store_now() + READ_MS;
 }
 
-void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply)
+static void note_reserve(const struct rk_ask *call, enum rk_reserve kind, uint64_t reserve)
 {
-    if (rk_answer_number(reply, RK_INFO_JOBS_BYTES) == 0) return;
-    struct rk_allowances *allowances = allowances_of(call->store);
+    struct rk_allowances *allowances = allowances_of(call->store, kind);
     uint32_t master = master_of(call->store->redis, call->topic->key);
-    uint64_t reserve = rk_answer_number(reply, RK_INFO_MAXMEMORY) / RK_JOBS_DIVISOR;
     if (reserve == allowances->masters[master].reserve) return;
     allowances->masters[master].reserve = reserve;
     allowances->masters[master].allowance = 0;
 }
 
-void rk_allowances_tick(struct rk_store *store, uint64_t now)
+void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply)
 {
-    struct rk_allowances *allowances = allowances_of(store);
+    uint64_t reserve = rk_answer_number(reply, RK_INFO_MAXMEMORY) / RK_JOBS_DIVISOR;
+    if (rk_answer_number(reply, RK_INFO_JOBS_BYTES) != 0)
+        note_reserve(call, RK_RESERVE_JOBS, reserve);
+    /* A topic without successful sets does not read the memory. */
+    if (rk_answer_number(reply, RK_INFO_SETS) != 0 && reserve != 0)
+        note_reserve(call, RK_RESERVE_SETS, reserve);
+}
+
+static void read_sizes(struct rk_store *store, enum rk_reserve kind, uint64_t now)
+{
+    static const char *const rankings[RK_RESERVES] = {"jobs", "sets"};
+    struct rk_allowances *allowances = allowances_of(store, kind);
     if (now < allowances->next_ms) return;
     allowances->next_ms = now + READ_MS;
     bool has_limit = false;
@@ -114,18 +131,26 @@ void rk_allowances_tick(struct rk_store *store, uint64_t now)
     char limit[16];
     rk_request_init(&request, RK_OP_QUEUE_TOP);
     struct rk_ask *job =
-        rk_ask_own(store, &request, now + READ_DEADLINE_MS, read_ended, store);
+        rk_ask_own(store, &request, now + READ_DEADLINE_MS, read_ended, allowances);
     if (job == NULL) return;
     allowances->next_ms = UINT64_MAX;
     (void)snprintf(limit, sizeof(limit), "%d", READ_TOPICS_MAX);
-    const struct rk_slice args[RK_TOP_END] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("jobs"),
+    const struct rk_slice args[RK_TOP_END] = {[RK_INDEX_OP] =
+                                                  rk_slice_of_string(rankings[kind]),
                                               [RK_TOP_LIMIT] = rk_slice_of_string(limit)};
     rk_figures_eval(job, args, RK_TOP_END, sizes_read);
 }
 
-void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call)
+void rk_allowances_tick(struct rk_store *store, uint64_t now)
+{
+    read_sizes(store, RK_RESERVE_JOBS, now);
+    read_sizes(store, RK_RESERVE_SETS, now);
+}
+
+void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call,
+                       enum rk_reserve kind)
 {
     uint32_t master = master_of(call->store->redis, call->topic->key);
-    uint64_t bytes = allowances_of(call->store)->masters[master].allowance;
+    uint64_t bytes = allowances_of(call->store, kind)->masters[master].allowance;
     if (bytes != 0) rk_args_number(args, at, bytes);
 }

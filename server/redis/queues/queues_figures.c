@@ -51,9 +51,10 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
                       rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
     if (jobs_bytes + sets != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
     if (sets != 0)
-        rk_buf_printf(line, " %" PRIu64 " %" PRIu64,
+        rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64,
                       rk_answer_number(reply, RK_INFO_SETS_OPEN),
-                      rk_answer_number(reply, RK_INFO_SETS_RUNNING));
+                      rk_answer_number(reply, RK_INFO_SETS_RUNNING),
+                      rk_answer_number(reply, RK_INFO_SETS_BYTES));
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
@@ -94,7 +95,8 @@ bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep)
     if (job == NULL) return false;
     store->queues->noting.asking++;
     rk_args_begin(&args, job, "numbers", RK_CHECKUP_END, 0);
-    rk_args_allowance(&args, RK_CHECKUP_ALLOWANCE, job);
+    rk_args_allowance(&args, RK_CHECKUP_ALLOWANCE, job, RK_RESERVE_JOBS);
+    rk_args_allowance(&args, RK_CHECKUP_SETS_ALLOWANCE, job, RK_RESERVE_SETS);
     rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, is_sweep ? swept : numbered);
     return true;
 }

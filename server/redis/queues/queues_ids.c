@@ -138,7 +138,7 @@ static void settle(struct rk_ask *call)
     rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_SETTLE_END,
                   follow_ups * RK_FOLLOW_UP_END + settling->count * RK_RECEIPT_END + 1);
     if (request->op == RK_OP_QUEUE_ACK || request->op == RK_OP_QUEUE_DELETE)
-        rk_args_allowance(&args, RK_SETTLE_ALLOWANCE, call);
+        rk_args_allowance(&args, RK_SETTLE_ALLOWANCE, call, RK_RESERVE_JOBS);
     if (RK_HAS(request, DELAY_MS))
         rk_args_number(&args, RK_SETTLE_DELAY_MS, request->delay_ms);
     char flags[3];

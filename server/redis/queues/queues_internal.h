@@ -17,7 +17,7 @@ enum {
     RK_AWAIT_AGAIN_MS = 10000,      /* and is told again after this */
     RK_READING_MS = 1000,           /* limits the effect of a lost announcement */
     RK_TOPIC_FENCE_IDLE_MS = 86400000,
-    RK_FIGURES_KEYS = 7,
+    RK_FIGURES_KEYS = 8,
     RK_FIGURES_MOST = 100,     /* topics for /metrics, until it says how many */
     RK_FIGURES_LOOK_MS = 5000, /* between two looks at what is due in them */
     RK_FIGURES_OLD_MS = 15000, /* what is older is not told any more */
@@ -99,10 +99,12 @@ struct rk_figures_kept {
     bool is_asked;
 };
 
-/* The bytes of finished jobs that a topic keeps: see queues_allowance.c. */
+enum rk_reserve { RK_RESERVE_JOBS, RK_RESERVE_SETS, RK_RESERVES };
+
+/* The bytes of finished jobs or job sets that a topic keeps: see queues_allowance.c. */
 struct rk_allowances {
     struct {
-        uint64_t reserve;   /* 0: no topic with finished jobs has reported a maxmemory */
+        uint64_t reserve;   /* 0: no topic that uses it has reported a maxmemory */
         uint64_t allowance; /* 0: the whole reserve */
     } masters[RK_REDIS_NODES_MAX + 1]; /* by number */
     uint64_t masters_seen;             /* for which these numbers hold */
@@ -146,7 +148,7 @@ struct rk_queue_store {
     struct rk_watching watching;
     struct rk_scan scan;
     struct rk_figures_kept kept;
-    struct rk_allowances allowances;
+    struct rk_allowances allowances[RK_RESERVES];
     uint64_t sweep_ms;
     uint32_t sweep_page;
     bool is_sweeping; /* it reads names */
@@ -382,7 +384,8 @@ void rk_figures_eval(struct rk_ask *call, const struct rk_slice *args, uint32_t 
 void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply);
 void rk_allowances_tick(struct rk_store *store, uint64_t now);
 /* Sets the allowance of the call's topic, if one is known. */
-void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call);
+void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call,
+                       enum rk_reserve kind);
 
 /* --- queues_top.c */
 

@@ -173,7 +173,8 @@ static enum rk_status keys_make(struct rk_store *store)
                                        "{q:topics}:watched",
                                        "{q:topics}:watched:names",
                                        "{q:topics}:jobs",
-                                       "rukun:{consumers}"};
+                                       "rukun:{consumers}",
+                                       "{q:topics}:sets"};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
     size_t at[ENDS + 1] = {0};
     for (int i = 0; i < ENDS; i++) {
@@ -188,8 +189,8 @@ static enum rk_status keys_make(struct rk_store *store)
         keys[i] = rk_slice_of(queues->keys.data + at[i], at[i + 1] - at[i] - 1);
     queues->consumers_key = keys[11];
     memcpy(queues->topics_keys, keys + 1, sizeof(queues->topics_keys));
-    const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6], keys[1],
-                                                      keys[3], keys[7], keys[10]};
+    const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6],  keys[1],
+                                                      keys[3], keys[7], keys[10], keys[12]};
     memcpy(queues->figures_keys, figures, sizeof(figures));
     memcpy(queues->watching.keys, keys + 8, sizeof(queues->watching.keys));
     return RK_OK;

@@ -8,7 +8,8 @@ enum { PAGE_SIZE = 256 };
 /* In the call's arena. */
 struct usage {
     struct rk_topic_stats stats;
-    uint64_t objects;
+    uint64_t objects, row_bytes;
+    int64_t set_bytes;
     struct rk_reply failure;
     bool has_more;
     size_t after_size;
@@ -20,8 +21,11 @@ static void page_ask(struct rk_ask *call);
 static void page_done(struct rk_ask *call)
 {
     struct usage *usage = call->gathered;
-    struct rk_reply out = {
-        .ok = true, .count = usage->objects, .topic_stats = &usage->stats};
+    struct rk_reply out = {.ok = true,
+                           .count = usage->objects,
+                           .version = usage->row_bytes,
+                           .number_value = usage->set_bytes,
+                           .topic_stats = &usage->stats};
     if (call->has_failed)
         rk_ask_answer(call, &usage->failure);
     else if (usage->has_more && !call->is_dropped)
@@ -37,6 +41,8 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
     (void)part;
     if (reply->status == RK_OK) {
         usage->objects += reply->count;
+        usage->row_bytes += reply->version;
+        usage->set_bytes += reply->number_value;
         rk_topic_stats_merge(&usage->stats, reply->topic_stats);
     } else {
         rk_ask_part_failed(whole, &usage->failure, reply);
@@ -52,8 +58,11 @@ static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
         .outbox = rk_answer_number(reply, RK_USAGE_OUTBOX),
         .outbox_bytes = rk_answer_number(reply, RK_USAGE_OUTBOX_BYTES)};
     rk_ask_answer(part,
-                  &(struct rk_reply){.count = rk_answer_number(reply, RK_USAGE_OBJECTS),
-                                     .topic_stats = &stats});
+                  &(struct rk_reply){
+                      .count = rk_answer_number(reply, RK_USAGE_OBJECTS),
+                      .version = rk_answer_number(reply, RK_USAGE_ROW_BYTES),
+                      .number_value = (int64_t)rk_answer_number(reply, RK_USAGE_SET_BYTES),
+                      .topic_stats = &stats});
 }
 
 static bool topic_skip(struct rk_ask *part)

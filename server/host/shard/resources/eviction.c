@@ -37,14 +37,22 @@ static bool evict_records(struct rk_group *group, uint64_t bytes, struct rk_buf 
                                     group_share(group, RK_LITTLE_DIVISOR), bytes, out);
 }
 
-static bool shrink_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+static bool reclaim_sets(struct rk_group *group, bool retain, uint64_t bytes,
+                         struct rk_buf *out)
 {
-    return rk_machine_evict_sets(group->machine, true, bytes, out);
+    return rk_machine_set_bytes(group->machine, retain) >
+               group_share(group, RK_SETS_KEEP_DIVISOR) &&
+           rk_machine_evict_sets(group->machine, retain, bytes, out);
 }
 
-static bool evict_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+static bool shrink_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
 {
-    return rk_machine_evict_sets(group->machine, false, bytes, out);
+    return reclaim_sets(group, true, bytes, out);
+}
+
+static bool delete_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+{
+    return reclaim_sets(group, false, bytes, out);
 }
 
 static bool has_many_jobs(void *context, struct rk_slice topic)
@@ -78,6 +86,18 @@ bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes)
         group->relief_index = RK_INDEX_UNKNOWN;
     }
     return is_found;
+}
+
+/* Job sets keep their reserve, whatever else has filled the memory. */
+static bool relieve_sets(struct rk_shard *shard, bool retain, uint64_t bytes)
+{
+    uint64_t held = 0;
+    for (uint32_t id = 1; id <= shard->loop->group_count; id++)
+        held += rk_machine_set_bytes(shard->groups[id]->machine, retain);
+    uint64_t excess =
+        rk_excess(held, shard->account.outlook.limit_bytes / RK_SETS_KEEP_DIVISOR);
+    return excess != 0 && rk_shard_relieve(shard, retain ? shrink_sets : delete_sets,
+                                           bytes < excess ? bytes : excess);
 }
 
 /* Owners keep their guarantee, unless there are too many of them or other data has taken
@@ -141,8 +161,7 @@ void rk_shard_evict(struct rk_shard *shard)
         account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */
     if (!is_short || account->can_evict) return;
-    if (rk_shard_relieve(shard, evict_records, bytes) ||
-        rk_shard_relieve(shard, shrink_sets, bytes) || evict_all_jobs(shard, bytes) ||
-        rk_shard_relieve(shard, evict_sets, bytes))
+    if (rk_shard_relieve(shard, evict_records, bytes) || relieve_sets(shard, true, bytes) ||
+        evict_all_jobs(shard, bytes) || relieve_sets(shard, false, bytes))
         account->evicting_ms = now;
 }

@@ -1,14 +1,16 @@
 -- What all topics hold, as nodes note it of those that changed: nobody has to look at them all.
 -- KEYS: 1 name -> line, '' -> the sums of all; 2 names by their messages; 3 those through which
 -- most has passed, by that; 4 the list of topics; 5 its names in order; 6 one that never exists,
--- for want of which a Cluster runs no script while the slot moves; 7 names by their finished jobs.
+-- for want of which a Cluster runs no script while the slot moves; 7 names by their finished jobs;
+-- 8 names by the bytes of their job sets.
 -- A line: time in us, ready, delayed, in flight, dead, bytes, published, delivered, acked, failed,
 -- expired, whether paused, since when the oldest could have been handed out in ms; '-' of a name
 -- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
 -- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
--- in a line, unless they are 0 too. The open and the running job sets are last in both.
+-- in a line, unless they are 0 too. The open and the running job sets follow in both, and
+-- their bytes end a line.
 -- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many; jobs
--- and how many, whose response is SIZES in replies.def.
+-- or sets, and how many, whose response is SIZES in replies.def.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
 -- for their topic, have '-' there, too.
@@ -16,6 +18,7 @@
 local call, format = redis.call, string.format
 local SUMS, MORE, SETS = 11, 3, 2
 local JOBS_AT = SUMS + 2 + MORE + 1
+local RANKINGS = {jobs = {key = KEYS[7], at = JOBS_AT}, sets = {key = KEYS[8], at = JOBS_AT + SETS + 1}}
 local TRAFFIC_MAX = 1000
 
 local function numbers(line)
@@ -44,13 +47,18 @@ local function is_part(name)
     return base and call('HEXISTS', KEYS[4], base) == 1
 end
 
-local function rank(name, old, line)
-    local n = numbers(line)
-    if (n[JOBS_AT] or 0) ~= 0 then
-        call('ZADD', KEYS[7], format('%.0f', n[JOBS_AT]), name)
-    elseif numbers(old)[JOBS_AT] then
-        call('ZREM', KEYS[7], name)
+local function rank_by(ranking, name, before, n)
+    if (n[ranking.at] or 0) ~= 0 then
+        call('ZADD', ranking.key, format('%.0f', n[ranking.at]), name)
+    elseif before[ranking.at] then
+        call('ZREM', ranking.key, name)
     end
+end
+
+local function rank(name, old, line)
+    local before, n = numbers(old), numbers(line)
+    rank_by(RANKINGS.jobs, name, before, n)
+    rank_by(RANKINGS.sets, name, before, n)
     if is_part(name) then n = {} end
     local size = (n[2] or 0) + (n[3] or 0) + (n[4] or 0) + (n[5] or 0) + (n[14] or 0)
     if size > 0 then
@@ -124,22 +132,23 @@ local function find(prefix, after, most)
 end
 
 -- A node of an earlier release replaces lines without updating the ranking, so the lines decide.
-local function job_sizes(most)
-    local names = call('ZREVRANGE', KEYS[7], 0, most - 1)
-    local out = {[RK_SIZES_UNREAD] = call('ZCARD', KEYS[7]) - #names}
-    local pattern = '^' .. ('%d+ '):rep(JOBS_AT - 1) .. '(%d+)'
+local function sizes(ranking, most)
+    local names = call('ZREVRANGE', ranking.key, 0, most - 1)
+    local out = {[RK_SIZES_UNREAD] = call('ZCARD', ranking.key) - #names}
+    local pattern = '^' .. ('%d+ '):rep(ranking.at - 1) .. '(%d+)'
     for i, line in ipairs(#names > 0 and call('HMGET', KEYS[1], unpack(names)) or {}) do
         local bytes, at = line and line:match(pattern), #out
         if bytes then
             out[at + RK_SIZED_TOPIC], out[at + RK_SIZED_BYTES] = names[i], bytes + 0
         else
-            call('ZREM', KEYS[7], names[i])
+            call('ZREM', ranking.key, names[i])
         end
     end
     return out
 end
 
-if ARGV[RK_INDEX_OP] == 'jobs' then return job_sizes(ARGV[RK_TOP_LIMIT] + 0) end
+local ranking = RANKINGS[ARGV[RK_INDEX_OP]]
+if ranking then return sizes(ranking, ARGV[RK_TOP_LIMIT] + 0) end
 if ARGV[RK_INDEX_OP] == 'note' then
     note()
     return answer({})

@@ -60,19 +60,25 @@ function jobsets()
             (jobset.step1 == PUBLISHED or jobset.step2 == PUBLISHED or jobset.step3 == PUBLISHED)
     end
 
+    local SHRUNK = 4
     local function shelf_of(jobset)
         if jobset.state ~= COMPLETE or jobset.dead > 0 then return 2 end
         if jobset.done ~= jobset.total or awaits_steps(jobset) then return 1 end
         return 3 + jobset.shrunk
     end
 
-    -- Moves a set to another index. The topic's sets_shelved counts those whose shelf is not 0.
+    -- Moves a set to another index. The topic's sets_shelved counts those whose shelf is not 0,
+    -- and its sets_shrunk_names the bytes of the shrunk ones' names.
     function sets.shelve(jobset, shelf)
         local topic, old = jobset.topic, jobset.shelf
         jobset.shelf = shelf or shelf_of(jobset)
         if jobset.shelf == old then return end
         if old == 0 or shelf == 0 then
             set(topic, 'sets_shelved', (topic.sets_shelved or 0) + (old == 0 and 1 or -1))
+        end
+        if old == SHRUNK or jobset.shelf == SHRUNK then
+            local size = old == SHRUNK and -#jobset.name or #jobset.name
+            set(topic, 'sets_shrunk_names', math.max((topic.sets_shrunk_names or 0) + size, 0))
         end
         if SHELVES[old] then call('ZREM', topic.base .. SHELVES[old], jobset.name) end
         if not SHELVES[jobset.shelf] then return end

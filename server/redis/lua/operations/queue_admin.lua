@@ -132,6 +132,7 @@ local function sets_drop(topic)
         keys[#keys + 1] = key .. ':' .. part
     end
     if topic.sets_shelved then set(topic, 'sets_shelved', 0) end
+    if topic.sets_shrunk_names then set(topic, 'sets_shrunk_names', 0) end
     for i = 1, jobsets().BUCKETS do keys[#keys + 1] = key .. format(':rows:%d', i - 1) end
     call('UNLINK', unpack(keys))
     for _, field in ipairs({'sets', 'sets_open', 'sets_running', 'sets_bytes', 'sets_due'}) do

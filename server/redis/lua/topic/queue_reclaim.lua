@@ -16,7 +16,6 @@ end
 
 -- Finished jobs beyond the topic's allowance give way to other writes. A few recent ones stay.
 local function jobs_reclaim(home)
-    local JOBS_SHARE = 0.85 -- of maxmemory; cache writes are rejected from 0.9
     local JOBS_RECENT_MS = 30000
     if home.jobs_bytes <= JOBS_KEPT_MIN then return false end
     local used, limit = memory_read()
@@ -25,7 +24,7 @@ local function jobs_reclaim(home)
     if limit == 0 then return false end
     local allowance = jobs_allowance(home, ARGV[RK_CHECKUP_ALLOWANCE], limit)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
-    local before, excess = home.jobs_bytes, used - JOBS_SHARE * limit
+    local before, excess = home.jobs_bytes, used - RK_JOBS_PERCENT / 100 * limit
     local is_short = excess > 0 and before > allowance
     if not has_lasted(home, is_short) and used < 0.9 * limit then return is_short end
     if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
@@ -57,7 +56,7 @@ local function sets_check(topic, may_delete)
     local SETS_MAX, sets, rank = 500, topic.jobsets, topic.sets_rank or 0
     if not sets then return false end
     if not sets.may_extend or topic.sets_shelved == topic.sets then
-        return sets_relieve(topic, SETS_MAX, may_delete)
+        return sets_relieve(topic, SETS_MAX, may_delete, ARGV[RK_CHECKUP_SETS_ALLOWANCE])
     end
     begin()
     local names = call('ZRANGE', topic.base .. ':sets:names', rank, rank + SETS_MAX - 1)

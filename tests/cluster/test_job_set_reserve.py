@@ -1,0 +1,84 @@
+"""Successful job sets give way only to writes that do not fit, and only beyond their reserve."""
+
+import pytest
+import test_job_sets
+from harness.rukun_cluster import Cluster, Rpc, RpcError, wait_until
+from test_api_calls import unique
+
+rpc = test_job_sets.rpc
+own_store = pytest.mark.engines("embedded", "redis", reason="it limits its own Redis's memory")
+pytestmark = pytest.mark.full
+
+
+def run_sets(rpc: Rpc, topic: str, numbers: range, size: int) -> None:
+    for number in numbers:
+        rpc.call("jobset.open", topic=topic, name=f"{number:04}")
+        rpc.call("queue.publish", topic=topic, jobset=f"{number:04}", data=1)
+        rpc.call("jobset.seal", topic=topic, name=f"{number:04}")
+        rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"], value="x" * size)
+
+
+def count_whole(rpc: Rpc, topic: str) -> int:
+    lines = rpc.call("jobset.list", topic=topic, limit=1000)["jobsets"]
+    return sum(not line.get("shrunk") for line in lines)
+
+
+def fill(rpc: Rpc, operation: str, **fields: str) -> None:
+    with pytest.raises(RpcError, match="full|quota"):
+        for _ in range(10_000):
+            key = {"key": unique("file")} if operation == "cache.put" else {}
+            rpc.call(operation, **key, **fields)
+
+
+def test_a_quota_that_rejects_nothing_evicts_nothing(rpc: Rpc) -> None:
+    prefix = unique("team") + "/"
+    rpc.call("quota.set", prefix=prefix, bytes_max=1_000_000)
+    run_sets(rpc, f"{prefix}parts", range(40), 10_000)
+    for _ in range(50):
+        rpc.call("queue.publish", topic=f"{prefix}mail", data="x" * 10_000)
+    with pytest.raises(RpcError):  # It can never fit, and makes the node measure the quota.
+        rpc.call("queue.publish", topic=f"{prefix}mail", data="x" * 1_010_000)
+    run_sets(rpc, f"{prefix}parts", range(40, 60), 1)
+    assert count_whole(rpc, f"{prefix}parts") == 60
+    rpc.call("quota.delete", prefix=prefix)
+
+
+@pytest.mark.parametrize("count", [30, 300])
+def test_a_full_quota_leaves_the_reserve(rpc: Rpc, count: int) -> None:
+    prefix = unique("team") + "/"
+    rpc.call("quota.set", prefix=prefix, bytes_max=2_000_000)
+    run_sets(rpc, f"{prefix}parts", range(count), 2000)
+    fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 20_000)
+    assert 30 <= count_whole(rpc, f"{prefix}parts") <= 50
+    rpc.call("quota.delete", prefix=prefix)
+
+
+@own_store
+def test_full_memory_leaves_the_reserve() -> None:
+    with Cluster(size=1, flags=["--memory-bytes", "68MB"]) as nodes:
+        if nodes.redis:
+            nodes.redis.own("CONFIG", "SET", "maxmemory", "32mb")
+        with nodes.wait_ready()["n1"].connect() as rpc:
+            rpc.call("cache.configure", cache="files", policy="none")
+            run_sets(rpc, "parts", range(300), 20_000)
+
+            def is_at_its_reserve() -> bool:
+                fill(rpc, "cache.put", cache="files", value="x" * 100_000)
+                return count_whole(rpc, "parts") <= 170
+
+            wait_until(is_at_its_reserve)
+            fill(rpc, "cache.put", cache="files", value="x" * 100_000)
+            assert count_whole(rpc, "parts") >= 60
+
+
+@pytest.mark.engines("redis", reason="only Redis divides the reserve among topics")
+def test_topics_share_the_reserve_of_redis() -> None:
+    topics = [f"parts-{number}" for number in range(10)]
+    with Cluster(size=1) as nodes, nodes.wait_ready()["n1"].connect() as rpc:
+        nodes.redis.own("CONFIG", "SET", "maxmemory", "32mb")
+        run_sets(rpc, "few", range(3), 20_000)
+        for topic in topics:
+            run_sets(rpc, topic, range(30), 20_000)  # 2% of the memory
+        fill(rpc, "cache.put", cache="files", value="x" * 100_000)
+        wait_until(lambda: sum(count_whole(rpc, topic) for topic in topics) < 300)
+        assert count_whole(rpc, "few") == 3
