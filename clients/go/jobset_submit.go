@@ -3,6 +3,7 @@ package rukun
 import (
 	"context"
 	"hash/crc32"
+	"log"
 
 	"rukun.invalid/rukun/api"
 )
@@ -46,6 +47,7 @@ type submission struct {
 	keys                        *memberKeys // nil: it resumes only by position.
 	batch                       []submittedJob
 	count                       int64 // Of the list so far.
+	foundCount                  int64 // The jobs of earlier runs.
 	storedCount, storedChecksum int64
 	incarnation, digest         int64
 	requestMax                  int
@@ -92,7 +94,16 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 			u.batch, size = u.batch[:0], 0
 		}
 	}
+	u.warnIfUnrecognized()
 	return u.seal(ctx)
+}
+
+// Data with a timestamp looks the same as a query that returns only the remaining rows.
+func (u *submission) warnIfUnrecognized() {
+	if u.isKeyed && u.options.Key == nil && u.foundCount > 0 && u.count > 0 && u.storedCount == u.foundCount+u.count {
+		log.Printf("rukun: job set %q had %d jobs, and none was in this list; if their data changes "+
+			"between runs, they were added again, and Submit needs the option Key", u.set.name, u.foundCount)
+	}
 }
 
 func (u *submission) open(ctx context.Context) error {
@@ -108,7 +119,7 @@ func (u *submission) open(ctx context.Context) error {
 	case u.isKeyed && info.Added < u.storedCount:
 		return u.lostError()
 	case u.incarnation == 0:
-		u.incarnation, u.isCreated = info.Incarnation, info.Created
+		u.incarnation, u.isCreated, u.foundCount = info.Incarnation, info.Created, info.Added
 	}
 	u.storedCount, u.storedChecksum, u.isSealed = info.Added, info.Checksum, info.State != "open"
 	if u.keys != nil {

@@ -68,6 +68,18 @@ def test_a_repeated_submit_adds_no_job_twice(sdk: Sdk) -> None:
 
 
 @needs("jobsets")
+@pytest.mark.parametrize("items, is_recognized", [([3, 2], True), ([3, 4], False)])
+def test_a_resume_warns_if_it_recognizes_no_job(sdk: Sdk, items: list[int],
+                                                is_recognized: bool) -> None:
+    proxy, key = sdk.proxy(), key_of(sdk)
+    proxy.script("jobset.seal", Reject("forbidden"))
+    client = sdk.connect(proxy)
+    submit(client, key, [1, 2]).error()
+    assert submit(client, key, items).result()["total"] == len({1, 2, *items})
+    assert ("had 2 jobs, and none was in this list" not in sdk.process.read_log()) == is_recognized
+
+
+@needs("jobsets")
 @pytest.mark.parametrize("is_same", [True, False])
 def test_two_creators_at_once(sdk: Sdk, is_same: bool) -> None:
     proxy, key, hold = sdk.proxy(), key_of(sdk), HoldRequest()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import zlib
 from typing import Any, NamedTuple
 
@@ -43,6 +44,8 @@ class Submission:
         self._options_bytes = len(values.to_json(options))
         self._verify = verify
         self._keys = Keys(key) if verify or key is not None else None
+        self._has_key_function = key is not None
+        self._found_count = 0  # the jobs of earlier runs
         self._batch: list[_Job] = []
         self._batch_bytes = 0
         self._request_max = _BATCH_MAX
@@ -58,7 +61,8 @@ class Submission:
         if self._is_keyed and info["added"] < self._stored_count:
             raise self._lost()
         self._is_created |= info.get("created", False)
-        self._incarnation = self._incarnation or info["incarnation"]
+        if not self._incarnation:
+            self._incarnation, self._found_count = info["incarnation"], info["added"]
         self._stored_count, self._stored_checksum = info["added"], info["checksum"]
         self._is_sealed = info["state"] != "open"
         if self._keys is not None:
@@ -120,6 +124,7 @@ class Submission:
 
     def seal(self) -> Steps[JobSetInfo]:
         yield from self.flush()
+        self._warn_if_unrecognized()
         while True:
             if self._digest:
                 self._compare()
@@ -133,6 +138,15 @@ class Submission:
                 if not self._is_keyed:
                     raise
             yield from self.open()  # another run has added more
+
+    def _warn_if_unrecognized(self) -> None:
+        """Data with a timestamp looks the same as a query that returns only the remaining rows."""
+        if self._is_keyed and not self._has_key_function and self._found_count and self._count \
+                and self._stored_count == self._found_count + self._count:
+            logging.getLogger("rukun").warning(
+                "rukun: job set %r had %d jobs, and none was in this list; if their data changes "
+                "between runs, they were added again, and submit needs the option key",
+                self._key["name"], self._found_count)
 
     def _compare(self) -> None:
         """Raises unless the sealed set has the jobs of the whole list."""

@@ -29,6 +29,8 @@ export class Submission<T> {
   private readonly keys: MemberKeys<T> | undefined;
   private requestMax = BATCH_MAX;
   private count = 0;
+  /** The jobs of earlier runs. */
+  private foundCount: number | undefined;
   private checksum = FNV_BASIS;
   private stored = { added: 0, checksum: 0 };
   /** The list has had the set's checksum at its position. */
@@ -41,7 +43,8 @@ export class Submission<T> {
   private hasAdded = false;
 
   constructor(private readonly core: Core, private readonly opening: api.JobsetOpenRequest,
-    private readonly verify: boolean, key: ((job: T) => unknown) | undefined,
+    private readonly verify: boolean,
+    private readonly key: ((job: T) => unknown) | undefined,
     private readonly options: CallOptions) {
     this.keys = verify || key ? new MemberKeys(key) : undefined;
   }
@@ -60,6 +63,7 @@ export class Submission<T> {
         size = 0;
       }
       await this.flush();
+      this.warnIfUnrecognized();
       return { ...await this.seal(), created: this.isCreated };
     } catch (error) {
       throw this.isCreated || this.hasAdded ? withUnknownOutcome(error) : error;
@@ -79,6 +83,7 @@ export class Submission<T> {
     if (this.isKeyed && info.added < this.stored.added) throw this.lost();
     this.isCreated ||= info.created;
     this.incarnation ??= info.incarnation;
+    this.foundCount ??= info.added;
     this.stored = info;
     this.isSealed = info.state !== "open";
     if (this.keys) [this.isKeyed, this.digest] = [info.keyed === true, info.digest];
@@ -143,6 +148,17 @@ export class Submission<T> {
         if (!this.isKeyed || !isRukunError(error, "version_mismatch")) throw error;
       }
       await this.open(); // Another run has added more.
+    }
+  }
+
+  /** Data with a timestamp looks the same as a query that returns only the remaining rows. */
+  private warnIfUnrecognized(): void {
+    const { foundCount, count } = this;
+    if (this.isKeyed && !this.key && foundCount && count &&
+      this.stored.added === foundCount + count) {
+      console.warn(`rukun: job set "${this.opening.name}" had ${foundCount} jobs, and none was in ` +
+        "this list; if their data changes between runs, they were added again, and submit needs " +
+        "the option key");
     }
   }
 
