@@ -64,6 +64,7 @@ soak           $limit all front build
 slow           $limit all front build
 redis-limits   $limit all front build build-bench
 slow-cluster   $limit all front build build-bench
+million-sets   $((2 * limit)) all front build
 cluster-redis  $limit all front build build-bench
 allengines     $limit all front drivers
 failovers      $limit all front build
@@ -336,15 +337,21 @@ step_slow() {
     done
 }
 
+sets_suite=tests/cluster/test_job_set_memory.py
+step_million-sets() {
+    workers=2 dist=loadgroup run_on embedded "$sets_suite"
+    workers=2 dist=loadgroup run_on redis "$sets_suite"
+}
+
 step_slow-cluster() {
     local workers=$fewer_workers
-    dist=loadgroup run_pytest tests/cluster -m slow --ignore "$placement_test" \
+    dist=loadgroup run_pytest tests/cluster -m slow --ignore "$placement_test" --ignore "$sets_suite" \
         "${soak_suites[@]/#/--ignore=}"
 }
 
 step_cluster-redis() {
     run_on redis tests/cluster -m 'not slow' "${feature_suites[@]/#/--ignore=}"
-    dist=loadgroup run_on redis tests/cluster -m slow
+    dist=loadgroup run_on redis tests/cluster -m slow --ignore "$sets_suite"
 }
 
 # A Cluster restricts which keys a script can use, so it gets every feature. The other deployments

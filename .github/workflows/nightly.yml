@@ -26,6 +26,7 @@ jobs:
           - slow
           - redis-limits
           - slow-cluster
+          - million-sets
           - cluster-redis
           - allengines
           - failovers
