@@ -5,16 +5,24 @@
  * listed seq, which stops deliveries that are in flight, and then trims the outbox. What
  * arrived before that is removed by the request itself. Later entries are not affected.
  *
+ * The job of a dead letter must learn that it was removed. The letters for a dead_topic are
+ * therefore first delivered as expired, which stores nothing and sends their notices. The
+ * watermark leaves out those that have arrived, since they may have been acked or redriven.
+ *
  * The retry of a request that the engine has recorded discards nothing. */
 #include "broker/module.h"
 
+#include "api/contracts/dead_letter.h"
+#include "api/contracts/outbox.h"
 #include "base/alloc.h"
 #include "base/containers/list.h"
 #include "base/containers/map.h"
+#include "state/routes.h"
 
 enum {
     DEADLINE_MS = 10000, /* for a request without one, as in the engines */
     RUNNING_MAX = 64,    /* steps of one request */
+    READING_MAX = 4,     /* the same if each holds up to RK_OUTBOX_READ_MAX bytes */
 };
 
 struct discards {
@@ -34,6 +42,7 @@ struct discard {
     struct rk_arena arena; /* also has the steps */
     enum phase phase;
     bool has_written;
+    bool expires_letters;
     struct rk_list waiting; /* the outboxes that were listed */
     struct rk_list running;
     uint32_t running_count;
@@ -47,6 +56,9 @@ struct step {
     uint32_t group;
     struct rk_slice source;
     uint64_t seq;
+    /* While dead letters are delivered as expired. */
+    uint64_t done_seq, batch_seq; /* the last entries before the batch, and in it */
+    uint32_t batch_count;         /* of its dead letters */
 };
 
 static struct discard *discard_find(const struct discards *discards, uint64_t number)
@@ -165,6 +177,91 @@ static bool raise_watermark(struct step *step)
     return send_step(step, &request, trim);
 }
 
+static void on_read(void *context, const struct rk_reply *reply);
+
+/* This node has served the listing, so its replica has the entries. */
+static bool read_entries(struct step *step, uint64_t limit)
+{
+    struct rk_request request;
+    if (step->done_seq >= step->seq) return raise_watermark(step);
+    rk_request_init(&request, RK_OP_OUTBOX_READ);
+    request.topic = step->source;
+    request.to = step->discard->request.topic;
+    request.number = step->done_seq;
+    request.limit = (uint32_t)limit;
+    request.consistency = RK_CONSISTENCY_LOCAL;
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, TO);
+    RK_SET(&request, NUMBER);
+    RK_SET(&request, LIMIT);
+    return send_step(step, &request, on_read);
+}
+
+/* False: the reply has no batch, and this function has dealt with it. A purge is the remedy
+ * for a full cluster and for lost messages, so it goes on without the notices then. */
+static bool has_batch(struct step *step, const struct rk_reply *reply)
+{
+    if (reply->status == RK_OK && reply->count != 0) return true;
+    if (reply->status != RK_OK && reply->status != RK_EFULL && reply->status != RK_ECORRUPT)
+        fail(step->discard, reply);
+    else if (!raise_watermark(step))
+        fail_for_memory(step->discard);
+    return false;
+}
+
+/* After a partial delivery, a shorter batch is read from the same place. */
+static void on_expired(void *context, const struct rk_reply *reply)
+{
+    struct step *step = context;
+    if (!has_batch(step, reply)) return;
+    bool is_complete = reply->count >= step->batch_count;
+    if (is_complete) step->done_seq = step->batch_seq;
+    if (!read_entries(step, is_complete ? RK_BATCH_MAX : reply->count))
+        fail_for_memory(step->discard);
+}
+
+static bool expire_letters(struct step *step, const struct rk_reply *batch,
+                           struct rk_arena *arena)
+{
+    struct rk_request request;
+    struct rk_reader reader;
+    rk_request_init(&request, RK_OP_DELIVER);
+    request.topic = step->discard->request.topic;
+    request.is_bulk = true;
+    request.messages = rk_arena_calloc(arena, batch->count, sizeof(*request.messages));
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, MESSAGES);
+    if (request.messages == NULL) return false;
+    rk_reader_init(&reader, batch->value.bytes);
+    for (uint64_t i = 0; i < batch->count; i++) {
+        struct rk_message_in *message = &request.messages[request.message_count];
+        if (rk_message_decode(message, &reader, arena) != RK_OK) return false;
+        step->batch_seq = message->origin.seq;
+        if (!message->origin.is_dead_letter || message->origin.seq > step->seq) continue;
+        message->data = (struct rk_value){RK_SLICE_EMPTY, RK_ENCODING_RAW};
+        message->ttl_ms = RK_OUTBOX_TTL_EXPIRED;
+        request.message_count++;
+    }
+    step->batch_count = request.message_count;
+    if (request.message_count == 0) {
+        step->done_seq = step->batch_seq;
+        return read_entries(step, RK_BATCH_MAX);
+    }
+    step->discard->has_written = true;
+    return send_step(step, &request, on_expired);
+}
+
+static void on_read(void *context, const struct rk_reply *reply)
+{
+    struct step *step = context;
+    struct rk_arena arena;
+    if (!has_batch(step, reply)) return;
+    rk_arena_init(&arena);
+    bool is_sent = expire_letters(step, reply, &arena);
+    rk_arena_fini(&arena);
+    if (!is_sent) fail_for_memory(step->discard);
+}
+
 /* --- the whole request */
 
 static void on_checked(void *context, const struct rk_reply *reply)
@@ -207,8 +304,11 @@ static void advance(struct discard *discard)
         return;
     }
     discard->phase = DISCARDING;
-    while (discard->running_count < RUNNING_MAX && !rk_list_is_empty(&discard->waiting)) {
-        if (raise_watermark(RK_CONTAINER(discard->waiting.next, struct step, link)))
+    uint32_t running_max = discard->expires_letters ? READING_MAX : RUNNING_MAX;
+    while (discard->running_count < running_max && !rk_list_is_empty(&discard->waiting)) {
+        struct step *step = RK_CONTAINER(discard->waiting.next, struct step, link);
+        if (discard->expires_letters ? read_entries(step, RK_BATCH_MAX)
+                                     : raise_watermark(step))
             continue;
         fail_for_memory(discard);
         return;
@@ -263,6 +363,9 @@ static bool start(struct discard *discard, const struct rk_request *request)
     struct rk_broker *broker = discard->discards->broker;
     discard->deadline_ms = rk_broker_now(broker) +
                            (request->deadline_ms != 0 ? request->deadline_ms : DEADLINE_MS);
+    discard->expires_letters =
+        rk_broker_version(broker) >= RK_DISCARDED_LETTERS_VERSION &&
+        rk_machine_is_dead_topic(rk_broker_definitions(broker), request->topic);
     rk_broker_request_encode(&discard->bytes, request);
     discard->node.key = rk_slice_of(&discard->number, sizeof(discard->number));
     if (rk_buf_check(&discard->bytes) != RK_OK ||

@@ -255,6 +255,36 @@ def test_emptying_a_destination_discards_what_waits_for_it(cluster, t, path):
     assert data(take(node, t("slow"), 2)) == ["blocks the relay", "new"]
 
 
+@pytest.mark.parametrize("path", ["/queue/purge", "/queue/drop"])
+def test_emptying_a_dead_topic_removes_the_jobs_of_waiting_letters(cluster, t, path):
+    node, count = cluster["n1"], 1200  # more than one batch
+
+    def state(job):
+        return ok(node, "/queue/job", id=job)["state"]
+
+    ok(node, "/queue/configure", topic=t("work"), dead_topic=t("failed"), keep_ms=600000)
+    handled = bury(node, t("work"), "handled")
+    take(node, t("failed"), 1)
+    drained(node, t("failed"))
+    block(node, t("failed"))
+    jobs = []
+    for _ in range(2):
+        publish(node, t("work"), range(count // 2))
+        batch = ok(node, "/queue/consume", topic=t("work"), max=1000)["messages"]
+        ok(node, "/queue/nack", ids=[line["id"] for line in batch], dead=True)
+        jobs += [line["message_id"] for line in batch]
+    wait_until(lambda: waiting(node, t("work")) == {t("failed"): count}, what="the letters")
+
+    assert ok(cluster["n2"], path, topic=t("failed"))["count"] == 1
+    assert not waiting(node, t("work"))
+    wait_until(lambda: {state(job) for job in jobs[::-109] + jobs[:1]} == {"removed"}, 10,
+               "the end of the jobs")
+    later = bury(node, t("work"), "later")
+    assert data(take(node, t("failed"), 1)) == ["later"]
+    assert (state(handled), state(later)) == ("dead", "dead")
+    assert ok(node, "/queue/stats", topic=t("failed"))["expired"] == 0
+
+
 def test_a_purge_overtakes_a_running_relay(cluster, t):
     node = cluster["n1"]
     block(node, t("to"))

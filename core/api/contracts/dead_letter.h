@@ -18,6 +18,9 @@
  * dead_topic, with the highest evicted number. The broker follows it for queue.job and
  * queue.delete, and a returning dead letter gets the ID back by itself.
  *
+ * From version 20 on, a purge or drop of a dead_topic delivers the dead letters that wait
+ * for it in outboxes with RK_OUTBOX_TTL_EXPIRED. The topic only sends their notices.
+ *
  * Before machine version 16, the record stays only for keep_ms, or for RK_LATE_ACK_MS after
  * a timeout, and the returning message gets a new ID.
  *
@@ -33,6 +36,7 @@ enum {
     RK_OVERDUE_CHECK_MS = 60000, /* the timer of an overdue message */
     /* A topic's newest records are not spare, nor are those of letters in its outboxes. */
     RK_DEAD_JOBS_KEPT = 128,
+    RK_DISCARDED_LETTERS_VERSION = 20,
 };
 
 #define RK_DEAD_JOB_MS UINT64_C(2592000000) /* 30 days */

@@ -65,12 +65,12 @@ RK_MUST_CHECK enum rk_status rk_letter_send(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_notice_add(struct rk_apply *apply,
                                            const struct rk_topic *topic, struct rk_tie tie,
                                            bool is_removed);
-/* The same for an arriving message that is copied to subscribers instead of being stored.
- */
-RK_MUST_CHECK enum rk_status rk_notice_add_copied(const struct rk_machine *machine,
-                                                  struct rk_apply *apply,
-                                                  const struct rk_topic *topic,
-                                                  const struct rk_message_in *in);
+/* The same for an arriving message that is copied to subscribers, or removed by a purge. */
+RK_MUST_CHECK enum rk_status rk_notice_add_unstored(const struct rk_machine *machine,
+                                                    struct rk_apply *apply,
+                                                    const struct rk_topic *topic,
+                                                    const struct rk_message_in *in,
+                                                    bool is_removed);
 /* A job has ended, and does not live on elsewhere. This does nothing unless it is a step.
  */
 RK_MUST_CHECK enum rk_status

@@ -143,15 +143,16 @@ enum rk_status rk_notice_add_dropped(struct rk_apply *apply, const struct rk_top
     return notice_add(apply, topic, step_tie(rk_step_tag(in->headers)), false);
 }
 
-enum rk_status rk_notice_add_copied(const struct rk_machine *machine,
-                                    struct rk_apply *apply, const struct rk_topic *topic,
-                                    const struct rk_message_in *in)
+enum rk_status rk_notice_add_unstored(const struct rk_machine *machine,
+                                      struct rk_apply *apply, const struct rk_topic *topic,
+                                      const struct rk_message_in *in, bool is_removed)
 {
     for (uint32_t i = 0; in->origin.is_dead_letter && i < in->headers.count; i++) {
         const struct rk_header *header = &in->headers.items[i];
         if (rk_slice_is_equal(header->name, RK_HEADER_SOURCE_ID))
-            return rk_notice_add(
-                apply, topic, letter_tie(machine, in->origin.source, header->value), false);
+            return rk_notice_add(apply, topic,
+                                 letter_tie(machine, in->origin.source, header->value),
+                                 is_removed);
     }
     return RK_OK;
 }

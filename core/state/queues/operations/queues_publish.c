@@ -124,8 +124,9 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
         *number = ++machine->object_id; /* no message will have it */
         if (!target->is_fanout) return RK_OK;
         enum rk_status status = rk_fanout(machine, target->topic, target->source, in);
-        return status == RK_OK ? rk_notice_add_copied(machine, apply, target->topic, in)
-                               : status;
+        return status == RK_OK
+                   ? rk_notice_add_unstored(machine, apply, target->topic, in, false)
+                   : status;
     }
     struct rk_message *message;
     enum rk_status status = message_enter(machine, apply, target, in, &message);
@@ -387,6 +388,11 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
         target->allowed_count--;
     }
     if (watermark != NULL) watermark->seq = in->origin.seq;
+    if (has_expired && in->origin.is_dead_letter &&
+        machine->version >= RK_DISCARDED_LETTERS_VERSION) {
+        status = rk_notice_add_unstored(machine, apply, target->topic, in, true);
+        return status == RK_OK ? rk_notice_add_dropped(apply, target->topic, in) : status;
+    }
     if (has_expired) {
         target->topic->published++;
         target->topic->expired++;

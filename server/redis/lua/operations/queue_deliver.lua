@@ -87,7 +87,9 @@ local function deliver(topic, inputs, allowed)
         if input.seq > marks[input.mark] then
             if topic.routed and not topic.routed.admits(input) then break end
             local order = topic.order
-            if input.ttl_ms == TTL_EXPIRED then
+            if input.ttl_ms == TTL_EXPIRED and input.is_dead then
+                letters().notify(topic, input.copied_from or input.source, input.body, 'removed')
+            elseif input.ttl_ms == TTL_EXPIRED then
                 add(topic, 'published', 1)
                 add(topic, 'expired', 1)
             elseif must_wait(topic, input) then
