@@ -143,6 +143,32 @@ def test_the_only_intact_node_keeps_its_data(diverged, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("other_count", [1, 20], ids=["shorter", "longer"])
+def test_recover_rejects_directories_that_have_diverged(diverged, tmp_path, other_count):
+    cluster, copy = diverged
+    restored, intact, outdated = cluster
+    intact.stop()
+    restored.kill()
+    restore(restored, copy)
+    restored.start()
+    outdated.start()
+    for number in range(other_count):
+        write(outdated, f"other{number}/")
+    for node in restored, outdated:
+        node.stop()
+
+    def recover(*nodes):
+        return subprocess.run([RUKUND, "recover", *(node.data for node in nodes), "--to",
+                               tmp_path / "backup"], capture_output=True, text=True)
+
+    for pair in (intact, outdated), (outdated, intact):
+        done = recover(*pair)
+        assert done.returncode != 0 and "have diverged" in done.stderr, done
+    done = recover(restored, outdated)
+    assert done.returncode == 0, done
+
+
+@pytest.mark.full
 def test_two_intact_nodes_form_a_majority_after_a_crash(fresh):
     cluster = fresh(flags=FLAGS).wait_ready()
     for number, absent in enumerate(cluster):

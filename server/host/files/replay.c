@@ -212,6 +212,36 @@ bool rk_replay_follows(const struct rk_replay *replay, uint32_t group, uint64_t 
            index <= rk_replay_group(replay, group).commit_index;
 }
 
+/* Two majorities that know nothing of each other can use the same term, so the data is
+ * compared too. */
+enum rk_status rk_replay_lacks_committed(const struct rk_replay *replay, bool *out,
+                                         const struct rk_replay *other, uint32_t group,
+                                         struct rk_storage_error *error)
+{
+    uint64_t index = rk_replay_group(other, group).commit_index, terms[2];
+    *out = rk_replay_group(replay, group).last_index < index;
+    if (*out || index == 0) return RK_OK;
+    struct rk_entry_log *logs[2] = {replay->found.groups[group].log,
+                                    other->found.groups[group].log};
+    if (rk_entry_log_term(logs[0], &terms[0], index) != RK_OK ||
+        rk_entry_log_term(logs[1], &terms[1], index) != RK_OK)
+        return RK_OK;
+    *out = terms[0] != terms[1];
+    if (*out || index < rk_entry_log_first(logs[0]) || index < rk_entry_log_first(logs[1]))
+        return RK_OK;
+
+    struct cursor cursors[2];
+    struct rk_slice data[2];
+    cursor_init(&cursors[0], replay, group, index);
+    cursor_init(&cursors[1], other, group, index);
+    enum rk_status status = cursor_take(&cursors[0], &data[0], error);
+    if (status == RK_OK) status = cursor_take(&cursors[1], &data[1], error);
+    *out = status == RK_OK && !rk_slice_is_equal(data[0], data[1]);
+    rk_arena_fini(&cursors[0].arena);
+    rk_arena_fini(&cursors[1].arena);
+    return status;
+}
+
 enum rk_status rk_replay_load(const struct rk_replay *replay, struct rk_machine **out,
                               uint32_t group, struct rk_storage_error *error)
 {

@@ -1,5 +1,6 @@
 #include "rukund/commands/sources.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/secrets/stderr.h"
@@ -64,6 +65,32 @@ static uint32_t best_log(const struct rk_sources *sources, uint32_t group, uint3
     return best;
 }
 
+/* The best valid log has all that the other valid ones have committed, unless a node ran
+ * from an older copy of its directory. Either choice would then lose acknowledged writes.
+ */
+static enum rk_status divergence_check(const struct rk_sources *sources, uint32_t group,
+                                       struct rk_storage_error *error)
+{
+    uint32_t corrupt = 0;
+    for (uint32_t i = 0; i < sources->count; i++)
+        corrupt |= (uint32_t)(rk_replay_damage(sources->replays[i]) != NULL) << i;
+    uint32_t best = best_log(sources, group, corrupt);
+    for (uint32_t i = 0; i < sources->count; i++) {
+        bool has_diverged = false;
+        if (i == best || (corrupt >> i & 1) != 0) continue;
+        enum rk_status status = rk_replay_lacks_committed(
+            sources->replays[best], &has_diverged, sources->replays[i], group, error);
+        if (status != RK_OK) return status;
+        if (has_diverged)
+            return rk_storage_fail(error, RK_EINVAL,
+                                   "the logs of group %" PRIu32 " have diverged; recover "
+                                   "from each directory alone: %s lacks committed entries "
+                                   "of %s",
+                                   group, sources->dirs[best], sources->dirs[i]);
+    }
+    return RK_OK;
+}
+
 static enum rk_status machine_new(struct rk_machine **out, uint32_t group)
 {
     const struct rk_machine_options options = {.struct_size = sizeof(options),
@@ -101,8 +128,10 @@ enum rk_status rk_sources_choose(struct rk_source_choice *out, struct rk_machine
 {
     uint32_t tried = 0, corrupt = 0;
     *out = (struct rk_source_choice){.is_lost = false};
+    enum rk_status status = divergence_check(sources, group, error);
+    if (status != RK_OK) return status;
     while ((out->log = best_log(sources, group, tried)) < sources->count) {
-        enum rk_status status = state_find(out, machine, sources, group, &corrupt, error);
+        status = state_find(out, machine, sources, group, &corrupt, error);
         if (status != RK_ECORRUPT) return status;
         tried |= 1u << out->log;
     }

@@ -28,7 +28,7 @@ RK_MUST_CHECK enum rk_status rk_sources_open(struct rk_sources *sources, struct 
                                              struct rk_storage_error *error);
 void rk_sources_close(struct rk_sources *sources);
 /* Loads the state from which the best possible log continues. If the group is lost, the
- * machine is empty. The caller frees the machine. */
+ * machine is empty. The caller frees the machine. RK_EINVAL: the logs have diverged. */
 RK_MUST_CHECK enum rk_status rk_sources_choose(struct rk_source_choice *out,
                                                struct rk_machine **machine,
                                                const struct rk_sources *sources,
