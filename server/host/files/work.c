@@ -160,6 +160,7 @@ void rk_files_work_start(struct rk_files *files, struct rk_host_work *work,
     work->fs = files->fs;
     work->dir = files->snapshot_dir;
     work->machine_version = loop->machine_version;
+    if (work->lane == RK_LANE_TAKING) loop->snapshot_write_ms = rk_loop_now(loop);
     if (loop->io.work != NULL) {
         loop->io.work(loop->io.context, work);
         return;
@@ -272,6 +273,7 @@ void rk_files_work_done(struct rk_files *files, struct rk_host_work *work)
     work->is_busy = false;
     work->kind = RK_WORK_NONE;
     loop->has_more = true;
+    if (work->lane == RK_LANE_TAKING) loop->snapshot_write_ms = 0;
     switch (loop->is_dead ? -1 : (int)work->lane) {
     case RK_LANE_TAKING: rk_files_taken(files, kind); break;
     case RK_LANE_TRANSFER: transferred(files, work, kind); break;

@@ -55,6 +55,8 @@ struct rk_loop {
     uint64_t writing_bytes;       /* its size then; the disk thread changes the batch */
     uint64_t writing_ms;          /* boot time at which the disk got it */
     uint64_t last_write_ms;       /* how long the batch before it took */
+    uint64_t snapshot_write_ms;   /* boot time at which the current one began; 0: none */
+    bool is_snapshot_hung;        /* that write has taken far too long */
     bool is_urgent;               /* filling must be durable soon */
     bool is_log_over;             /* is_over of the last batch; see struct rk_wal_space */
     bool is_log_shrinking;        /* snapshots are about to free much of the log's space */

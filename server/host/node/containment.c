@@ -9,6 +9,12 @@
 
 #include "base/mutant.h"
 
+#include <inttypes.h>
+
+/* In the units of struct rk_observation. Creating, syncing and deleting a large file count
+ * as writes, and can take seconds on a healthy disk. */
+enum { SNAPSHOT_HANG_UNITS = 10 };
+
 /* --- the majority -------------------------------------------------------------------- */
 
 static bool has_majority(const struct rk_node *node, const struct rk_raft_members *voters,
@@ -151,11 +157,26 @@ static enum rk_symptom find_symptom(struct rk_node *node, const struct rk_observ
     bool is_starved = node->self->placement.cpu.used_permille < RK_STARVED_CPU_PERMILLE;
     uint64_t gap_ms = is_starved ? loop->tick_ms + slow_ms / RK_SLOW_DIVISOR : slow_ms;
     if (now - node->iteration_ms >= gap_ms) return RK_SYMPTOM_THROTTLED;
-    if (loop->writing != NULL &&
-        (loop->last_write_ms >= slow_ms || now - loop->writing_ms >= slow_ms))
+    if (loop->is_snapshot_hung ||
+        (loop->writing != NULL &&
+         (loop->last_write_ms >= slow_ms || now - loop->writing_ms >= slow_ms)))
         return RK_SYMPTOM_DISK_SLOW;
     if (lags) return RK_SYMPTOM_LAG;
     return is_disk_low(node) ? RK_SYMPTOM_DISK_LOW : RK_SYMPTOM_NONE;
+}
+
+/* The log can keep working meanwhile, but it is not compacted and so fills the disk. */
+static void snapshot_check(struct rk_loop *loop, uint64_t unit_ms)
+{
+    uint64_t limit_ms = SNAPSHOT_HANG_UNITS * unit_ms;
+    bool is_hung = loop->snapshot_write_ms != 0 &&
+                   rk_loop_now(loop) - loop->snapshot_write_ms >= limit_ms;
+    if (is_hung && !loop->is_snapshot_hung)
+        rk_loop_log(loop, RK_LOG_ERROR,
+                    "a snapshot write has not finished within %" PRIu64
+                    " ms, so the log cannot be compacted; check the disk",
+                    limit_ms);
+    loop->is_snapshot_hung = is_hung;
 }
 
 static void observe(struct rk_node *node)
@@ -166,6 +187,7 @@ static void observe(struct rk_node *node)
                                   .unit_ms = loop->election_timeout_ms};
     if (seen.unit_ms < RK_HEALTH_UNIT_MS) seen.unit_ms = RK_HEALTH_UNIT_MS;
     node->observed_ms = rk_loop_now(loop);
+    snapshot_check(node->loop, seen.unit_ms);
     seen.symptom = find_symptom(node, &seen);
     seen.is_shared =
         seen.symptom > RK_SYMPTOM_DISK_LOW && !others_suffice(node, self, RK_NEED_SPEED);

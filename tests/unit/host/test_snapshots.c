@@ -447,6 +447,38 @@ static void test_nodes_have_the_same_file(void **state)
     cluster_free(cluster);
 }
 
+static bool is_impaired(struct cluster *cluster, uint32_t node)
+{
+    return strcmp(cluster->nodes[node].warning,
+                  "this node is set aside and not ready (health: disk_slow)") == 0;
+}
+
+/* The log works and the disk has space, so nothing else reveals the fault. */
+static void test_a_hung_snapshot_write_impairs_the_node(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_cluster();
+    struct node *node = &cluster->nodes[1];
+    struct rk_host_status status;
+    node->work_ms[0] = 1000000;
+    put_some(cluster, 0, 0, 400);
+    assert_non_null(node->work[0]);
+    cluster_run(cluster, 6000);
+    assert_false(is_impaired(cluster, 1));
+    cluster_run(cluster, 10000);
+    assert_non_null(strstr(node->error, "a snapshot write"));
+    assert_true(is_impaired(cluster, 1));
+    for (uint32_t group = 0; group <= 2; group++)
+        assert_int_not_equal(cluster_leader(cluster, group), 1);
+
+    node->work_ms[0] = node->work_done_ms[0] = 0;
+    cluster_run(cluster, 6000);
+    rk_host_status(node->host, &status);
+    assert_true(status.is_caught_up);
+    assert_true(rk_host_metrics(node->host)->snapshots > 0);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -459,6 +491,7 @@ int main(void)
         cmocka_unit_test(test_overwriting_does_not_outrun_a_snapshot),
         cmocka_unit_test(test_a_turn_takes_the_slices_that_it_has_time_for),
         cmocka_unit_test(test_nodes_have_the_same_file),
+        cmocka_unit_test(test_a_hung_snapshot_write_impairs_the_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
