@@ -15703,6 +15703,9 @@ components:
         prefix:
           type: "string"
           description: "Prefix of the affected quota."
+        token:
+          type: "string"
+          description: "Name of the affected token."
       required:
         - "check"
         - "level"

@@ -1,5 +1,5 @@
-/* Findings about quotas, job sets, topics, schedules and locks. Work that waits can be
- * intended, so only a full quota and a stuck outbox are errors. */
+/* Findings about quotas, job sets, topics, schedules, locks and tokens. Work that waits can
+ * be intended, so only a full quota and a stuck outbox are errors. */
 #include "diagnosis/scan_internal.h"
 
 #include "base/slot.h"
@@ -30,6 +30,7 @@ static const struct {
     [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
     [SCAN_SCHEDULES] = {"schedules", "schedules", SCAN_WARNINGS_MAX},
     [SCAN_LOCKS] = {"locks", "lock waits", SCAN_WARNINGS_MAX},
+    [SCAN_TOKENS] = {"tokens", "expiring tokens", SCAN_WARNINGS_MAX},
     [SCAN_TOPICS] = {"topics", "topics (dead letters, backlogs and outboxes)", 0},
 };
 
@@ -214,17 +215,43 @@ static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *
            TEXT(one->name), TEXT(one->topic));
 }
 
+/* Waiters that time out and retry never wait long, so the holder's time counts too. The
+ * candidates of an election wait by design. */
 static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
 {
     static const char advice[] =
-        "Run rukun lock info for details. A standby process waits by design.";
+        "Run rukun lock info for details. If the holder hangs, stop it or run rukun lock "
+        "break. If standby processes wait by design, start the name with election/.";
     char span[RK_FIGURE_TEXT_SIZE];
-    double waited_ms = (double)lock->waited_ms;
-    if (waited_ms < STUCK_MS) return;
-    report(scan, (struct finding){SCAN_LOCKS, waited_ms, false, "lock", lock->name, advice},
-           "a client has waited for lock %.*s for %s%s%.*s", TEXT(lock->name),
-           rk_span_text(span, waited_ms), lock->owner.size > 0 ? "; its holder is " : "",
+    bool is_long_wait = lock->waited_ms >= STUCK_MS;
+    double age_ms = (double)(is_long_wait ? lock->waited_ms : lock->held_ms);
+    if (lock->waiter_count == 0 || age_ms < STUCK_MS ||
+        rk_slice_has_prefix(lock->name, RK_SLICE_LITERAL("election/")))
+        return;
+    report(scan, (struct finding){SCAN_LOCKS, age_ms, false, "lock", lock->name, advice},
+           "%s lock %.*s%s for %s%s%.*s",
+           is_long_wait ? "a client has waited for" : "a client waits for",
+           TEXT(lock->name), is_long_wait ? "" : ", which has been held",
+           rk_span_text(span, age_ms), lock->owner.size > 0 ? "; its holder is " : "",
            TEXT(lock->owner));
+}
+
+/* A short-lived token is always near its expiry, so only its last fifth counts. */
+static void check_token(struct rk_scan *scan, const struct rk_right_out *token)
+{
+    static const char advice[] = "Run rukun token rotate, and give its clients the new "
+                                 "secret. Revoke it if it is no longer used.";
+    char span[RK_FIGURE_TEXT_SIZE];
+    double begin_ms =
+        (double)(token->rotated_at != 0 ? token->rotated_at : token->created_at);
+    double left_ms = (double)token->expires_at - (double)scan->options.wall_ms;
+    if (token->expires_at == 0 || left_ms > RK_EXPIRY_WARNING_S * 1000.0 ||
+        left_ms * 5 > (double)token->expires_at - begin_ms)
+        return;
+    report(scan,
+           (struct finding){SCAN_TOKENS, -left_ms, false, "token", token->name, advice},
+           "token %.*s expires in %s", TEXT(token->name),
+           rk_span_text(span, left_ms > 0 ? left_ms : 0));
 }
 
 static void look_up(struct rk_scan *scan, enum scan_check check,
@@ -290,13 +317,24 @@ static void check_growth(struct rk_scan *scan)
                      worst_size / max_size, rk_bytes_text(limit, max_size));
 }
 
-static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
+static void report_dead(struct rk_scan *scan, struct rk_slice topic, uint64_t count,
+                        bool is_dead_topic)
 {
     static const char advice[] = "Find the cause with rukun queue failures. Then redrive "
                                  "or delete the messages.";
     static const char holder_advice[] =
         "This is a dead_topic, so all its waiting messages count. If it needs a consumer, "
         "start one. Otherwise, find the cause with rukun queue failures, and redrive them.";
+    scan->dead_count += count;
+    report(scan,
+           (struct finding){SCAN_DEAD_LETTERS, (double)count, false, "topic", topic,
+                            is_dead_topic ? holder_advice : advice},
+           "topic %.*s has %" PRIu64 " dead letter%s", TEXT(topic), count,
+           count == 1 ? "" : "s");
+}
+
+static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
+{
     const struct rk_topic_stats *stats = &topic->stats;
     const struct rk_scan_options *options = &scan->options;
     struct rk_slice base = rk_topic_base(topic->name);
@@ -307,13 +345,7 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
                       options->is_dead_topic(options->context, topic->name);
     uint64_t dead = own_dead_letters(scan, topic);
     if (holds_dead) dead += stats->ready + stats->delayed;
-    scan->dead_count += dead;
-    if (dead > 0)
-        report(scan,
-               (struct finding){SCAN_DEAD_LETTERS, (double)dead, false, "topic",
-                                topic->name, holds_dead ? holder_advice : advice},
-               "topic %.*s has %" PRIu64 " dead letter%s", TEXT(topic->name), dead,
-               dead == 1 ? "" : "s");
+    if (dead > 0) report_dead(scan, topic->name, dead, holds_dead);
     if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);
     /* A consumer that is busy for long does not poll, but has a message in flight. */
     if (topic->oldest_ms >= STUCK_MS && stats->in_flight == 0 && !stats->paused &&
@@ -359,6 +391,8 @@ void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply)
         check_schedule(scan, &reply->schedules[i]);
     for (uint32_t i = 0; i < reply->listed_count; i++)
         check_lock(scan, &reply->listed[i]);
+    for (uint32_t i = 0; i < reply->right_count; i++)
+        check_token(scan, &reply->rights[i]);
     for (uint32_t i = 0; i < reply->jobset_count; i++)
         count_jobset(scan, &reply->jobsets[i]);
     /* queue.top repeats topics that queue.table has listed. */
@@ -367,26 +401,45 @@ void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply)
             check_topic(scan, &reply->topics[i]);
 }
 
-void rk_data_check_lookup(struct rk_scan *scan, const struct scan_lookup *lookup,
-                          const struct rk_reply *reply)
+void rk_data_check_outboxes(struct rk_scan *scan, const struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->outbox_count; i++)
+        check_outbox(scan, &reply->outboxes[i]);
+    if (reply->after.size > 0)
+        rk_data_skip(scan, SCAN_OUTBOXES, "limit", "a topic has too many destinations");
+}
+
+static bool starts_with_dead_letter(const struct rk_reply *first)
+{
+    if (first->status != RK_OK || first->message_count == 0) return false;
+    const struct rk_headers *headers = &first->messages[0].headers;
+    for (uint32_t i = 0; i < headers->count; i++)
+        if (rk_slice_is_equal(headers->items[i].name, RK_SLICE_LITERAL("rukun-source")))
+            return true;
+    return false;
+}
+
+/* Once its sources are deleted, only its messages show that a topic was a dead_topic. */
+void rk_data_check_backlog(struct rk_scan *scan, const struct scan_lookup *lookup,
+                           const struct rk_reply *first)
 {
     struct rk_slice topic = scan_name_slice(&lookup->topic);
     char span[RK_FIGURE_TEXT_SIZE];
-    if (lookup->check == SCAN_OUTBOXES) {
-        for (uint32_t i = 0; i < reply->outbox_count; i++)
-            check_outbox(scan, &reply->outboxes[i]);
-        if (reply->after.size > 0)
-            rk_data_skip(scan, SCAN_OUTBOXES, "limit", "a topic has too many destinations");
-    } else if (reply->consumer_count == 0) {
-        report(scan,
-               (struct finding){
-                   SCAN_BACKLOGS, (double)lookup->message_count, false, "topic", topic,
-                   "Start a consumer, or pause the topic if this is intended."},
-               "topic %.*s has a backlog of %" PRIu64
-               " and no consumers; the oldest message has waited for %s",
-               TEXT(topic), lookup->message_count,
-               rk_span_text(span, (double)lookup->oldest_ms));
+    if (starts_with_dead_letter(first)) {
+        report_dead(scan, topic, lookup->message_count, true);
+        scan->diagnosis->is_failed |=
+            json_object_setn_new_nocheck(scan->former_dead_topics, (const char *)topic.data,
+                                         topic.size, json_true()) != 0;
+        return;
     }
+    report(scan,
+           (struct finding){SCAN_BACKLOGS, (double)lookup->message_count, false, "topic",
+                            topic,
+                            "Start a consumer, or pause the topic if this is intended."},
+           "topic %.*s has a backlog of %" PRIu64
+           " and no consumers; the oldest message has waited for %s",
+           TEXT(topic), lookup->message_count,
+           rk_span_text(span, (double)lookup->oldest_ms));
 }
 
 void rk_data_end(struct rk_scan *scan)

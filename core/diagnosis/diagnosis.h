@@ -10,6 +10,9 @@
 
 enum { RK_FINDING_TEXT_SIZE = 2048, RK_FIGURE_TEXT_SIZE = 16 };
 
+/* Certificates and tokens are reported from this long before they expire. */
+enum { RK_EXPIRY_WARNING_S = 14 * 86400 };
+
 enum rk_finding_level { RK_FINDING_NOTE, RK_FINDING_WRONG /* somebody has to act */ };
 
 struct rk_diagnosis {

@@ -9,7 +9,6 @@ enum {
     FRAGMENTED_SHARE = 8, /* of the memory limit */
     GROWTH_PERCENT = 25,  /* a warning if the disk allows the backlog less growth */
     CALENDAR_APART_MS = 5000,
-    WARN_SECONDS = 14 * 86400,
 };
 
 static const json_t *find_member(const json_t *cluster, const char *name)
@@ -246,7 +245,7 @@ void rk_diagnose_lifetime(struct rk_diagnosis *diagnosis, struct rk_lifetime cer
     time_t moment = (time_t)(is_early ? cert.begin_s : cert.end_s);
     struct tm parts;
     char date[40] = "";
-    if (left > WARN_SECONDS && !is_early) return;
+    if (left > RK_EXPIRY_WARNING_S && !is_early) return;
     if (gmtime_r(&moment, &parts) != NULL)
         (void)strftime(date, sizeof(date), "%Y-%m-%d %H:%M UTC", &parts);
     if (is_early)

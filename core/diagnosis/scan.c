@@ -9,6 +9,7 @@
 
 enum {
     PAGE_ROWS = 250,
+    SMALL_PAGE_ROWS = 100,
     QUICK_PAGES_MAX = 8,     /* full pages of each list */
     LISTS_PERCENT = 70,      /* of the time; the rest is for queue.top and lookups */
     JOBS_VERSION = 8,        /* the state machine version that has these operations */
@@ -27,6 +28,7 @@ static const struct list {
     {RK_OP_LOCK_TOP, SCAN_LOCKS, false, RK_FILTER_ANY},
     {RK_OP_LOCK_LIST, SCAN_LOCKS, true,
      RK_FILTER_ANY}, /* lock.top needs permission for all locks */
+    {RK_OP_TOKEN_LIST, SCAN_TOKENS, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TOP, SCAN_TOPICS, true,
      RK_FILTER_ANY}, /* the largest of the topics that remain */
@@ -37,9 +39,9 @@ static const struct list {
 enum { LIST_COUNT = sizeof(lists) / sizeof(lists[0]) };
 
 /* Lookups follow the lists, which select them. */
-static const struct scan_lookup *next_lookup(const struct rk_scan *scan)
+static struct scan_lookup *next_lookup(struct rk_scan *scan)
 {
-    const struct scan_lookups *lookups =
+    struct scan_lookups *lookups =
         scan->outboxes.count > 0 ? &scan->outboxes : &scan->backlogs;
     if (scan->list < LIST_COUNT || lookups->count == 0) return NULL;
     return &lookups->items[lookups->count - 1];
@@ -48,7 +50,8 @@ static const struct scan_lookup *next_lookup(const struct rk_scan *scan)
 static bool is_needless(const struct rk_scan *scan, const struct list *list)
 {
     return list->is_fallback || (list->check == SCAN_JOBSETS && scan->budget_count == 0) ||
-           (list->check == SCAN_ABANDONED_SETS && scan->lacks_set_filter);
+           (list->check == SCAN_ABANDONED_SETS && scan->lacks_set_filter) ||
+           (list->check == SCAN_TOKENS && !scan->options.has_tokens);
 }
 
 static void next_check(struct rk_scan *scan)
@@ -106,7 +109,8 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
     scan->options = *options;
     scan->options.cluster = NULL;
     scan->counted = json_object();
-    diagnosis->is_failed |= scan->counted == NULL;
+    scan->former_dead_topics = json_object();
+    diagnosis->is_failed |= scan->counted == NULL || scan->former_dead_topics == NULL;
     rk_buf_init(&scan->after);
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_init(&scan->rankings[i].kept);
@@ -134,26 +138,31 @@ void rk_scan_free(struct rk_scan *scan)
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_fini(&scan->rankings[i].kept);
     json_decref(scan->counted);
+    json_decref(scan->former_dead_topics);
     rk_buf_fini(&scan->after);
     rk_free(scan);
 }
 
 /* False: none is left. */
-static bool build_request(struct rk_request *out, const struct rk_scan *scan)
+static bool build_request(struct rk_request *out, struct rk_scan *scan)
 {
     const struct scan_lookup *lookup = next_lookup(scan);
     if (lookup != NULL) {
         bool is_outbox = lookup->check == SCAN_OUTBOXES;
-        rk_request_init(out, is_outbox ? RK_OP_QUEUE_OUTBOX : RK_OP_QUEUE_CONSUMERS);
+        rk_request_init(out, is_outbox               ? RK_OP_QUEUE_OUTBOX
+                             : lookup->is_unconsumed ? RK_OP_QUEUE_PEEK
+                                                     : RK_OP_QUEUE_CONSUMERS);
         out->topic = scan_name_slice(&lookup->topic);
         if (is_outbox) out->limit = RK_BATCH_MAX;
+        if (lookup->is_unconsumed) out->limit = 1;
         return true;
     }
     if (scan->list == LIST_COUNT) return false;
     rk_request_init(out, lists[scan->list].op);
     out->set_state = lists[scan->list].set_state;
     out->limit = RK_BATCH_MAX;
-    if (is_paged(out->op)) out->limit = PAGE_ROWS;
+    if (is_paged(out->op))
+        out->limit = scan->options.has_small_pages ? SMALL_PAGE_ROWS : PAGE_ROWS;
     if (is_paged(out->op) && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
     return true;
 }
@@ -218,7 +227,7 @@ static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
     if (reply->op == RK_OP_LOCK_TOP && reply->listed_count == RK_BATCH_MAX)
         rk_data_skip(scan, check, "limit", "only the most contended locks were examined");
     scan->row_count += reply->quota_count + reply->schedule_count + reply->listed_count +
-                       reply->topic_count + reply->jobset_count;
+                       reply->topic_count + reply->jobset_count + reply->right_count;
     rk_buf_reset(&scan->after);
     rk_buf_append_slice(&scan->after, reply->after);
     scan->diagnosis->is_failed |= scan->after.is_failed;
@@ -233,16 +242,24 @@ static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
 
 void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply)
 {
-    const struct scan_lookup *lookup = next_lookup(scan);
+    struct scan_lookup *lookup = next_lookup(scan);
     if (lookup == NULL) {
         RK_ASSERT(scan->list < LIST_COUNT && reply->op == lists[scan->list].op);
         take_page(scan, reply);
         return;
     }
-    if (reply->status == RK_OK)
-        rk_data_check_lookup(scan, lookup, reply);
-    else if (reply->status != RK_ENOENT) /* which means that the topic was just deleted */
+    if (reply->status == RK_ENOENT) {
+        /* The topic was just deleted. */
+    } else if (lookup->is_unconsumed) {
+        rk_data_check_backlog(scan, lookup, reply);
+    } else if (reply->status != RK_OK) {
         skip_failed(scan, lookup->check, reply);
+    } else if (lookup->check == SCAN_OUTBOXES) {
+        rk_data_check_outboxes(scan, reply);
+    } else if (reply->consumer_count == 0) {
+        lookup->is_unconsumed = true;
+        return;
+    }
     (lookup->check == SCAN_OUTBOXES ? &scan->outboxes : &scan->backlogs)->count--;
 }
 
@@ -259,4 +276,9 @@ bool rk_scan_dead_letters(uint64_t *out, const struct rk_scan *scan)
     *out = scan->dead_count;
     return !scan->rankings[SCAN_TOPICS].is_incomplete &&
            !scan->rankings[SCAN_DEAD_LETTERS].is_incomplete;
+}
+
+json_t *rk_scan_former_dead_topics(const struct rk_scan *scan)
+{
+    return scan->former_dead_topics;
 }

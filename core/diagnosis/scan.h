@@ -1,4 +1,4 @@
-/* scan.h - the scope "data" of a diagnosis: quotas, schedules, locks, topics and job sets.
+/* scan.h - the scope "data" of a diagnosis: quotas, schedules, locks, topics and others.
  *
  * A scan asks its owner for ordinary read requests, one at a time. The owner makes them
  * with the caller's token, so a scan sees only what that token may see. It keeps no page,
@@ -20,8 +20,11 @@ struct rk_scan;
 struct rk_scan_options {
     const json_t *cluster; /* borrowed during rk_scan_new */
     bool has_quorum;
-    bool is_full; /* reads lists to their end, and may take RK_SCAN_FULL_MS */
+    bool is_full;         /* reads lists to their end, and may take RK_SCAN_FULL_MS */
+    bool has_small_pages; /* so that the scan hardly delays other requests */
+    bool has_tokens; /* the owner may list tokens; otherwise they are not its concern */
     uint64_t now_ms;
+    uint64_t wall_ms; /* Unix time; only with has_tokens */
     /* Of a Redis in which failing messages can exceed maxmemory; else the limit is 0. */
     uint64_t redis_used_size, redis_max_size;
     /* Whether a topic is the dead_topic of another.
@@ -43,4 +46,7 @@ void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply);
 void rk_scan_hide_dead_topic(struct rk_scan *scan, struct rk_slice source);
 /* The number of dead letters, once the scan has ended. False: it missed some topics. */
 bool rk_scan_dead_letters(uint64_t *out, const struct rk_scan *scan);
+/* Has as its keys the topics that hold dead letters although no topic names them as its
+ * dead_topic anymore. Borrowed; NULL without memory. */
+json_t *rk_scan_former_dead_topics(const struct rk_scan *scan);
 #endif

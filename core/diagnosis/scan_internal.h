@@ -20,6 +20,7 @@ enum scan_check {
     SCAN_BACKLOGS,
     SCAN_SCHEDULES,
     SCAN_LOCKS,
+    SCAN_TOKENS,
     SCAN_TOPICS, /* has no findings: the list from which three other checks start */
     SCAN_CHECK_COUNT
 };
@@ -42,6 +43,7 @@ struct scan_lookup {
     enum scan_check check;
     struct scan_name topic;
     uint64_t message_count, oldest_ms;
+    bool is_unconsumed; /* a backlog without consumers, whose first message is read next */
 };
 
 /* The topics with the most waiting messages, in ascending order. */
@@ -71,6 +73,7 @@ struct rk_scan {
     uint64_t dead_count;
     uint64_t waiting_count, growth_size; /* in Redis, if all those messages fail */
     json_t *counted; /* as keys: topics with dead letters whose TOPIC/dead is yet to come */
+    json_t *former_dead_topics;
 };
 
 static inline struct rk_slice scan_name_slice(const struct scan_name *name)
@@ -83,8 +86,10 @@ void rk_data_begin(struct rk_scan *scan, const json_t *cluster);
 void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply);
 /* For a page of the open or the expired job sets. */
 void rk_data_check_abandoned(struct rk_scan *scan, const struct rk_reply *reply);
-void rk_data_check_lookup(struct rk_scan *scan, const struct scan_lookup *lookup,
-                          const struct rk_reply *reply);
+void rk_data_check_outboxes(struct rk_scan *scan, const struct rk_reply *reply);
+/* For a topic without consumers. `first` is the response to queue.peek, or its error. */
+void rk_data_check_backlog(struct rk_scan *scan, const struct scan_lookup *lookup,
+                           const struct rk_reply *first);
 /* Only a check's first reason is reported. */
 void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reason,
                   const char *why);

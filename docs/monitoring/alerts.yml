@@ -1,11 +1,11 @@
 # Prometheus alert rules for Rukun. docs/operations/monitoring.md explains each alert.
 # `severity: page` needs immediate attention. `severity: ticket` can wait for working hours.
-# On Kubernetes, the labels `namespace` and `service` distinguish clusters that share a job.
+# The target labels `cluster`, `namespace` and `service` distinguish clusters that share a job.
 groups:
   - name: rukun
     rules:
       - alert: RukunNoQuorum
-        expr: max by (job, namespace, service) (rukun_quorum) == 0
+        expr: max by (job, cluster, namespace, service) (rukun_quorum) == 0
         for: 30s
         labels: {severity: page}
         annotations:
@@ -34,7 +34,7 @@ groups:
       - alert: RukunNodeUnreachable
         # A node without a quorum is ignored, because it may be the one that is cut off.
         expr: >-
-          count by (job, namespace, service, member)
+          count by (job, cluster, namespace, service, member)
           (rukun_member_up == 0 and ignoring (member) rukun_quorum == 1)
         for: 2m
         labels: {severity: page}
@@ -45,7 +45,7 @@ groups:
             doctor", and do not stop another node.
       - alert: RukunNodeUnhealthy
         expr: >-
-          count by (job, namespace, service, member)
+          count by (job, cluster, namespace, service, member)
           ((rukun_member_healthy == 0 and rukun_member_up == 1)
           and ignoring (member) rukun_quorum == 1)
         for: 15m
@@ -126,17 +126,8 @@ groups:
           summary: "Rukun backup from node {{ $labels.instance }} failed"
           description: >-
             Search the node's log for "backup failed", fix the cause and back up again.
-      - alert: RukunBackupOld
-        expr: >-
-          time() - (max by (job, namespace, service) (rukun_last_backup_timestamp_seconds) > 0)
-          > 36 * 3600
-        labels: {severity: ticket}
-        annotations:
-          summary: "The last Rukun backup is {{ $value | humanizeDuration }} old"
-          description: >-
-            Run the backup job by hand and read its error. Check its token and its free space.
       - alert: RukunBackupMissing
-        expr: max by (job, namespace, service) (rukun_last_backup_timestamp_seconds) == 0
+        expr: max by (job, cluster, namespace, service) (rukun_last_backup_timestamp_seconds) == 0
         for: 36h
         labels: {severity: ticket}
         annotations:
@@ -145,13 +136,14 @@ groups:
             Schedule rukun snapshot save, or remove this rule if the data needs no backup.
       # The backlog alerts skip the topics in which the Celery transport keeps its records.
       # Only those have rukun_topic_paused but no rukun_topic_oldest_ready_seconds.
-      # They also skip a dead_topic that has never been consumed.
+      # They also skip a present or former dead_topic that has never been consumed.
       - alert: RukunBacklogOld
         expr: >-
-          max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
-          unless on (job, namespace, service, topic) rukun_topic_paused == 1
-          unless on (job, namespace, service, topic)
-          (rukun_topic_is_dead_topic unless rukun_topic_delivered_total > 0)
+          max by (job, cluster, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
+          unless on (job, cluster, namespace, service, topic) rukun_topic_paused == 1
+          unless on (job, cluster, namespace, service, topic)
+          ((rukun_topic_is_dead_topic or max_over_time(rukun_diagnosis_former_dead_topic[5m]))
+          unless on (job, cluster, namespace, service, topic) rukun_topic_delivered_total > 0)
         for: 1m
         labels: {severity: page}
         annotations:
@@ -160,12 +152,14 @@ groups:
             Consumers are missing or too slow. Start or add consumers.
       - alert: RukunBacklogGrows
         expr: >-
-          sum by (job, namespace, service, topic) (rukun_topic_ready_messages) > 1000
-          and sum by (job, namespace, service, topic) (deriv(rukun_topic_ready_messages[5m])) > 0
-          unless on (job, namespace, service, topic)
+          sum by (job, cluster, namespace, service, topic) (rukun_topic_ready_messages) > 1000
+          and sum by (job, cluster, namespace, service, topic)
+          (deriv(rukun_topic_ready_messages[5m])) > 0
+          unless on (job, cluster, namespace, service, topic)
           (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
-          unless on (job, namespace, service, topic)
-          (rukun_topic_is_dead_topic unless rukun_topic_delivered_total > 0)
+          unless on (job, cluster, namespace, service, topic)
+          ((rukun_topic_is_dead_topic or max_over_time(rukun_diagnosis_former_dead_topic[5m]))
+          unless on (job, cluster, namespace, service, topic) rukun_topic_delivered_total > 0)
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -173,48 +167,134 @@ groups:
           description: >-
             Messages are published faster than they are consumed. Add consumers, and check whether
             the topic is paused.
-      # The terms: a dead-letter queue grew, a dead_topic grew, a new series has letters, or the
-      # topics without a series have more. A topic's series moves to the leader of its group, so
-      # they compare across nodes.
-      - alert: RukunDeadLetters
-        expr: >-
-          max by (job, namespace, service, topic) (rukun_topic_dead_messages{rest=""})
-          > min by (job, namespace, service, topic) (min_over_time(rukun_topic_dead_messages[5m]))
-          or max by (job, namespace, service, topic)
-          (rukun_topic_ready_messages and rukun_topic_is_dead_topic)
-          > min by (job, namespace, service, topic) (min_over_time(rukun_topic_ready_messages[5m]))
-          or (max by (job, namespace, service, topic) (rukun_topic_dead_messages > 0
-          or (rukun_topic_ready_messages > 0 and rukun_topic_is_dead_topic))
-          unless on (job, namespace, service, topic)
-          last_over_time(rukun_topic_dead_messages[1h] offset 5m))
-          or sum by (job, namespace, service) (delta(rukun_topic_dead_messages{rest="true"}[5m])) > 0
-        labels: {severity: ticket}
-        annotations:
-          summary: "Rukun topic {{ $labels.topic }} has new dead letters"
-          description: >-
-            Inspect them with "rukun queue failures TOPIC", fix the consumer, then run "rukun
-            queue redrive TOPIC".
-      - alert: RukunRelayBlocked
-        expr: sum by (job, namespace, service, reason) (rukun_relay_blocked_lanes) > 0
-        for: 5m
-        labels: {severity: ticket}
-        annotations:
-          summary: "Rukun cannot move messages to a topic ({{ $labels.reason }})"
-          description: >-
-            Find the source in rukun_topic_outbox_messages and the destination with queue.outbox.
-            Then add consumers there, or raise its limit or quota.
       - alert: RukunLocksLost
-        expr: sum by (job, namespace, service) (increase(rukun_lock_losses_total[10m])) > 0
+        expr: sum by (job, cluster, namespace, service) (increase(rukun_lock_losses_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Rukun locks were lost without being released"
           description: >-
             Look for clients that crashed or paused, and for leases that are too short.
       - alert: RukunDeadlocks
-        expr: sum by (job, namespace, service) (increase(rukun_lock_deadlocks_total[10m])) > 0
+        expr: sum by (job, cluster, namespace, service) (increase(rukun_lock_deadlocks_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Rukun detected a deadlock"
           description: >-
             Clients acquire the same locks in different orders. The error returned to the client
             lists the cycle.
+      # The following rules use the diagnosis, like "rukun doctor". Their ranges bridge a change of
+      # the leader, which reports the findings about data.
+      - alert: RukunBackupOld
+        expr: >-
+          max by (job, cluster, namespace, service)
+          (max_over_time(rukun_diagnosis_findings{check="backup"}[2m]))
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last Rukun backup is over 36 hours old"
+          description: >-
+            Run the backup job by hand and read its error. Check its token and its free space.
+      - alert: RukunDeadLetters
+        expr: >-
+          max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="dead_letters"}[2m]))
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun has dead letters{{ with $labels.topic }} in topic {{ . }}{{ end }}"
+          description: >-
+            Inspect them with "rukun queue failures TOPIC", fix the consumer, then run "rukun queue
+            redrive TOPIC". The alert ends when they are redriven or deleted.
+      - alert: RukunRelayBlocked
+        expr: >-
+          max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="outboxes", level="error"}[2m]))
+        for: 4m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun cannot move messages{{ with $labels.topic }} from topic {{ . }}{{ end }} to their destination"
+          description: >-
+            Run "rukun doctor", which names the destination. Then add consumers there, or raise its
+            limit or quota.
+      - alert: RukunQuotaFull
+        expr: >-
+          max by (job, cluster, namespace, service, prefix)
+          (max_over_time(rukun_diagnosis_findings{check="quotas", level="error"}[2m]))
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "A Rukun quota is full{{ with $labels.prefix }}: {{ . }}{{ end }}"
+          description: >-
+            Writes that add data under the prefix are rejected. Consume or delete data there, or
+            raise the limit with "rukun quota set".
+      # The range also bridges the pauses of clients that give up and retry.
+      - alert: RukunLockStuck
+        expr: >-
+          max by (job, cluster, namespace, service, lock)
+          (max_over_time(rukun_diagnosis_findings{check="locks"}[3m]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clients cannot get a Rukun lock{{ with $labels.lock }}: {{ . }}{{ end }}"
+          description: >-
+            Find the holder with "rukun lock info LOCK". If it hangs, stop it or run "rukun lock
+            break LOCK".
+      - alert: RukunCertificateExpiring
+        expr: >-
+          max by (job, cluster, namespace, service, member)
+          (max_over_time(rukun_diagnosis_findings{check="certificate", level="error"}[2m]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate or CRL of Rukun node {{ $labels.member }} expires soon or is not valid"
+          description: >-
+            Peers and clients reject an expired certificate. Run "rukun doctor" for the file and the
+            date, and renew it with "rukun certs renew".
+      - alert: RukunTokenExpiring
+        expr: >-
+          max by (job, cluster, namespace, service, token)
+          (max_over_time(rukun_diagnosis_findings{check="tokens"}[2m]))
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "A Rukun token expires soon{{ with $labels.token }}: {{ . }}{{ end }}"
+          description: >-
+            Run "rukun token rotate TOKEN" and give its clients the new secret, or revoke it if it
+            is no longer used.
+      # The errors that have no alert of their own.
+      - alert: RukunDiagnosisError
+        expr: >-
+          max by (job, cluster, namespace, service, check, member)
+          (rukun_diagnosis_findings{level="error",
+          check!~"quorum|down|link|replication|corruption|memory|disk|tls|certificate|quotas|outboxes"})
+          and on (job, cluster, namespace, service) rukun_quorum == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The Rukun check {{ $labels.check }} reports an error{{ with $labels.member }} on node {{ . }}{{ end }}"
+          description: >-
+            Run "rukun doctor" for the cause and the remedy.
+      # No node has a recent result of the checks that the rules above need. A limit of another
+      # check than "topics" omits only the least important objects.
+      - alert: RukunDiagnosisIncomplete
+        expr: >-
+          count by (job, cluster, namespace, service) (rukun_quorum == 1)
+          unless count by (job, cluster, namespace, service)
+          (rukun_diagnosis_complete unless ignoring (check, reason)
+          (rukun_diagnosis_unchecked{reason!="limit"} or rukun_diagnosis_unchecked{check="topics"}))
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun's diagnosis is incomplete, so other alerts may be missing"
+          description: >-
+            rukun_diagnosis_unchecked has the reason. Scrape every node at least once a minute, and
+            upgrade nodes that are older than 0.5.0.
+      - alert: RukunClustersMixed
+        expr: >-
+          count by (job, cluster, namespace, service)
+          (count by (job, cluster, namespace, service, fingerprint) (rukun_cluster_info)) > 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} Rukun clusters have the same labels, so one can hide another's alerts"
+          description: >-
+            Give each cluster's targets their own value of the label "cluster". If there should be
+            only one cluster, run "rukun doctor".

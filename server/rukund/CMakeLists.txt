@@ -78,7 +78,7 @@ rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
         runtime/calls_age.c runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
         runtime/end_sync.c runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
-        ${ui_source}
+        runtime/findings.c ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker rk_diagnosis)
 rukund_library(rk_rukund_listener
     SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c

@@ -6,6 +6,7 @@
 
 #include "rukund/http/http.h"
 #include "rukund/peer/peers.h"
+#include "rukund/runtime/findings.h"
 #include "rukund/sys/zoneinfo.h"
 #include "storage/fs/reserve.h"
 
@@ -132,6 +133,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     enum rk_status status = rk_broker_new(&services->broker, &broker);
     if (status == RK_OK && engine->ops->open != NULL) status = engine->ops->open(engine);
     if (status == RK_OK) status = rk_access_new(&services->access, &access);
+    if (status == RK_OK) status = rk_findings_new(&worker->documents.findings, services);
     return status;
 }
 

@@ -5,6 +5,7 @@
 #include "rukund/protocols.h"
 #include "rukund/reload.h"
 #include "rukund/runtime/end_sync.h"
+#include "rukund/runtime/findings.h"
 #include "rukund/sys/crash_loop.h"
 #include "rukund/sys/log_output.h"
 #include "rukund/sys/readiness.h"
@@ -81,6 +82,7 @@ static bool open_listeners(struct rk_worker *worker)
 static void close_all(struct rk_worker *worker)
 {
     worker->reactor.is_over = true; /* no turn begins any more, whatever ends now */
+    rk_findings_free(worker->documents.findings);
     if (worker->host != NULL) rk_calls_end(&worker->calls);
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
     if (worker->engine.ops->close != NULL) worker->engine.ops->close(&worker->engine);

@@ -15,7 +15,8 @@ const CHECK_PAGES = { quotas: "limits", jobsets: "jobsets", abandoned_jobsets: "
   dead_letters: "topics?sort=dead", outboxes: "subscriptions", backlogs: "topics",
   schedules: "schedules", locks: "locks" };
 
-function findingLink({ check, topic, lock, schedule }) {
+function findingLink({ check, topic, lock, schedule, token }) {
+  if (token) return null;
   if (topic && CHECK_PAGES[check] !== "jobsets") return link("View", "topics", topic);
   if (lock) return link("View", "locks", lock);
   const href = schedule ? listAddress("schedules", { search: schedule })

@@ -83,6 +83,22 @@ const orElse = (work, other) => unless("unsupported", work, other);
 /* Who may see some names only gets those. */
 const findAllowed = state => ifAllowed(findTopics(state), () => ifAllowed(listTopics(state), () => ({ topics: [], isPlain: true, isHidden: true })));
 
+/* Whether each listed topic is a dead_topic, as {is, at}. Finding out reads a message, which may be
+ * large, so a result is kept for a while. */
+let deadTopics = new Map();
+const DEAD_TOPIC_TTL_MS = 30000;
+
+/* The waiting messages of a dead_topic count as dead letters, as in the diagnosis. */
+async function countDeadTopics(topics) {
+  const look = async ({ topic }) => {
+    const known = deadTopics.get(topic), at = performance.now();
+    return [topic, at - known?.at < DEAD_TOPIC_TTL_MS ? known : { is: await startsWithDeadLetter(topic), at }];
+  };
+  deadTopics = new Map(await Promise.all(topics.filter(one => one.ready > 0 && !isDeadName(one.topic)).map(look)));
+  return topics.map(one => deadTopics.get(one.topic)?.is
+    ? { ...one, ready: 0, delayed: 0, dead: one.dead + one.ready + one.delayed } : one);
+}
+
 async function topicsView({ query }) {
   listState("topics", topicList, query);
   const found = await orElse(findAllowed(topicList), () => listTopics(topicList));
@@ -91,7 +107,7 @@ async function topicsView({ query }) {
   const ages = new Map(largest ? largest.topics.map(one => [one.topic, one.oldest_ms])
     : await Promise.all(found.topics.filter(one => one.ready > 0).map(async ({ topic }) => [topic, await oldestReady(topic)])));
   const hasUsage = found.topics.some(one => one.disk_bytes !== undefined);
-  const rows = found.topics.map(stats => {
+  const rows = (await countDeadTopics(found.topics)).map(stats => {
     const { topic } = stats, series = sample("list:" + topic, stats);
     return [[link(name(topic), "topics", topic), stats.paused && el("span", { class: "tag" }, "paused")], count(stats.ready), count(stats.in_flight), count(stats.delayed),
       worry(stats.dead), ages.get(topic) ? span(ages.get(topic)) : "–", perSecond(series.rate("published")), perSecond(series.rate("acked")), bytes(stats.bytes),

@@ -226,7 +226,8 @@ def test_without_a_quorum(fresh: Fresh) -> None:
     n1, n2 = fresh(size=2, flags=["--groups", "1"]).wait_ready()
     n2.pause()
     assert reasons(diagnose(n1))["quotas"] == "unavailable"
-    wait_until(lambda: reasons(diagnose(n1)) == dict.fromkeys(DATA_CHECKS, "unavailable"))
+    unavailable = dict.fromkeys([*DATA_CHECKS, "tokens"], "unavailable")
+    wait_until(lambda: reasons(diagnose(n1)) == unavailable)
     wait_until(lambda: "no quorum" in str(texts(diagnose(n1), "quorum")))
     n2.kill()
     wait_until(lambda: texts(diagnose(n1), "down") == ["node n2 is down or partitioned"])

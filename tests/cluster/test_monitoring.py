@@ -58,36 +58,6 @@ def test_growing_bookkeeping_is_no_alert(tmp_path: pathlib.Path, has_age: bool) 
     promtool("test", "rules", tmp_path / "test.yml")
 
 
-@pytest.mark.parametrize("is_dead_topic", [True, False])
-@pytest.mark.parametrize("letters, fires", [
-    ({"n1": "0+200x20"}, True),
-    ({"n1": "_x18 1x2"}, True),
-    ({"n1": "1x20"}, False),
-    ({"n1": "_x18 0x2"}, False),
-    ({"n1": "1x17 stale", "n2": "_x18 1x2"}, False),
-    ({"n1": "1x17 stale", "n2": "_x18 2x2"}, True),
-    ({"n1": "1x16 2x1 stale", "n2": "_x19 2x1"}, True),
-    ({"n1": "3x16 0x1 3x1"}, True),
-], ids=["growing", "first", "old", "none", "transfer", "during a transfer", "before a transfer",
-        "failed redrive"])
-def test_new_dead_letters_raise_one_alert(tmp_path, is_dead_topic, letters, fires):
-    inputs = []
-    for node, values in letters.items():
-        none, one, old = (re.sub(r"[\d+]+x", f"{value}x", values) for value in (0, 1, 400))
-        series = {"dead_messages": values, "ready_messages": none}
-        if is_dead_topic:
-            series = {"dead_messages": none, "ready_messages": values, "is_dead_topic": one,
-                      "oldest_ready_seconds": old}
-        inputs += [{"series": f'rukun_topic_{name}{{instance="{node}",topic="t"}}', "values": text}
-                   for name, text in series.items()]
-    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
-        "interval": "1m", "input_series": inputs,
-        "promql_expr_test": [{
-            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
-            "exp_samples": [{"labels": '{alertname="RukunDeadLetters"}', "value": 1}] * fires}]}]}))
-    promtool("test", "rules", tmp_path / "test.yml")
-
-
 @pytest.mark.parametrize("delivered", [0, 1])
 def test_a_consumed_dead_topic_keeps_its_backlog_alert(tmp_path, delivered):
     series = {"oldest_ready_seconds": 400, "is_dead_topic": 1, "delivered_total": delivered}
@@ -97,16 +67,6 @@ def test_a_consumed_dead_topic_keeps_its_backlog_alert(tmp_path, delivered):
                          for name, value in series.items()],
         "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
                               "eval_time": "4m", "exp_samples": [{"value": delivered}]}]}]}))
-    promtool("test", "rules", tmp_path / "test.yml")
-
-
-@pytest.mark.parametrize("values, count", [("1x7", 1), ("1 1 1 0 1 1 1 1", 0)])
-def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
-    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
-        "interval": "1m",
-        "input_series": [{"series": 'rukun_relay_blocked_lanes{reason="full"}', "values": values}],
-        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
-                              "eval_time": "7m", "exp_samples": [{"value": count}]}]}]}))
     promtool("test", "rules", tmp_path / "test.yml")
 
 
@@ -144,7 +104,6 @@ def test_alerts_of_the_backlog_on_disk(tmp_path, series, alerts):
 
 
 @pytest.mark.parametrize("values, alerts", [
-    ("60x2880", ["RukunBackupOld"]),
     ("60x1440 86400x1440", []),
     ("0x2880", ["RukunBackupMissing"]),
     ("0x1440 86400x1440", []),
@@ -169,7 +128,7 @@ def test_alerts_about_a_member(tmp_path, up, healthy, quorum, alert):
     """n1 reports on n3. Without a quorum, n1 may be the node that is cut off."""
     series = {'rukun_member_up{instance="n1",member="n3"}': up, 'rukun_quorum{instance="n2"}': 1,
               'rukun_member_healthy{instance="n1",member="n3"}': healthy,
-              'rukun_quorum{instance="n1"}': quorum}
+              'rukun_quorum{instance="n1"}': quorum, 'rukun_diagnosis_complete{instance="n2"}': 1}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
         "interval": "1m",
         "input_series": [{"series": name, "values": f"{value}x20"}

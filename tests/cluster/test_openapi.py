@@ -534,9 +534,10 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # has the schema of any value, but is never binary. tests/sqs checks the field `sqs`,
         # test_usage_on_disk.py the problems of a backlog, and test_loading_from_disk.py `more`.
         # test_cluster_document.py checks `restored_at`. Two more need an impaired node.
-        # Findings about these objects need a lasting fault, as in test_page_search.py.
+        # Findings about these objects need a lasting fault, as in test_page_search.py and
+        # test_findings.py.
         faults = {f"node.diagnosis:findings:{name}"
-                  for name in ("command", "lock", "prefix", "schedule")}
+                  for name in ("command", "lock", "prefix", "schedule", "token")}
         # All operations on job sets share one shape. test_job_set_life.py checks `shrunk`.
         of_info = [step + suffix for step in SET_STEPS for suffix in ("", "_topic")]
         faults |= {f"jobset.{verb}:{name}" for verb in ("open", "seal", "cancel")

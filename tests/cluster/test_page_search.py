@@ -92,6 +92,19 @@ def test_one_order_among_100000_dead_letters(fresh, browser):  # noqa: F811
         page.send("Page.close")
 
 
+def test_the_topic_list_counts_the_letters_in_a_dead_topic(rpc, visit):
+    rpc.call("queue.configure", topic="list/orders", dead_topic="list/failed")
+    fail(rpc, "list/orders", [1, 2, 3])
+    wait_until(lambda: rpc.call("queue.stats", topic="list/failed")["ready"] == 3)
+    rpc.call("queue.drop", topic="list/orders")
+    rpc.call("queue.publish", topic="list/mail", data=1)
+    page = visit("topics?search=list/")
+    shows(page, "table[aria-label=Topics]", "list/mail")
+    rows = page.run("[...document.querySelectorAll('table[aria-label=Topics] tbody tr')]"
+                    ".map(row => [0, 1, 4].map(column => row.cells[column].textContent))")
+    assert rows == [["list/failed", "0", "3"], ["list/mail", "1", "0"]]
+
+
 @pytest.mark.parametrize("topic, holder", [("own", "own"), ("source", "shared")])
 def test_groups_and_matches_are_redriven_or_deleted(rpc, visit, topic, holder):
     is_own = topic == holder

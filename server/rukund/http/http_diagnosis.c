@@ -56,32 +56,14 @@ static void respond(struct query *query, json_t *dead_count)
         reject_memory(in);
 }
 
-/* Empties the buffer. NULL: out of memory. */
-static json_t *take_document(struct rk_buf *text)
-{
-    json_t *document = text->is_failed ? NULL
-                                       : json_loadb((const char *)text->data, text->size,
-                                                    JSON_ALLOW_NUL, NULL);
-    rk_buf_reset(text);
-    return document;
-}
-
-static json_t *cluster_document(const struct rk_services *services)
-{
-    rk_buf_reset(services->scratch);
-    rk_document_members(services->scratch, services);
-    return take_document(services->scratch);
-}
-
 /* Runs after the scan, so that it names an outage that made the scan fail. */
 static void check_nodes(struct query *query)
 {
     const struct rk_services *services = query->in->http->services;
     struct rk_diagnosis *diagnosis = &query->diagnosis;
     if (!query->has_node && !query->has_cluster) return;
-    json_t *cluster = cluster_document(services);
-    (void)rk_document_health(services->scratch, services, query->in->login.who);
-    json_t *health = take_document(services->scratch);
+    json_t *cluster = rk_scans_cluster(services);
+    json_t *health = rk_scans_health(services, query->in->login.who);
     diagnosis->is_failed |= cluster == NULL || health == NULL;
     if (query->has_node)
         rk_diagnose_node(diagnosis, cluster, health,
@@ -127,7 +109,7 @@ static void run(struct query *query)
     rk_reactor_count(services->reactor);
     rk_diagnosis_init(diagnosis);
     if (query->has_data) {
-        json_t *cluster = cluster_document(services);
+        json_t *cluster = rk_scans_cluster(services);
         const struct rk_scan_order order = {services,
                                             &in->connection->base.listener->metrics,
                                             &in->login, cluster, query->is_full};

@@ -136,11 +136,14 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
     }
     if (call->number != 0) rk_calls_remove(calls, call);
     rk_access_leave(call);
-    uint64_t duration_us = rk_clock_us() - call->started_us;
-    rk_metrics_call(services->metrics, call->protocol, (enum rk_op)call->op, reply->status,
-                    duration_us);
-    rk_caller_count(call->client, reply->status, duration_us, call->is_wait);
-    rk_caller_count(call->login->who->caller, reply->status, duration_us, call->is_wait);
+    if (call->protocol != NULL) {
+        uint64_t duration_us = rk_clock_us() - call->started_us;
+        rk_metrics_call(services->metrics, call->protocol, (enum rk_op)call->op,
+                        reply->status, duration_us);
+        rk_caller_count(call->client, reply->status, duration_us, call->is_wait);
+        rk_caller_count(call->login->who->caller, reply->status, duration_us,
+                        call->is_wait);
+    }
     rk_call_log_end(services, call, reply);
     bool has_secret = rk_access_is_of_secrets(call->op);
     call->done(call, reply);
@@ -294,7 +297,7 @@ void rk_calls_authorize(struct rk_calls *calls, struct rk_call *call,
                                                                         : RK_TRAFFIC_LIGHT;
     if (request->op == RK_OP_QUEUE_CONSUME)
         rk_consumers_begin(&calls->consumers, call, request);
-    if (rk_access_is_delegated(services->access, call))
+    if (call->login != NULL && rk_access_is_delegated(services->access, call))
         rk_access_delegate(services->access, call, request);
     else
         rk_calls_submit(calls, call->number, request);
@@ -305,12 +308,13 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
 {
     const struct rk_services *services = calls->services;
     RK_ASSERT(call->number == 0);
+    RK_ASSERT(protocol != NULL || call->is_internal);
     call->protocol = protocol;
     call->op = (uint8_t)request->op;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_us = rk_clock_us();
     rk_error_context_init(&call->error_context, request);
-    rk_call_log_begin(services, call, request);
+    if (protocol != NULL) rk_call_log_begin(services, call, request);
     rk_reactor_pace(services->reactor, call->started_us);
     if (!services->config->forward && !call->must_forward) request->forward = false;
     if (rk_calls_age_start(calls, call, request)) rk_calls_authorize(calls, call, request);

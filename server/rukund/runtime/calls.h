@@ -38,7 +38,8 @@ uint32_t rk_calls_count(const struct rk_calls *calls);
 
 /* Starts a call, if its login allows it; call->done is called once. The request is borrowed
  * and changed in `forward`, in what rk_access_own does and, where this node makes the
- * secret, in `hash`. */
+ * secret, in `hash`. An internal call without a protocol needs no login, and is neither
+ * counted nor logged. */
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request);
 /* Passes a call that access control has allowed to the broker. */

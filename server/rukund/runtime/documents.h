@@ -15,6 +15,7 @@ struct rk_documents {
 
     struct rk_buf slots_text; /* owned: the rendered slot map of slots_version */
     uint64_t slots_version;
+    struct rk_findings *findings; /* owned; see findings.h */
 };
 
 /* Nodes, groups with their leaders, and the slot map: GET /cluster, cluster.info and, with

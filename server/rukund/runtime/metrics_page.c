@@ -1,6 +1,7 @@
 /* The text of /metrics, collected from all subsystems. */
 #include "rukund/runtime/services.h"
 
+#include "rukund/runtime/findings.h"
 #include "state/routes.h"
 
 static void print_groups(struct rk_buf *out, const struct rk_host_status *status)
@@ -140,6 +141,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     if (settings != NULL && engine->ops->no_backup_reason == NULL)
         rk_metrics_print_one(out, "rukun_last_backup_timestamp_seconds",
                              rk_machine_last_backup(settings) / 1000);
+    rk_findings_print(out, services->documents->findings);
     print_groups(out, &status);
     print_members(out, &status);
     rk_metrics_print_requests(out, metrics, (uint32_t)services->config->metrics_clients);

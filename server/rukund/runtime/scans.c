@@ -8,14 +8,18 @@
 
 #include <event2/event.h>
 
-enum { ROUTES_PER_STEP = 500, BUSY_PAUSE_MS = 200 };
+enum {
+    ROUTES_PER_STEP = 500,
+    BUSY_PAUSE_MS = 200,
+    OWN_PAUSE_MS = 10, /* between the requests of a scan for which no client waits */
+};
 
 struct rk_shared_scan {
     struct rk_list link; /* while further callers may join */
     struct rk_list waiters;
     const struct rk_services *services;
     struct rk_protocol_metrics *metrics;
-    struct rk_login login;
+    struct rk_login login; /* `who` is NULL in the node's own scan */
     bool is_full, is_ending;
     struct event *timer;
     struct rk_call call;
@@ -25,6 +29,32 @@ struct rk_shared_scan {
     struct rk_buf route; /* the last topic whose dead_topic was read */
     bool has_routes;     /* all were read */
 };
+
+/* Frees the text. */
+static json_t *parse(struct rk_buf *text)
+{
+    json_t *document = text->is_failed ? NULL
+                                       : json_loadb((const char *)text->data, text->size,
+                                                    JSON_ALLOW_NUL, NULL);
+    rk_buf_fini(text);
+    return document;
+}
+
+json_t *rk_scans_cluster(const struct rk_services *services)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    rk_document_members(&text, services);
+    return parse(&text);
+}
+
+json_t *rk_scans_health(const struct rk_services *services, const struct rk_who *viewer)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    (void)rk_document_health(&text, services, viewer);
+    return parse(&text);
+}
 
 static void shared_free(struct rk_shared_scan *shared)
 {
@@ -45,11 +75,14 @@ static void wake_after(struct rk_shared_scan *shared, int delay_ms)
     if (evtimer_add(shared->timer, &delay) != 0) event_active(shared->timer, EV_TIMEOUT, 0);
 }
 
+static bool may_always(const struct rk_shared_scan *shared, enum rk_op op)
+{
+    return shared->login.who == NULL || rk_rights_have(shared->login.who->rights.all, op);
+}
+
 static bool may_list(const struct rk_shared_scan *shared, struct rk_slice topic)
 {
-    const struct rk_rights *rights = &shared->login.who->rights;
-    return rk_rights_have(rights->all, RK_OP_QUEUE_TABLE) ||
-           rk_rights_cover_topic(rights, RK_OP_QUEUE_TABLE, topic);
+    return rk_rights_cover_topic(&shared->login.who->rights, RK_OP_QUEUE_TABLE, topic);
 }
 
 static bool is_dead_topic(void *context, struct rk_slice topic)
@@ -65,8 +98,8 @@ static void read_routes(struct rk_shared_scan *shared)
     const struct rk_machine *machine = rk_host_machine(shared->services->host, 0);
     struct rk_routes_view view = {.topic = rk_buf_slice(&shared->route)};
     for (int i = 0; i < ROUTES_PER_STEP; i++) {
-        shared->has_routes =
-            machine == NULL || !rk_machine_routes_next(machine, view.topic, &view);
+        shared->has_routes = machine == NULL || may_always(shared, RK_OP_QUEUE_TABLE) ||
+                             !rk_machine_routes_next(machine, view.topic, &view);
         if (shared->has_routes) return;
         if (view.dead_topic.size != 0 && !may_list(shared, view.dead_topic) &&
             may_list(shared, view.topic))
@@ -84,7 +117,8 @@ static void on_done(struct rk_call *call, const struct rk_reply *reply)
     struct rk_reply named = *reply;
     named.op = (enum rk_op)call->op;
     if (reply->status != RK_EBUSY) rk_scan_take(shared->scan, &named);
-    wake_after(shared, reply->status == RK_EBUSY ? BUSY_PAUSE_MS : 0);
+    int pause_ms = call->is_internal ? OWN_PAUSE_MS : 0;
+    wake_after(shared, reply->status == RK_EBUSY ? BUSY_PAUSE_MS : pause_ms);
 }
 
 static void time_out(struct rk_shared_scan *shared)
@@ -127,8 +161,12 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
         wake_after(shared, 0);
     } else if (!shared->is_ending &&
                rk_scan_next(&request, shared->scan, rk_clock_us() / 1000)) {
-        shared->call = (struct rk_call){
-            .done = on_done, .login = &shared->login, .must_forward = true};
+        bool is_own = shared->login.who == NULL;
+        shared->call = (struct rk_call){.done = on_done,
+                                        .login = is_own ? NULL : &shared->login,
+                                        .is_internal = is_own,
+                                        .must_forward = true};
+        if (is_own) request.consistency = RK_CONSISTENCY_LOCAL;
         wake_after(shared, RK_SCAN_REQUEST_MS);
         rk_arena_reset(services->arena);
         rk_calls_start(services->calls, &shared->call, shared->metrics, &request);
@@ -150,10 +188,13 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
     shared->services = order->services;
     shared->metrics = order->metrics;
     shared->is_full = order->is_full;
-    shared->login = *order->login;
-    RK_ASSERT(!shared->login.is_connection && !shared->login.is_stream);
-    rk_access_hold(&shared->login, on_login_changed);
-    shared->login.narrowed = on_login_changed;
+    if (order->login != NULL) {
+        shared->login = *order->login;
+        RK_ASSERT(shared->login.who != NULL);
+        RK_ASSERT(!shared->login.is_connection && !shared->login.is_stream);
+        rk_access_hold(&shared->login, on_login_changed);
+        shared->login.narrowed = on_login_changed;
+    }
     rk_list_init(&shared->waiters);
     rk_buf_init(&shared->route);
     rk_diagnosis_init(&shared->result);
@@ -162,7 +203,10 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
         .cluster = order->cluster,
         .has_quorum = document_is_true(order->cluster, "quorum"),
         .is_full = order->is_full,
+        .has_small_pages = order->login == NULL,
+        .has_tokens = may_always(shared, RK_OP_TOKEN_LIST),
         .now_ms = rk_clock_us() / 1000,
+        .wall_ms = rk_host_now(order->services->host).wall_ms,
         .redis_used_size = store.used_size,
         .redis_max_size = store.has_reserves ? 0 : store.max_size,
         .is_dead_topic = is_dead_topic,
@@ -192,7 +236,7 @@ static struct rk_shared_scan *find(struct rk_list *scans, const struct rk_scan_o
 enum rk_status rk_scans_join(struct rk_list *scans, struct rk_scan_waiter *waiter,
                              const struct rk_scan_order *order)
 {
-    struct rk_shared_scan *shared = find(scans, order);
+    struct rk_shared_scan *shared = order->login != NULL ? find(scans, order) : NULL;
     if (shared == NULL) {
         shared = shared_new(order);
         if (shared == NULL) return RK_ENOMEM;

@@ -1,4 +1,5 @@
-/* scans.h - runs the data checks of a diagnosis with a caller's permissions.
+/* scans.h - runs the data checks of a diagnosis with a caller's permissions, or for
+ * the node itself.
  *
  * Concurrent callers with the same token share a scan, and a scan has one request in flight
  * at a time. Loop thread only. */
@@ -19,10 +20,16 @@ struct rk_scan_waiter {
 struct rk_scan_order {
     const struct rk_services *services;
     struct rk_protocol_metrics *metrics; /* where its requests are counted */
+    /* Both NULL: the node's own scan, which sees everything and reads the local replicas.
+     */
     const struct rk_login *login;
     const json_t *cluster;
     bool is_full;
 };
+
+/* The documents of GET /cluster and GET /health, for the rules. NULL: out of memory. */
+json_t *rk_scans_cluster(const struct rk_services *services);
+json_t *rk_scans_health(const struct rk_services *services, const struct rk_who *viewer);
 
 /* Adds the waiter to a scan of the list, or to a new one. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_scans_join(struct rk_list *scans,
