@@ -87,7 +87,16 @@ data:
             curl -s -m 2 --noproxy '*' -K - ${RUKUN_CERT:+--cert "$RUKUN_CERT" --key "$RUKUN_KEY"} "$@"
     }
 
-    probe() { request -kf -o /dev/null "$RUKUN_HERE$1"; }
+    # The kubelet puts the output of a failed probe into an event. It merges only identical events, so
+    # the statistics in the response are left out.
+    probe() {
+        response=$(request -kS --fail-with-body "$RUKUN_HERE$1") && return
+        printf '%s\n' "$response" | grep -Eo '"(state|quorum|reason)":("([^"\\]|\\.)*"|[a-z]+)'
+        return 1
+    }
+
+    # A node is briefly not ready while another one transfers its leaderships.
+    is_ready() { request -kf --retry 2 --retry-delay 1 -o /dev/null "$RUKUN_HERE/readyz"; }
 
     # The state that a node reports to clients with a token: "running", "joining", "refused: ...".
     state() { request "$@" | sed -n 's/.*"state":"\([^"]*\)".*/\1/p'; }
@@ -224,6 +233,20 @@ data:
         done
     }
 
+    # Runs under the lock. If the node can stop, this prints a line and keeps the lock.
+    hold() {
+        # An older CLI does not have this command, and exits with 64.
+        cli cluster can-stop "$name" >&2 || [ $? -eq 64 ]
+        echo reserved
+        exec sleep infinity
+    }
+
+    # `can-stop` reserves nothing, so pods that are deleted together would all pass it. They take turns
+    # through a lock. Its holder outlives the hook and ends with the container, after the node.
+    reserve_stop() {
+        (cli lock run rukun-chart/stop --wait 5s -- sh "$0" hold &) | read -r _
+    }
+
     # Succeeds when this pod is not a member, or stays one and may stop. A pod that stays first waits
     # for those that leave, because they may need its vote. Fewer than three pods never have a majority
     # without one of them.
@@ -234,19 +257,21 @@ data:
         case $(own_state) in
         removed*) : >"$data.left" && return 0 ;;
         esac
-        if [ "$number" -lt "$replicas" ] && ! probe /readyz; then return 0; fi
+        if [ "$number" -lt "$replicas" ] && ! is_ready; then return 0; fi
         cluster=$(members) || return 1
         is_listed "$cluster" || return 0
         remove_surplus "$cluster" "$replicas"
         [ "$number" -lt "$replicas" ] || return 1
         [ -z "$(surplus "$(printf '%s\n' "$cluster" | grep '"up":true')" "$replicas")" ] || return 1
-        [ "$replicas" -ge 3 ] || return 0
-        # An older CLI does not have this command, and exits with 64.
-        cli cluster can-stop "$name" || [ $? -eq 64 ]
+        [ "$replicas" -lt 3 ] || reserve_stop
     }
 
     # Kubernetes stops the pod whatever the hook returns, so the hook can only delay that.
     leave() {
+        # The kubelet discards a hook's output, so it goes to the container's log.
+        log=/proc/1/fd/2
+        [ -w $log ] || log=/dev/null
+        exec >$log 2>&1
         # The service may route to no pod, or to one that has just failed.
         RUKUN_ENDPOINTS=$RUKUN_ENDPOINTS,${RUKUN_CA:+tls://}$(host_of "$name"):7500
         deadline=$(($(date +%s) + 90))
@@ -349,7 +374,7 @@ spec:
         app.kubernetes.io/instance: rukun
         app.kubernetes.io/name: rukun
       annotations:
-        checksum/member: 5101dceb2aac2665c73fca3ad0add350aea308fe524794de6f523c6a70ae0019
+        checksum/member: ea860e5f703c336f7847bbd8b88fc6a676ab89ffb8369fa29215650c4128e096
     spec:
       serviceAccountName: "rukun"
       automountServiceAccountToken: true
@@ -429,7 +454,8 @@ spec:
               scheme: HTTP
             periodSeconds: 2
             timeoutSeconds: 2
-          # Loading a large state at startup takes time.
+          # Loading a large state at startup takes time. A hung node ignores SIGTERM, so it does
+          # not get the pod's grace period.
           livenessProbe:
             failureThreshold: 6
             httpGet:
@@ -438,6 +464,7 @@ spec:
               scheme: HTTP
             initialDelaySeconds: 60
             periodSeconds: 10
+            terminationGracePeriodSeconds: 2
             timeoutSeconds: 5
           resources:
             limits:

@@ -75,9 +75,10 @@ spec:
             {{- end }}
           readinessProbe:
             {{- include "rukun.probe" (list . "/readyz" (dict "periodSeconds" 2 "timeoutSeconds" 2) .Values.readinessProbe) | nindent 12 }}
-          # Loading a large state at startup takes time.
+          # Loading a large state at startup takes time. A hung node ignores SIGTERM, so it does
+          # not get the pod's grace period.
           livenessProbe:
-            {{- include "rukun.probe" (list . "/livez" (dict "initialDelaySeconds" 60 "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) .Values.livenessProbe) | nindent 12 }}
+            {{- include "rukun.probe" (list . "/livez" (dict "initialDelaySeconds" 60 "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6 "terminationGracePeriodSeconds" 2) .Values.livenessProbe) | nindent 12 }}
           resources: {{- toYaml (.Values.resources | default dict) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/rukun}
