@@ -4,19 +4,21 @@ import contextlib
 import http.client
 import json
 import pathlib
-import re
 import secrets
+import shlex
 import socket
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 
 from harness.authority import Authority
 from harness.paths import BUILD, ROOT
 
 HERE = pathlib.Path(__file__).resolve().parent
 CHART = ROOT / "docker/kubernetes/rukun"
+SYSTEM_PATH = "/usr/sbin:/usr/bin"
 WAIT_SECONDS = 600  # With cached DNS records, a rolling restart takes about 45 s per pod.
 
 
@@ -32,24 +34,47 @@ def eventually(function, seconds=WAIT_SECONDS):
         time.sleep(2)
 
 
+def find_obstacle() -> str:
+    """Returns the reason why this machine cannot run the cluster, or an empty string."""
+    done = subprocess.run([HERE / "cluster", "check"], env={"PATH": SYSTEM_PATH}, text=True,
+                          capture_output=True)
+    assert bool(done.returncode) == bool(done.stderr), done
+    return done.stderr.strip()
+
+
 class Kubernetes:
     def __init__(self, directory, programs, images, ip_version):
         self.directory = directory
-        self.variables = {"PATH": f"{programs}:/usr/sbin:/usr/bin", "HOME": str(directory),
+        self.variables = {"PATH": f"{programs}:{SYSTEM_PATH}", "HOME": str(directory),
                           "KUBECONFIG": str(directory / "config")}
-        self.cordon_lock = threading.Lock()
-        (directory / "images").symlink_to(images)
+        self.cordon_lock, self.logs_lock = threading.Lock(), threading.Lock()
+        self.kept_logs: set[pathlib.Path] = set()
+        (directory / "images.tar").symlink_to(images)
         self.process = subprocess.Popen(
-            ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child",
-             "--mount-proc", HERE / "control-plane", str(ip_version)], cwd=directory,
-            env=self.variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            start_new_session=True)
+            [HERE / "cluster", "run", str(ip_version)], cwd=directory, env=self.variables,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True)
         assert self.process.stdout.readline() == "ready\n", f"see {directory}/logs"
-        self.pid = int(subprocess.check_output(["pgrep", "-P", str(self.process.pid)]))
+        unshare = int(subprocess.check_output(["pgrep", "-P", str(self.process.pid)]))
+        self.pid = int(subprocess.check_output(["pgrep", "-P", str(unshare)]))
+        threading.Thread(target=self.follow_logs, daemon=True).start()
 
     def close(self):
-        """The kernel ends every process of the PID namespace with the first one."""
-        self.process.communicate(timeout=60)
+        self.process.communicate(timeout=300)
+
+    def keep_logs(self) -> None:
+        """The kubelet deletes a pod's logs, so this links each to logs/NAMESPACE.POD.NUMBER."""
+        with self.logs_lock, contextlib.suppress(FileNotFoundError):
+            for path in sorted(set(self.directory.glob("nodes/*/log/pods/*/*/*.log"))
+                               - self.kept_logs):
+                namespace, pod, _ = path.parts[-3].split("_")
+                name = f"{namespace}.{pod}.{len(self.kept_logs):04}"
+                (self.directory / "logs" / name).hardlink_to(path)
+                self.kept_logs.add(path)
+
+    def follow_logs(self) -> None:
+        while self.process.poll() is None:
+            self.keep_logs()
+            time.sleep(1)
 
     def get(self, path):
         """Reads an object through `kubectl proxy`. Polling with kubectl would take a whole CPU."""
@@ -94,11 +119,14 @@ class Release:
     def close(self):
         """Stops the load and the pods, and checks that no node has crashed."""
         self.stop_load()
+        (self.directory / "events").write_text(self.kubectl("events"))
+        # Otherwise the pods would wait for each other.
+        self.kubectl("delete", "statefulset", "--all")
         self.kubectl("delete", "namespace", self.namespace, "--wait=false")
-        for log in self.kubernetes.directory.glob(f"logs/{self.namespace}.rukun-?"):
-            # 137 is a kill. After 1 or 2, the kubelet repeats a start that was rejected.
-            statuses = set(re.findall(r"podlet: exit (\d+)", log.read_text()))
-            assert statuses <= {"0", "1", "2", "137", "143"}, log
+        for line in (self.kubernetes.directory / "logs/exit-codes").read_text().splitlines():
+            if line.startswith(f"{self.namespace} rukun-"):
+                # 137 is a kill. After 1 or 2, the kubelet repeats a start that was rejected.
+                assert set(line.split()[2:]) <= {"0", "1", "2", "137", "143"}, line
 
     # ---- what an operator does
 
@@ -109,8 +137,16 @@ class Release:
     def helm(self, *options, chart=CHART, **values):
         """Installs or upgrades the release, and keeps its other values."""
         self.note("helm", *options, values)
-        self.kubernetes.run("helm", "-n", self.namespace, "upgrade", "--install", "rukun", chart,
-                            "--reuse-values", "--values", "-", *options, input=json.dumps(values))
+        return self.kubernetes.run(
+            "helm", "-n", self.namespace, "upgrade", "--install", "rukun", chart, "--reuse-values",
+            "--values", "-", *options, input=json.dumps(values)).stdout
+
+    def follow(self, instructions: str) -> str:
+        """Runs the helm and kubectl lines in the checkout, and returns their output."""
+        commands = [shlex.split(line) for line in instructions.splitlines()
+                    if line.split()[:1] in (["helm"], ["kubectl"])]
+        return "".join(self.kubernetes.run("env", "-C", ROOT, program, "-n", self.namespace,
+                                           *words).stdout for program, *words in commands)
 
     def scale(self, replicas):
         self.kubectl("scale", "statefulset", "rukun", "--replicas", replicas)
@@ -155,14 +191,28 @@ class Release:
 
     # ---- faults
 
-    @contextlib.contextmanager
-    def frozen(self, pod):
-        """Stops the pod's node with SIGSTOP."""
+    def signal(self, pod: str, name: str) -> None:
+        """Sends the signal to the pod's node."""
         script = ('for p in /proc/[0-9]*; do '
                   '[ "$(cat $p/comm)" != rukund ] || kill -$0 ${p#/proc/}; done')
-        self.execute(pod, "sh", "-c", script, "STOP")
+        self.execute(pod, "sh", "-c", script, name)
+
+    @contextlib.contextmanager
+    def frozen(self, pod):
+        self.signal(pod, "STOP")
         yield
-        self.execute(pod, "sh", "-c", script, "CONT")
+        self.signal(pod, "CONT")
+
+    @contextlib.contextmanager
+    def delayed_shutdown(self) -> Iterator[None]:
+        """Pauses the first process of each pod, so that SIGTERM does not reach the nodes yet."""
+        script = ('for p in /proc/[0-9]*; do grep -qsxz POD_NAMESPACE=$0 $p/environ && '
+                  'grep -qs "^NSpid:.*\\s1$" $p/status && echo ${p#/proc/}; done; true')
+        pids = self.kubernetes.run("sh", "-c", script, self.namespace).stdout.split()
+        assert len(pids) == len(self.pods())
+        self.kubernetes.run("kill", "-STOP", *pids)
+        yield
+        self.kubernetes.run("kill", "-CONT", *pids)
 
     @contextlib.contextmanager
     def cordoned(self, pod):
@@ -189,13 +239,22 @@ class Release:
         return [(pod["metadata"]["uid"], pod["status"]["containerStatuses"][0]["restartCount"])
                 for pod in (pods[f"rukun-{i}"] for i in range(count))]
 
+    def logs(self, pods: str) -> list[str]:
+        """The log of each container that the pods have had, oldest first."""
+        self.kubernetes.keep_logs()
+        paths = self.kubernetes.directory.glob(f"logs/{self.namespace}.{pods}.*")
+        return [path.read_text() for path in sorted(paths, key=lambda path: path.suffix)]
+
     def log(self, pods):
-        return "".join(path.read_text()
-                       for path in self.kubernetes.directory.glob(f"logs/{self.namespace}.{pods}"))
+        return "".join(self.logs(pods))
+
+    def events(self, reason: str) -> str:
+        return "\n".join(event["message"]
+                         for event in self.get(f"events?fieldSelector=reason={reason}")["items"])
 
     def execute(self, pod, *words, **options):
-        enter = (self.kubernetes.directory / f"exec/{self.namespace}.{pod}").read_text()
-        return self.kubernetes.run(*json.loads(enter), *words, **options)
+        return self.kubernetes.run("kubectl", "-n", self.namespace, "exec", pod, "--", *words,
+                                   **options)
 
     def cli(self, *words, **options):
         """Runs the CLI in the first pod, against its node."""

@@ -1,12 +1,13 @@
-"""The chart under real Kubernetes controllers, with real nodes.
+"""The chart on real Kubernetes, with real kubelets.
 
-The scenarios mostly wait, so several run at once, each in its own namespace. A failure names the
-directory with the logs."""
+The scenarios mostly wait, so several run at once, each in its own namespace. The longest ones
+come first. A failure names the directory with the logs."""
 
 import concurrent.futures
 import contextlib
 import os
 import pathlib
+import re
 import secrets
 import shutil
 import subprocess
@@ -15,13 +16,13 @@ import tempfile
 import threading
 import time
 
+import images
 import pytest
-import tools
 import yaml
 from harness.paths import BUILD, DATA, ROOT, TESTS
-from kube import CHART, WAIT_SECONDS, Kubernetes, Release, eventually
+from kube import CHART, WAIT_SECONDS, Kubernetes, Release, eventually, find_obstacle
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.getuid() != 0, reason="needs root")]
+pytestmark = pytest.mark.slow
 
 RELEASED = ROOT / "build/released-2f6f8116"
 RELEASED_CHART = RELEASED / "docker/kubernetes/rukun"
@@ -76,6 +77,8 @@ def resize(release, replicas, with_helm=False):
 
 def rotate_admin_token(release):
     token = release.new_admin_token()
+    # A change to a pod makes the kubelet refresh its volumes now, instead of within 90 s.
+    release.kubectl("annotate", "pods", "--all", "--overwrite", f"refresh={secrets.token_hex(4)}")
 
     def is_mounted():
         for pod in release.pods():
@@ -130,6 +133,17 @@ def life_of_a_release(release):
     restored = release.drain()
     assert restored == list(range(len(restored)))
     assert len(saved) <= len(restored) < len(release.acknowledged())
+
+
+@scenario
+def ipv6_and_client_certificates(release):
+    install(release, **secure(release, has_token=False))
+    release.kubectl("rollout", "restart", "statefulset", "rukun")
+    release.settle(3)
+    lose_volume(release, 1, 3)
+    resize(release, 5)
+    resize(release, 3)
+    release.finish_load()
 
 
 @scenario
@@ -206,9 +220,9 @@ def backups_survive_a_typo_and_a_lost_claim(release):
 
 @scenario
 def a_changed_user_without_fs_group_gets_the_remedy(release):
-    release.helm(*WAIT, "--wait-for-jobs", replicas=1, backup={"enabled": True})
+    release.helm(*WAIT, "--wait-for-jobs", replicas=1, storage={"class": "no-fs-group"},
+                 backup={"enabled": True, "class": "no-fs-group"})
     succeeds(release, "backup")
-    release.kubectl("label", "pvc", "--all", "no-fs-group=")
     release.helm(podSecurityContext={"runAsUser": 1000})
 
     def has_reported():
@@ -279,7 +293,7 @@ def no_pod_stops_or_leaves_without_a_majority(release):
         assert len(release.numbers()) == 3
 
     def has_restarted():
-        assert release.log("rukun-2").count("podlet: start") == 2
+        assert len(release.logs("rukun-2")) == 2
 
     with release.frozen("rukun-1"):
         release.kubectl("delete", "pod", "rukun-2", "--wait=false")
@@ -290,6 +304,68 @@ def no_pod_stops_or_leaves_without_a_majority(release):
         release.scale(2)
         assert_waits("cannot remove node rukun-2")
     release.settle(2)
+
+
+@scenario
+def pods_that_are_deleted_together_stop_in_turn(release: Release) -> None:
+    install(release)
+    with release.delayed_shutdown():
+        release.kubectl("delete", "pod", "rukun-1", "rukun-2", "--wait=false")
+        time.sleep(15)  # Both pods check the cluster while all nodes are up.
+
+    def are_replaced() -> None:
+        assert [len(release.logs(f"rukun-{i}")) for i in range(3)] == [1, 2, 2]
+    eventually(are_replaced)
+    release.settle(3)
+
+    def downtime(pod: str) -> tuple[str, str]:
+        """Each line of a container's log starts with its time."""
+        old, new = release.logs(pod)
+        return old.splitlines()[-1].split()[0], new.split()[0]
+    (_, first_is_back), (second_stops, _) = sorted(map(downtime, ("rukun-1", "rukun-2")))
+    assert first_is_back < second_stops
+    release.finish_load()
+
+
+@scenario
+def a_hung_node_restarts_without_the_grace_period(release: Release) -> None:
+    release.helm(livenessProbe={"initialDelaySeconds": 10})
+    release.settle(3)
+    grace_seconds = release.pods()["rukun-1"]["spec"]["terminationGracePeriodSeconds"]
+    release.signal("rukun-1", "STOP")
+
+    def has_restarted() -> None:
+        assert [restarts for _, restarts in release.containers(3)] == [0, 1, 0]
+    eventually(has_restarted, grace_seconds)
+    release.settle(3)
+
+
+@scenario
+def the_first_commands_of_the_page_work(release: Release) -> None:
+    page = (ROOT / "docs/operations/kubernetes.md").read_text()
+    output = release.follow(page.split("```")[1])
+    assert len(re.findall(r"rukun-\d .*voter", output)) == 3, output
+
+
+@scenario
+def the_commands_in_the_notes_work(release: Release) -> None:
+    notes = release.helm(replicas=1).split("\nNOTES:\n")[1]
+    assert "no errors found" in release.follow(notes)
+
+
+@scenario
+def a_failed_probe_with_a_client_certificate_gives_the_reason(release: Release) -> None:
+    """One pod of three cannot bootstrap the cluster."""
+    release.kubectl("create", "quota", "pods", "--hard=pods=1")
+    release.helm(**secure(release, has_token=False))
+
+    def has_reported() -> None:
+        events = release.events("Unhealthy")
+        assert re.search(r'Readiness probe failed: .*"state":"\w', events, re.S), events
+        assert "error: 503" in events and '"used"' not in events, events
+    eventually(has_reported, 90)
+    release.kubectl("delete", "quota", "pods")
+    release.settle(3)
 
 
 @scenario
@@ -355,29 +431,20 @@ def redis_engine(release):
     release.finish_load()
 
 
-@scenario
-def ipv6_and_client_certificates(release):
-    install(release, **secure(release, has_token=False))
-    release.kubectl("rollout", "restart", "statefulset", "rukun")
-    release.settle(3)
-    lose_volume(release, 1, 3)
-    resize(release, 5)
-    resize(release, 3)
-    release.finish_load()
-
-
 @pytest.fixture(scope="module")
 def outcomes(request, programs):
     """Starts the selected scenarios, and maps their names to futures."""
+    if obstacle := find_obstacle():
+        pytest.skip(f"this machine cannot run Kubernetes: {obstacle}")
     names = [item.callspec.params["name"] for item in request.session.items
              if item.originalname == "test_scenario"]
-    builds = {VERSION: BUILD}
+    builds = {VERSION: (ROOT, BUILD)}
     if any("release" in name for name in names):
         build = "import builds; builds.build_release('2f6f8116')"
         subprocess.run([sys.executable, "-B", "-c", build], cwd=TESTS / "released", check=True)
-        builds["0.2.0"] = RELEASED / "build/release"
+        builds["0.2.0"] = RELEASED, RELEASED / "build/release"
     directory = pathlib.Path(tempfile.mkdtemp(prefix="rukun-kubernetes-", dir=DATA))
-    tools.build_images(directory / "images", builds)
+    images.write_archive(directory / "images.tar", builds)
     clusters, lock = {}, threading.Lock()
 
     def run(name):
@@ -386,7 +453,7 @@ def outcomes(request, programs):
         with lock:
             if version not in clusters:
                 state.mkdir()
-                clusters[version] = Kubernetes(state, programs, directory / "images", version)
+                clusters[version] = Kubernetes(state, programs, directory / "images.tar", version)
         try:
             with contextlib.closing(Release(clusters[version], name.replace("_", "-"))) as release:
                 SCENARIOS[name](release)
