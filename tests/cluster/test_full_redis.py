@@ -41,8 +41,14 @@ class Pipeline:
             nodes.call("queue.subscribe", topic=name + "in", to=name + stage)
 
     def call(self, method, **fields):
-        """Like a request with an Idempotency-Key: no later one confirms its response."""
-        return self.rpc.call(method, client=f"key{next(keys)}", seq=1, **fields)
+        """Like a request with an Idempotency-Key: no later one confirms its response. An overdrawn
+        Redis rejects the key."""
+        try:
+            return self.rpc.call(method, client=f"key{next(keys)}", seq=1, **fields)
+        except RpcError as error:
+            if "without an Idempotency-Key" not in str(error):
+                raise
+        return self.rpc.call(method, **fields)
 
     def publish(self):
         is_stored = is_accepted(self.call, "queue.publish", topic=self.name + "in", data=PAYLOAD,
@@ -118,7 +124,7 @@ def test_service_returns(nodes, masters, how):
             use_locks(rpc)
         nodes.call("cache.configure", cache="pages", ttl_ms=60000, policy="none")
         for pipeline in pipelines:
-            nodes.call("queue.configure", topic=pipeline.name + "store", messages_max=20)
+            pipeline.call("queue.configure", topic=pipeline.name + "store", messages_max=20)
 
         def work():
             use_locks(rpc)
@@ -127,8 +133,8 @@ def test_service_returns(nodes, masters, how):
         if how == "consume":
             wait_until(work, 60, "the pipelines drain")
         else:
-            for name, stage in itertools.product(masters, STAGES):
-                nodes.call(f"queue.{how}", topic=name + stage)
+            for pipeline, stage in itertools.product(pipelines, STAGES):
+                pipeline.call(f"queue.{how}", topic=pipeline.name + stage)
                 use_locks(rpc)
 
         def has_full_service():
