@@ -5,6 +5,7 @@ import datetime
 import os
 import subprocess
 import sys
+import threading
 import uuid
 from collections.abc import AsyncIterator, Iterator
 
@@ -12,6 +13,7 @@ import pytest
 import rukun.aio
 from harness.paths import BUILD
 from harness.rukun_cluster import Cluster
+from rukun.worker import Worker
 from test_client_guide import blocks
 
 
@@ -75,3 +77,24 @@ def test_a_set_is_built_in_steps(queue: rukun.Queue) -> None:
     queue.publish_many([1, 2], jobset="a")
     queue.publish_many([3, 3], ids=["x", "x"], jobset="a")
     assert jobset.seal().total == 3
+
+
+def test_a_job_waits_for_sets_on_two_topics(queue: rukun.Queue) -> None:
+    client, ran, totals = queue._client, [], []
+    topics = [client.queue(f"{queue.topic}-{kind}") for kind in ("images", "texts")]
+    app, stop = Worker(client), threading.Event()
+
+    @app.handler(queue.topic)
+    def parent(job):
+        sets = [topic.jobset(job.message_id) for topic in topics]
+        for jobset in sets:
+            jobset.submit(range(3))
+        totals.extend([job.wait_for(jobset).done for jobset in sets])
+        stop.set()
+
+    for topic in topics:
+        app.handler(topic.topic)(lambda job: ran.append((job.topic, job.data)))
+    queue.publish("page")
+    app.run(stop=stop)
+    assert totals == [3, 3]
+    assert sorted(ran) == [(topic.topic, number) for topic in topics for number in range(3)]
