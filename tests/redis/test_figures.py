@@ -168,7 +168,8 @@ def nodes(request, tmp_path_factory):
     with made:
         servers = getattr(made, "servers", [made])
         for server in servers:
-            server("ACL", "SETUSER", "rukun", *documented_rights(), "+cluster|slots", "+asking")
+            server("ACL", "SETUSER", "rukun", *documented_rights(), "+cluster|slots", "+asking",
+                   "+spublish", "+ssubscribe")
         url = made.url(query="prefix=app:").replace("://", "://rukun:secret@", 1)
         folder = tmp_path_factory.mktemp("figures")
         with Cluster(flags=["--engine", "redis", "--redis-url", url], folder=folder) as cluster:
