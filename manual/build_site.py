@@ -21,12 +21,14 @@ WORK = ROOT / "build/site-source"
 #: Pages outside docs/, and their places in the site.
 ROOT_PAGES = {"README.md": "quick-start.md", "CHANGELOG.md": "changelog.md",
               "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
+VALUES = "docker/kubernetes/rukun/values.yaml"
+VALUES_PAGE = "reference/chart-values.md"
 PYTHON_MODULES = ("rukun", "rukun.aio", "rukun.worker", "rukun.outbox", "rukun.testing")
 
 
 def place_of(source: str) -> str | None:
     if not source.startswith("docs/"):
-        return ROOT_PAGES.get(source)
+        return VALUES_PAGE if source == VALUES else ROOT_PAGES.get(source)
     place = source.removeprefix("docs/")
     return f"{place}/README.md" if (ROOT / source).is_dir() else place
 
@@ -86,6 +88,8 @@ def write_sources(docs: pathlib.Path) -> list[object]:
     for directory in (docs / "examples").iterdir():
         if not (directory / "README.md").exists():
             (directory / "README.md").write_text(example_page(directory))
+    (docs / VALUES_PAGE).write_text(
+        f"# Helm chart values\n\n```yaml\n{(ROOT / VALUES).read_text()}```\n")
     references = {}
     for title, text in (("Python", python_reference()), ("TypeScript", typescript_reference()),
                         ("C", c_reference.page(ROOT / "clients/c/include"))):

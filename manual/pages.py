@@ -17,6 +17,8 @@ def indent_lists(lines: list[str]) -> Iterator[str]:
         indent = len(line) - len(line.lstrip(" "))
         item = None if fence else ITEM.match(line)
         open_count = len(depths)
+        if item and previous and not depths and item[2] not in ("-", "*", "1."):
+            item = None  # a wrapped sentence that ends with a number
         while not fence and line and depths and indent < depths[-1]:
             depths.pop()
         if item and previous and (has_blocks or not open_count):

@@ -36,7 +36,7 @@ static const char introduction[] =
     "Durability is the main difference. The embedded engine acknowledges a write after a majority of\n"
     "nodes has synced it to disk. With the Redis engine, durability depends on the persistence and\n"
     "replication settings of Redis. [Redis engine](../operations/redis-engine.md) covers those\n"
-    "settings, and the differences in event streams and backups.\n\n"
+    "settings, locks during an outage of Redis, and the differences in event streams and backups.\n\n"
     "## Unsupported fields\n\n"
     "The Redis engine rejects these fields with [`unsupported`](errors.md#501-unsupported).\n\n"
     "| Operation | Field | Reason |\n"

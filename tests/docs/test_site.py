@@ -45,6 +45,7 @@ def test_every_link_and_asset_is_in_the_site(site):
 def test_no_markdown_is_left_unrendered(site):
     for path, text in site.items():
         prose = re.sub(r"(?s)<(pre|code|script)\b.*?</\1>", "", text)
+        assert not re.search(r"sequenceDiagram|stateDiagram|flowchart T", text), path
         assert not re.search(r"```|\|-{2,}|\]\([\w./#-]+\)", prose), path
 
 
@@ -75,6 +76,11 @@ def test_a_block_stays_in_its_list_item():
     converted = "Steps:\n\n1. Run:\n\n    ```sh\n    - a\n      b\n    ```\n\n2. Check:\n" \
         "    - one\n        two\n"
     assert pages.convert(written, "page.md", lambda path: path) == converted
+
+
+def test_a_wrapped_number_starts_no_list():
+    written = "The port is\n7400. It is the default.\n"
+    assert pages.convert(written, "page.md", lambda path: path) == written
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
