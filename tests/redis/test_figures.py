@@ -121,7 +121,8 @@ def test_lines_of_topics_are_added_up_and_ranked(topics):
 
 
 def test_topics_are_ranked_by_their_finished_jobs(topics):
-    run = Script(topics.redis, "figures.lua", "lines size traffic topics names none jobs sets".split())
+    keys = "lines size traffic topics names none jobs sets".split()
+    run = Script(topics.redis, "figures.lua", keys)
     for name, size in ("a", 70000), ("b", 90000), ("c", 80000):
         run("note", name, f"{line(10)} 0 0 0 {size}")
     assert run("jobs", 2) == [1, b"b", 90000, b"c", 80000]

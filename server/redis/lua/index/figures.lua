@@ -18,7 +18,8 @@
 local call, format = redis.call, string.format
 local SUMS, MORE, SETS = 11, 3, 2
 local JOBS_AT = SUMS + 2 + MORE + 1
-local RANKINGS = {jobs = {key = KEYS[7], at = JOBS_AT}, sets = {key = KEYS[8], at = JOBS_AT + SETS + 1}}
+local RANKINGS = {jobs = {key = KEYS[7], at = JOBS_AT},
+    sets = {key = KEYS[8], at = JOBS_AT + SETS + 1}}
 local TRAFFIC_MAX = 1000
 
 local function numbers(line)
