@@ -159,6 +159,7 @@ def from_job_constants():
         "Stored attributes, tags": definitions("RK_DEFINITIONS_BYTES_MAX"),
         "Memory for rate": [1, constant("server/host/shard/services/limiters.h",
                                         "RK_LIMITERS_DIVISOR")],
+        "Time to resolve,": [constant("server/rukund/peer/peers.c", "ATTEMPT_MS")],
         "Quotas": [constant("core/state/quotas.h", "RK_QUOTAS_MAX")],
         "Bytes or objects under": [],
     }
