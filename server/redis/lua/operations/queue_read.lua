@@ -108,7 +108,8 @@ local function info(topic)
     out[RK_INFO_TENANTS] = topic.tenants and topic.tenants.named_count(topic) or 0
     out[RK_INFO_JOBS_BYTES], out[RK_INFO_MAXMEMORY] = jobs_footprint(topic), topic.maxmemory or 0
     out[RK_INFO_SETS], out[RK_INFO_SETS_OPEN] = topic.sets or 0, topic.sets_open or 0
-    out[RK_INFO_SETS_RUNNING], out[RK_INFO_SETS_BYTES] = topic.sets_running or 0, topic.sets_bytes or 0
+    out[RK_INFO_SETS_RUNNING] = topic.sets_running or 0
+    out[RK_INFO_SETS_BYTES] = topic.sets_bytes or 0
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out
