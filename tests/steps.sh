@@ -64,7 +64,7 @@ soak           $limit all front build
 slow           $limit all front build
 redis-limits   $limit all front build build-bench
 slow-cluster   $limit all front build build-bench
-million-sets   $((2 * limit)) all front build
+million-sets   $limit all front build
 cluster-redis  $limit all front build build-bench
 allengines     $limit all front drivers
 failovers      $limit all front build

@@ -1,5 +1,6 @@
 """Finished job sets never fill the memory: many small ones complete beside another topic."""
 
+import os
 from typing import Any
 
 import pytest
@@ -50,6 +51,8 @@ def run_sets(rpc: Rpc, count: int) -> None:
 def test_small_sets_complete(count: int, node_mb: int, redis_mb: int) -> None:
     with Cluster(size=1, flags=["--memory-bytes", f"{node_mb}MB"]) as nodes:
         if nodes.redis:
+            if count > 100_000 and int(os.environ.get("RUKUN_TEST_SCALE", "1")) < 5:
+                pytest.skip("a million sets take almost an hour on Redis; set RUKUN_TEST_SCALE=5")
             nodes.redis.own("CONFIG", "SET", "maxmemory", str(redis_mb * 10**6))
         with nodes.wait_ready()["n1"].connect() as rpc:
             run_sets(rpc, count)
