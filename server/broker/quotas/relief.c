@@ -140,7 +140,7 @@ static void relieve(struct rk_quota_state *quota, uint64_t bytes)
     struct rk_set_relief *relief = &quota->relief;
     uint64_t limit = quota->max.bytes, needed = rk_quota_usage(quota).bytes + bytes;
     /* A write that can never fit evicts nothing. */
-    if (bytes > limit || needed <= limit || relief->request_id != 0 ||
+    if (limit == 0 || bytes > limit || needed <= limit || relief->request_id != 0 ||
         rk_broker_now(broker) < relief->rest_ms ||
         quota->gauges[RK_QUOTA_TOPICS].epoch <= relief->epoch ||
         rk_broker_version(broker) < RK_SET_KEYS_VERSION)
