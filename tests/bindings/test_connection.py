@@ -52,6 +52,15 @@ def test_a_client_starts_while_the_cluster_is_down_and_reports_each_state():
         assert changes.get(timeout=30).state == client.connection.state == "closed"
 
 
+def test_the_term_of_a_cut_off_candidate_does_not_hide_the_leader(node):
+    node.answers["lock.info"] = {}
+    describe(node, groups=[{"id": 0, "leader": "", "term": 2}, {"id": 1, "leader": "", "term": 2}])
+    with rukun.Client(node.address, deadline=30) as client:
+        describe(node)  # the majority is still in term 1
+        client.call("lock.info", resource="a")
+    assert len(node.asked("lock.info")) == 1
+
+
 def test_a_fallback_does_not_wait_for_the_deadline(node):
     node.answers |= {"cache.get": SILENCE, "lock.info": {}}
     describe(node, quorum=False)

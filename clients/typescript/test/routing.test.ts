@@ -63,6 +63,10 @@ test("the report of a lagging node does not replace newer leaders and members", 
   update(report("c1", 1, "a", ["a", "b"]));
   update(report("c1", 2, "", ["b", "c"]));
   assert.deepEqual([topology.leaderOf(0)?.name, ...topology.members.keys()], ["b", "b", "c"]);
+  update(report("c1", 3, "", ["b", "c"])); // a candidate that is cut off
+  assert.equal(topology.leaderOf(0), undefined);
+  update(report("c1", 2, "b", ["b", "c"]));
+  assert.equal(topology.leaderOf(0)?.name, "b");
   update(report("c2", 1, "a", ["a"]));
   assert.equal(topology.leaderOf(0)?.name, "a");
   assert.match(update({ cluster: "", nodes: [] }) ?? "", /has not bootstrapped/);

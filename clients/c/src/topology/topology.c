@@ -58,7 +58,8 @@ static bool take_members(struct rk_topology *out, const json_t *document)
     return take_nodes(out, json_object_get(document, "nodes"));
 }
 
-/* A node that lags behind names an older leader: the higher term wins. */
+/* A node that lags behind names an older leader: the higher term wins. Only a leader's term
+ * is kept, because the others may never reach that of a candidate that is cut off. */
 static bool take_groups(struct rk_topology *out, const json_t *groups)
 {
     if (!json_is_array(groups) || json_array_size(groups) > RK_GROUPS_MAX) return false;
@@ -73,7 +74,7 @@ static bool take_groups(struct rk_topology *out, const json_t *groups)
         if ((uint32_t)id >= out->group_count) out->group_count = (uint32_t)id + 1;
         if (term < out->terms[id]) continue;
         if (term == out->terms[id] && leader[0] == '\0') continue;
-        out->terms[id] = term;
+        if (leader[0] != '\0') out->terms[id] = term;
         (void)snprintf(out->leaders[id], sizeof(out->leaders[id]), "%s", leader);
     }
     return out->group_count > 0;

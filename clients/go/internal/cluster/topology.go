@@ -71,8 +71,11 @@ func (t *topology) merge(info *api.ClusterInfoResponse) bool {
 		if g.MachineVersion < lowest {
 			lowest = g.MachineVersion
 		}
-		if known := &t.groups[g.ID]; g.Term > known.term || g.Term == known.term && g.Leader != "" {
+		// Only a leader's term is kept. The others may never reach that of a cut-off candidate.
+		if known := &t.groups[g.ID]; g.Leader != "" && g.Term >= known.term {
 			*known = group{g.Leader, g.Term}
+		} else if g.Term > known.term {
+			known.leader = ""
 		}
 	}
 	if lowest > t.machineVersion {

@@ -25,6 +25,7 @@ func TestALaggingNodeDoesNotUndoNewerKnowledge(t *testing.T) {
 		{document("a", 1, "n1", "n1", 4), "n2", "n2"},
 		{document("a", 2, "n2", "", 5), "n2", "n2"},
 		{document("a", 3, "n3", "", 6), "n3", ""},
+		{document("a", 3, "n3", "n2", 5), "n3", "n2"}, // the candidate of term 6 is cut off
 		{document("another cluster", 1, "n1", "n1", 1), "n1", "n1"},
 	} {
 		view.merge(step.info)

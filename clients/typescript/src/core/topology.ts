@@ -50,7 +50,8 @@ export class Topology<Source = unknown> {
     for (const { id, term = 0, leader } of document.groups) {
       const knownTerm = this.groups[id]?.term ?? -1;
       if (term > knownTerm || (term === knownTerm && leader)) {
-        this.groups[id] = { term, leader: leader || undefined };
+        // Only a leader's term is kept. The others may never reach that of a cut-off candidate.
+        this.groups[id] = leader ? { term, leader } : { term: knownTerm, leader: undefined };
       }
     }
     this.machineVersion = Math.max(this.machineVersion,
