@@ -15,6 +15,18 @@ def lua(script, *arguments):
     return done.stdout.splitlines()
 
 
+def test_check_calls_on_lost_before_the_library_has_counted_the_loss(cluster):
+    assert lua("""
+        require("rukun._rukun").losses_use(function() end)
+        local client <close> = assert(rukun.connect({ endpoints = arg[1] }))
+        local lock = assert(client:lock("taken", { on_lost = function() print("on_lost") end }))
+        assert(client:call("lock.break", { resource = "taken" }))
+        while lock:state() ~= "lost" do os.execute("sleep 0.05") end
+        print("state")
+        print((select(3, lock:check())))
+    """, cluster["n1"].rpc) == ["state", "on_lost", "lost"]
+
+
 def test_a_fallback_does_not_wait_while_the_cluster_is_down():
     assert lua("""
         local client = assert(rukun.connect({ endpoints = "127.0.0.1:1", lazy = true,

@@ -53,12 +53,7 @@ local states = {
 local watched = setmetatable({}, { __mode = "k" })
 local seen = 0
 
--- Runs after every call of the library. count changes with each lost lock and connection state.
-local function tell_losses(count)
-    hooks.report_calls()
-    if count == seen then return end
-    seen = count
-    hooks.report_states()
+local function call_on_lost()
     local lost = {}
     for lock, on_lost in pairs(watched) do
         if lock.process ~= core.process_id() then
@@ -71,12 +66,19 @@ local function tell_losses(count)
     for lock, on_lost in pairs(lost) do
         local ok, message = pcall(on_lost, lock)
         if not ok then
-        versions.warn("rukun: on_lost of ", lock.name, " failed: ", tostring(message))
-    end
+            versions.warn("rukun: on_lost of ", lock.name, " failed: ", tostring(message))
+        end
     end
 end
 
-core.losses_use(tell_losses)
+-- Runs after every call of the library. count changes with each lost lock and connection state.
+core.losses_use(function(count)
+    hooks.report_calls()
+    if count == seen then return end
+    seen = count
+    hooks.report_states()
+    call_on_lost()
+end)
 
 --- Starts the lease of a lock that has one of its own anew, to last `lease` seconds; nil: as
 --- long as before. true, or nil, message, code.
@@ -106,7 +108,11 @@ end
 --- true while held; nil, message, "lost" once it was taken away, or its lease ran out by this
 --- client's clock. No I/O.
 function Lock:check()
-    return core.lock_check(self.handle)
+    local ok, message, code, details = core.lock_check(self.handle)
+    if ok then return ok end
+    -- The library counts a loss slightly after it has changed the lock's state.
+    if watched[self] then call_on_lost() end
+    return ok, message, code, details
 end
 
 --- "safe", "jeopardy", "lost" or "released", by this client's clock. No I/O.
@@ -165,7 +171,7 @@ local function new_lock(client, name, options, handle, ...)
     held.keep(lock, client, options)
     if options.on_lost then
         watched[lock], lock.process = options.on_lost, core.process_id()
-        if lock:state() == "lost" then tell_losses(seen + 1) end -- before it was known here
+        if lock:state() == "lost" then call_on_lost() end -- before it was known here
     end
     return lock
 end
