@@ -46,7 +46,8 @@ endfunction()
 rukund_library(rk_rukund_sys
     SOURCES sys/address.c sys/alarm.c sys/background.c sys/convert.c sys/cpu.c sys/crash_loop.c
         sys/data_dir.c sys/disk.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c
-        sys/log_output.c sys/problem.c sys/readiness.c sys/stop.c sys/zoneinfo.c ${heap_source}
+        sys/log_output.c sys/problem.c sys/readiness.c sys/stop.c sys/thread.c sys/zoneinfo.c
+        ${heap_source}
     DEPENDS rk_policy rk_cron rk_storage rk_api PkgConfig::EVENT Threads::Threads
         ${heap_library})
 rukund_library(rk_rukund_config

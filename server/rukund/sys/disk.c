@@ -3,13 +3,13 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "rukund/sys/clock.h"
+#include "rukund/sys/thread.h"
 #include "storage/fs/reserve.h"
 #include "storage/wal/wal_release.h"
 
 #include <errno.h>
 #include <event2/event.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <time.h>
@@ -274,14 +274,7 @@ enum rk_status rk_disk_new(struct rk_disk **out, const struct rk_disk_options *o
     (void)pthread_condattr_destroy(&attributes);
     (void)pthread_mutex_init(&disk->mutex, NULL);
 
-    /* Signals are the loop's business. */
-    sigset_t all, before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&disk->thread, NULL, run, disk);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error != 0) goto fail;
-    (void)pthread_setname_np(disk->thread, "disk");
+    if (!rk_thread_start(&disk->thread, "disk", run, disk)) goto fail;
     *out = disk;
     return RK_OK;
 

@@ -88,6 +88,7 @@ bool rk_memory_set_group_limit(struct rk_memory *memory, uint64_t group_limit)
     uint64_t limit = rk_smaller(mapped_limit(memory), resident);
     if (limit == memory->limit) return false;
     memory->bound = memory->limit = limit;
+    memory->looked_us = 0; /* The level was measured against the previous limit. */
     memory->reserve_size = (size_t)rk_smaller(memory->limit / RESERVE_SHARE, RESERVE_MAX);
     if (memory->reserve_size < RESERVE_MIN) memory->reserve_size = RESERVE_MIN;
     (void)rk_alloc_reserve(memory->reserve_size);

@@ -67,6 +67,19 @@ static void connections_get_a_smaller_share_of_a_fuller_node(void **state)
     assert_false(admits(0, 5100, 0));
 }
 
+static void a_new_limit_applies_without_waiting_for_the_next_measurement(void **state)
+{
+    (void)state;
+    enum { NOW_US = 1000000, LIVE = 1 << 20 };
+    struct rk_memory memory;
+    rk_memory_open(&memory, 0);
+    assert_false(rk_memory_look(&memory, NOW_US, LIVE));
+    assert_true(rk_memory_set_group_limit(&memory, LIMIT));
+    assert_true(rk_memory_look(&memory, NOW_US + 1, LIVE));
+    assert_int_equal(memory.level, RK_LEVEL_FULL);
+    rk_memory_close(&memory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -75,6 +88,7 @@ int main(void)
         cmocka_unit_test(the_figure_stays_close_to_resident_memory),
         cmocka_unit_test(free_address_space_is_available),
         cmocka_unit_test(connections_get_a_smaller_share_of_a_fuller_node),
+        cmocka_unit_test(a_new_limit_applies_without_waiting_for_the_next_measurement),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
