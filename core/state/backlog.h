@@ -66,6 +66,7 @@ struct rk_segment_info {
     uint64_t message_count; /* that are still in it */
     uint64_t live_size;     /* their share of id.size, estimated */
     bool is_lost;           /* so are all its messages; a snapshot is complete without it */
+    uint64_t thawed_bytes;  /* logical, of those messages in memory */
 };
 
 /* The first segment with a number above `after`. O(log segments). False: there is none. */

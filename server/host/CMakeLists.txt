@@ -10,7 +10,7 @@ rk_library(rk_host
         shard/requests/read_index.c shard/requests/reads.c shard/requests/undo.c
         shard/resources/account.c shard/resources/admission.c shard/resources/compaction.c
         shard/resources/crowd.c shard/resources/eviction.c shard/resources/large.c
-        shard/resources/rejections.c shard/resources/spill.c
+        shard/resources/pile.c shard/resources/rejections.c shard/resources/spill.c
         shard/services/consumers.c shard/services/feed.c shard/services/fills.c
         shard/services/recency.c
         shard/services/fresh.c shard/services/holders.c shard/services/limiters.c

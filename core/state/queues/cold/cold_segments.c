@@ -197,10 +197,11 @@ void rk_machine_set_store(struct rk_machine *machine, const struct rk_segment_st
 
 static struct rk_segment_info info_of(const struct rk_segment *segment)
 {
-    return (struct rk_segment_info){segment->id, segment->live_count,
-                                    segment->id.size * segment->live_weight /
-                                        segment->weight,
-                                    rk_segment_is_lost(segment)};
+    uint64_t overhead = RK_MESSAGE_BYTES - RK_COLD_RECORD_BYTES; /* see rk_cold_weight */
+    return (struct rk_segment_info){
+        segment->id, segment->live_count,
+        segment->id.size * segment->live_weight / segment->weight,
+        rk_segment_is_lost(segment), segment->live_weight + segment->live_count * overhead};
 }
 
 bool rk_machine_next_segment(const struct rk_machine *machine, uint64_t after,

@@ -21,17 +21,6 @@ void rk_shard_forget_survey(struct rk_shard *shard)
     shard->account.surveyed_ms = 0;
 }
 
-static void pile_measure(struct rk_shard_account *account, uint64_t now)
-{
-    if (account->outlook.disk < RK_DISK_EXHAUSTED ||
-        account->spillable_bytes <= account->outlook.limit_bytes / RK_SPILL_DIVISOR) {
-        account->pile_bytes = 0;
-    } else if (account->spillable_bytes > account->pile_bytes) {
-        account->pile_bytes = account->spillable_bytes;
-        account->pile_ms = now;
-    }
-}
-
 void rk_shard_survey(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;
@@ -55,7 +44,7 @@ void rk_shard_survey(struct rk_shard *shard)
     }
     account->holdings.bytes[RK_HOLDS_SETTINGS] -= table_bytes;
     RK_ASSERT(account->spillable_bytes <= account->hot_bytes);
-    pile_measure(account, now);
+    rk_pile_measure(account, now);
     uint64_t revision = rk_machine_quotas_revision(shard->groups[0]->machine);
     if (revision != account->quotas_revision)
         account->quotas = rk_machine_quota_totals(shard->groups[0]->machine);

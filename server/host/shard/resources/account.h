@@ -21,6 +21,12 @@ struct rk_waiters {
     bool has_any; /* a call waits for admission, with or without a name */
 };
 
+/* The messages in memory, while they exceed their budget and nothing can spill. */
+struct rk_pile {
+    uint64_t start_ms, start_bytes;
+    uint64_t limit_bytes; /* on hot_bytes, for requests that load messages; 0: none */
+};
+
 /* Sizes are logical bytes of all groups, and times are boot times. */
 struct rk_shard_account {
     uint64_t surveyed_ms;
@@ -42,9 +48,7 @@ struct rk_shard_account {
     uint64_t spill_pace; /* spillable bytes above which publishes wait; 0: none */
     /* When something was last found that frees a resource; 0: never. */
     uint64_t spilling_ms, evicting_ms, expiring_ms, compacting_ms;
-    /* The peak of spillable_bytes while nothing can spill, and when it last rose. 0: the
-     * disk takes spills, or the waiting messages are within their budget. */
-    uint64_t pile_bytes, pile_ms;
+    struct rk_pile pile;
     uint64_t requeued_ms; /* when a request last moved messages on a low disk */
 
     /* The call that was admitted last, until it is proposed. */
@@ -77,6 +81,13 @@ struct rk_slice rk_prefix_owner(uint8_t out[static RK_OWNER_SIZE_MAX],
 struct rk_holdings rk_shard_owner_holdings(const struct rk_shard *shard,
                                            struct rk_slice owner);
 
+/* --- pile.c */
+
+/* Updates account->pile from the rest of a new survey. */
+void rk_pile_measure(struct rk_shard_account *account, uint64_t now);
+/* Whether messages of that logical size may be loaded from disk. The topic may be empty. */
+bool rk_pile_fits(const struct rk_group *group, struct rk_slice topic, uint64_t bytes);
+
 /* --- admission.c */
 
 /* At the leader. RK_WAIT: the group is woken when the call should be checked again.
@@ -93,5 +104,7 @@ void rk_explain_memory(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account
 void rk_explain_records(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
                         enum rk_op op, enum rk_holding kind, struct rk_slice owner);
 void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
+                     enum rk_op op);
+void rk_explain_pile(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
                      enum rk_op op);
 #endif

@@ -155,10 +155,27 @@ static struct rk_claim claim_on(const struct review *review, enum rk_resource re
  * memory. Loading must not move the whole backlog there. */
 static bool may_pile_up(const struct review *review)
 {
-    return review->account->pile_bytes != 0 && review->growth.thawed_bytes != 0;
+    return review->account->pile.limit_bytes != 0 && review->growth.thawed_bytes != 0;
 }
 
-/* Such messages can wait behind others on disk, so their topic gets the reserve. */
+/* A single delivery may cross the limit, so that a message of any size gets its turn. */
+static bool exceeds_pile(const struct review *review)
+{
+    bool is_single = review->growth.in_flight_bytes != 0 && review->request.max <= 1;
+    return may_pile_up(review) &&
+           !rk_pile_fits(review->call->group, review->request.topic,
+                         is_single ? 0 : review->growth.thawed_bytes);
+}
+
+static void claim_pile(struct review *review)
+{
+    if (review->verdict == RK_REJECT || !exceeds_pile(review)) return;
+    review->verdict = review->may_wait ? RK_WAIT : RK_REJECT;
+    if (!review->may_wait)
+        rk_explain_pile(review->why, &review->account->outlook, review->request.op);
+}
+
+/* Failed messages can wait behind others on disk, so their topic gets the reserve. */
 static bool drains_pile(const struct review *review)
 {
     struct rk_residency residency;
@@ -336,17 +353,7 @@ static void judge(struct review *review)
     claim_disk(review);
     claim_records(review);
     claim_log(review);
-    /* A worker that acks piles up nothing, and so never waits here. */
-    if (may_pile_up(review) && review->verdict == RK_PROCEED &&
-        is_recent(review, review->account->pile_ms, SETTLE_MS))
-        review->verdict = RK_WAIT;
-}
-
-static bool may_pile_up_much(const struct review *review)
-{
-    return may_pile_up(review) &&
-           review->growth.thawed_bytes >
-               review->account->outlook.limit_bytes / RK_LITTLE_DIVISOR;
+    claim_pile(review);
 }
 
 /* Rather than fail, a nack goes without its reason, and a consume takes one message. False:
@@ -359,8 +366,7 @@ static bool ask_for_less(struct review *review)
         RK_UNSET(&review->request, REASON);
         review->request.reason = RK_SLICE_EMPTY;
     } else if (review->growth.in_flight_bytes != 0 && review->request.max > 1 &&
-               (!fits_last_reserve(review, review->growth.bytes) ||
-                may_pile_up_much(review))) {
+               (!fits_last_reserve(review, review->growth.bytes) || exceeds_pile(review))) {
         review->request.max = 1;
     } else {
         return false;
@@ -466,8 +472,7 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     if (is_behind_waiter(call)) return start_waiting(&review);
     do
         judge(&review);
-    while ((review.verdict == RK_REJECT || may_pile_up_much(&review)) &&
-           ask_for_less(&review));
+    while ((review.verdict == RK_REJECT || exceeds_pile(&review)) && ask_for_less(&review));
 
     /* A request that was applied before gets its stored response, and adds nothing. */
     if (review.verdict != RK_PROCEED && rk_call_is_repeated(call, group->machine))

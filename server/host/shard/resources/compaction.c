@@ -111,7 +111,9 @@ void rk_shard_compact(struct rk_shard *shard)
         struct rk_segment_info segment;
         policy->compact_group = policy->compact_group % loop->group_count + 1;
         struct rk_group *group = shard->groups[policy->compact_group];
-        if (!find(group, &segment) || segment.live_size > free_bytes) continue;
+        if (!find(group, &segment) || segment.live_size > free_bytes ||
+            !rk_pile_fits(group, RK_SLICE_EMPTY, segment.thawed_bytes))
+            continue;
         shard->account.compacting_ms = now;
         propose(group, &segment);
         policy->compact_ms = now + PAUSE_MS + segment.live_size / BYTES_PER_MS;

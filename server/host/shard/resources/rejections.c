@@ -75,6 +75,15 @@ void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outloo
                        lacking);
 }
 
+void rk_explain_pile(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
+                     enum rk_op op)
+{
+    (void)snprintf(why, RK_HOST_WHY_SIZE,
+                   "%s rejected: node %s has no disk space for the jobs that have failed; "
+                   "retry later, purge dead letters, or add disk space",
+                   request_name(op), outlook->by_disk.node);
+}
+
 void rk_explain_memory(char why[RK_HOST_WHY_SIZE], const struct rk_shard_account *account,
                        enum rk_op op, const struct rk_claim *claim)
 {

@@ -95,6 +95,8 @@ static uint32_t work_for(const char *topic, enum rk_op op, uint64_t ms)
     for (uint64_t end_ms = traffic.cluster->now_ms + ms;
          traffic.cluster->now_ms < end_ms;) {
         const struct rk_reply *reply = consume(topic);
+        if (reply->status == RK_EFULL && strstr(reply->text, "jobs that have failed"))
+            continue;
         if (reply->status != RK_OK) fail_msg("%s: %s", topic, reply->text);
         traffic_settle(op, reply);
         count += reply->message_count;
@@ -102,24 +104,49 @@ static uint32_t work_for(const char *topic, enum rk_op op, uint64_t ms)
     return count;
 }
 
-static void failing_jobs_do_not_stop_a_fixed_worker(void **state)
+static void exhaust_disks(void)
 {
-    (void)state;
     work_for("t", RK_OP_QUEUE_NACK, 500); /* some dead letters go to disk */
     traffic_run(100);
     for (uint32_t node = 0; node < 3; node++)
         set_disk(node, RK_LEVEL_FULL);
     traffic_run(100);
+}
+
+static void jobs_that_keep_failing_do_not_fill_memory(void **state)
+{
+    (void)state;
+    exhaust_disks();
+    work_for("t", RK_OP_QUEUE_NACK, 500000);
+    assert_in_range(traffic_totals(0).all.spillable_bytes, LIMIT / 4, LIMIT / 3);
+    assert_in_range(work_for("t", RK_OP_QUEUE_ACK, 12000), 200, COUNT);
+}
+
+static void failing_jobs_do_not_slow_other_topics(void **state)
+{
+    (void)state;
+    traffic_publish("other", 0, 1000);
+    traffic_run(500);
+    traffic_drain("other", 0, 300); /* including those that were in memory */
+    exhaust_disks();
+    work_for("t", RK_OP_QUEUE_NACK, 20000);
+    assert_in_range(work_for("other", RK_OP_QUEUE_ACK, 500), 200, 1000);
+}
+
+static void failing_jobs_do_not_stop_a_fixed_worker(void **state)
+{
+    (void)state;
+    exhaust_disks();
     work_for("t", RK_OP_QUEUE_NACK, 20000);
     assert_in_range(traffic_totals(0).all.spillable_bytes, LIMIT / 8, LIMIT / 4);
     traffic_run(2000);
-    assert_true(work_for("t", RK_OP_QUEUE_ACK, 1000) > 50);
+    assert_in_range(work_for("t", RK_OP_QUEUE_ACK, 1000), 50, COUNT);
 
     /* Near the limit, only the topic with those messages may load more. */
     traffic.other_bytes = LIMIT / 100 * 70;
     traffic_run(100);
     assert_int_equal(consume("t")->status, RK_EFULL);
-    while (traffic_totals(0).all.spillable_bytes > LIMIT / 8)
+    while (traffic_totals(0).all.spillable_bytes > LIMIT / 16)
         assert_true(work_for("t/dead", RK_OP_QUEUE_ACK, 1) > 0);
     assert_true(work_for("t", RK_OP_QUEUE_ACK, 100) > 0);
 }
@@ -130,6 +157,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_paused_member_gets_snapshots_only_if_they_free_space),
         TEST(snapshots_that_do_not_fit_become_rare),
+        TEST(jobs_that_keep_failing_do_not_fill_memory),
+        TEST(failing_jobs_do_not_slow_other_topics),
         TEST(failing_jobs_do_not_stop_a_fixed_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
