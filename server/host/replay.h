@@ -45,14 +45,16 @@ struct rk_replay_pages {
 
 /* Whether the group's log continues a state at this index. */
 bool rk_replay_follows(const struct rk_replay *replay, uint32_t group, uint64_t index);
-/* Whether the log lacks or contradicts the last entry that `other` knows to be committed.
- * Neither may be corrupt. Compacted entries cannot be compared. RK_EIO, RK_ECORRUPT,
- * RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_replay_lacks_committed(const struct rk_replay *replay,
-                                                       bool *out,
-                                                       const struct rk_replay *other,
-                                                       uint32_t group,
-                                                       struct rk_storage_error *error);
+
+enum rk_log_match { RK_LOGS_AGREE, RK_LOGS_DIVERGE, RK_LOGS_COMPACTED };
+
+/* Looks in the log for the last entry that `other` knows to be committed. Neither may be
+ * corrupt. RK_EIO, RK_ECORRUPT, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_replay_compare(const struct rk_replay *replay,
+                                               enum rk_log_match *out,
+                                               const struct rk_replay *other,
+                                               uint32_t group,
+                                               struct rk_storage_error *error);
 /* Loads the group's snapshot, or makes an empty machine if it has none. RK_ECORRUPT,
  * RK_EIO, RK_EUNSUPPORTED, RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_replay_load(const struct rk_replay *replay,

@@ -165,7 +165,23 @@ def test_recover_rejects_directories_that_have_diverged(diverged, tmp_path, othe
         done = recover(*pair)
         assert done.returncode != 0 and "have diverged" in done.stderr, done
     done = recover(restored, outdated)
-    assert done.returncode == 0, done
+    assert done.returncode == 0 and "cannot verify" not in done.stderr, done
+
+
+@pytest.mark.full
+@pytest.mark.embedded("cache entries do not extend the log")
+def test_recover_warns_of_logs_that_it_cannot_compare(fresh, tmp_path):
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "64KiB", "--groups", "1"]).wait_ready()
+    behind, ahead, _ = cluster
+    write(behind, "first/")
+    behind.stop()
+    with ahead.connect() as rpc:
+        for _ in range(200):
+            rpc.call("cache.put", key="k", value="x" * 100_000)
+    ahead.stop()
+    done = subprocess.run([RUKUND, "recover", behind.data, ahead.data, "--to", tmp_path / "backup"],
+                          capture_output=True, text=True)
+    assert done.returncode == 0 and f"cannot verify that {ahead.data} has" in done.stderr, done
 
 
 @pytest.mark.full

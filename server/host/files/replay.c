@@ -214,20 +214,22 @@ bool rk_replay_follows(const struct rk_replay *replay, uint32_t group, uint64_t 
 
 /* Two majorities that know nothing of each other can use the same term, so the data is
  * compared too. */
-enum rk_status rk_replay_lacks_committed(const struct rk_replay *replay, bool *out,
-                                         const struct rk_replay *other, uint32_t group,
-                                         struct rk_storage_error *error)
+enum rk_status rk_replay_compare(const struct rk_replay *replay, enum rk_log_match *out,
+                                 const struct rk_replay *other, uint32_t group,
+                                 struct rk_storage_error *error)
 {
     uint64_t index = rk_replay_group(other, group).commit_index, terms[2];
-    *out = rk_replay_group(replay, group).last_index < index;
-    if (*out || index == 0) return RK_OK;
+    *out = index == 0 ? RK_LOGS_AGREE : RK_LOGS_DIVERGE;
+    if (index == 0 || rk_replay_group(replay, group).last_index < index) return RK_OK;
+    *out = RK_LOGS_COMPACTED;
     struct rk_entry_log *logs[2] = {replay->found.groups[group].log,
                                     other->found.groups[group].log};
     if (rk_entry_log_term(logs[0], &terms[0], index) != RK_OK ||
         rk_entry_log_term(logs[1], &terms[1], index) != RK_OK)
         return RK_OK;
-    *out = terms[0] != terms[1];
-    if (*out || index < rk_entry_log_first(logs[0]) || index < rk_entry_log_first(logs[1]))
+    if (terms[0] != terms[1]) *out = RK_LOGS_DIVERGE;
+    if (terms[0] != terms[1] || index < rk_entry_log_first(logs[0]) ||
+        index < rk_entry_log_first(logs[1]))
         return RK_OK;
 
     struct cursor cursors[2];
@@ -236,7 +238,8 @@ enum rk_status rk_replay_lacks_committed(const struct rk_replay *replay, bool *o
     cursor_init(&cursors[1], other, group, index);
     enum rk_status status = cursor_take(&cursors[0], &data[0], error);
     if (status == RK_OK) status = cursor_take(&cursors[1], &data[1], error);
-    *out = status == RK_OK && !rk_slice_is_equal(data[0], data[1]);
+    if (status == RK_OK)
+        *out = rk_slice_is_equal(data[0], data[1]) ? RK_LOGS_AGREE : RK_LOGS_DIVERGE;
     rk_arena_fini(&cursors[0].arena);
     rk_arena_fini(&cursors[1].arena);
     return status;

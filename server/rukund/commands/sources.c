@@ -76,12 +76,20 @@ static enum rk_status divergence_check(const struct rk_sources *sources, uint32_
         corrupt |= (uint32_t)(rk_replay_damage(sources->replays[i]) != NULL) << i;
     uint32_t best = best_log(sources, group, corrupt);
     for (uint32_t i = 0; i < sources->count; i++) {
-        bool has_diverged = false;
+        enum rk_log_match match;
         if (i == best || (corrupt >> i & 1) != 0) continue;
-        enum rk_status status = rk_replay_lacks_committed(
-            sources->replays[best], &has_diverged, sources->replays[i], group, error);
+        enum rk_status status = rk_replay_compare(sources->replays[best], &match,
+                                                  sources->replays[i], group, error);
         if (status != RK_OK) return status;
-        if (has_diverged)
+        if (match == RK_LOGS_COMPACTED)
+            (void)fprintf(rk_stderr(),
+                          "rukund: warning: group %" PRIu32
+                          ": cannot verify that %s has the "
+                          "writes of %s, because their logs do not overlap; if a node ever "
+                          "ran from an older copy of its directory, recover from each "
+                          "directory alone\n",
+                          group, sources->dirs[best], sources->dirs[i]);
+        if (match == RK_LOGS_DIVERGE)
             return rk_storage_fail(error, RK_EINVAL,
                                    "the logs of group %" PRIu32 " have diverged; recover "
                                    "from each directory alone: %s lacks committed entries "
