@@ -70,6 +70,9 @@ data:
     set_name=${name%-*}
     number=${name##*-}
     here=${0%/*}
+    reservation=/dev/shm/rukun-stop
+    # This pod's node may not be a member, so each command decides whether to ask it.
+    RUKUN_ENDPOINTS=${RUKUN_ENDPOINTS%,*localhost:7500}
     # shellcheck source=docker/kubernetes/rukun/files/api
     . "$here/api"
 
@@ -217,6 +220,7 @@ data:
 
     run() {
         if [ -e "$data.left" ]; then rm -rf "$data" "$data.left"; fi
+        rm -f "$reservation"
         host=$(host_of "$name")
         list=$(peers)
         rukund --name "$name" --peers "$list" --advertise-http "$host:7400" \
@@ -229,20 +233,25 @@ data:
         while :; do
             status=0
             wait "$node" || status=$?
-            kill -0 "$node" 2>/dev/null || return "$status"
+            kill -0 "$node" 2>/dev/null || break
         done
+        # The holder of the lock releases it, because an expiry would count as a lost lock.
+        if rm "$reservation" 2>/dev/null; then sleep 2; fi
+        return "$status"
     }
 
     # Runs under the lock. If the node can stop, this prints a line and keeps the lock.
     hold() {
         # An older CLI does not have this command, and exits with 64.
         cli cluster can-stop "$name" >&2 || [ $? -eq 64 ]
+        (: >"$reservation") || true
         echo reserved
-        exec sleep infinity
+        [ -e "$reservation" ] || exec sleep infinity
+        while [ -e "$reservation" ]; do sleep 0.2; done
     }
 
     # `can-stop` reserves nothing, so pods that are deleted together would all pass it. They take turns
-    # through a lock. Its holder outlives the hook and ends with the container, after the node.
+    # through a lock. Its holder outlives the hook, and ends after the node.
     reserve_stop() {
         (cli lock run rukun-chart/stop --wait 5s -- sh "$0" hold &) | read -r _
     }
@@ -374,7 +383,7 @@ spec:
         app.kubernetes.io/instance: rukun
         app.kubernetes.io/name: rukun
       annotations:
-        checksum/member: ea860e5f703c336f7847bbd8b88fc6a676ab89ffb8369fa29215650c4128e096
+        checksum/member: 79f6368bcd9d95c36b2b29e29dfb2881808753518f24ed0057b196a5f31f5b95
     spec:
       serviceAccountName: "rukun"
       automountServiceAccountToken: true
@@ -430,7 +439,7 @@ spec:
             - name: RUKUN_HERE
               value: http://localhost:7400
             - name: RUKUN_ENDPOINTS
-              value: rukun:7500
+              value: rukun:7500,localhost:7500
             - name: RUKUND_CLUSTER
               value: "default.rukun"
             - name: RUKUND_DATA
@@ -454,8 +463,16 @@ spec:
               scheme: HTTP
             periodSeconds: 2
             timeoutSeconds: 2
-          # Loading a large state at startup takes time. A hung node ignores SIGTERM, so it does
-          # not get the pod's grace period.
+          # Loading a large state can take many minutes.
+          startupProbe:
+            failureThreshold: 3600
+            httpGet:
+              path: /livez
+              port: http
+              scheme: HTTP
+            periodSeconds: 1
+            timeoutSeconds: 5
+          # A hung node ignores SIGTERM, so it does not get the pod's grace period.
           livenessProbe:
             failureThreshold: 6
             httpGet:

@@ -114,6 +114,9 @@ def test_probes_and_volumes(render):
     ready, live = container["readinessProbe"], container["livenessProbe"]
     assert (ready["periodSeconds"], ready["httpGet"]["path"]) == (9, "/readyz")
     assert "tcpSocket" in live and "httpGet" not in live
+    start = container["startupProbe"]
+    assert start["tcpSocket"] == live["tcpSocket"] and "httpGet" not in start
+    assert start["periodSeconds"] * start["failureThreshold"] == 3600
 
 
 @pytest.mark.parametrize("values, name", [({"fullnameOverride": "locks"}, "locks"),

@@ -324,6 +324,9 @@ def pods_that_are_deleted_together_stop_in_turn(release: Release) -> None:
         return old.splitlines()[-1].split()[0], new.split()[0]
     (_, first_is_back), (second_stops, _) = sorted(map(downtime, ("rukun-1", "rukun-2")))
     assert first_is_back < second_stops
+    for pod in "rukun-0", "rukun-1", "rukun-2":
+        metrics = release.kubectl("exec", pod, "--", "curl", "-fs", "localhost:7400/metrics")
+        assert not re.search(r"^rukun_lock_losses_total [1-9]", metrics, re.MULTILINE)
     release.finish_load()
 
 
@@ -346,11 +349,25 @@ def the_first_commands_of_the_page_work(release: Release) -> None:
     output = release.follow(page.split("```")[1])
     assert len(re.findall(r"rukun-\d .*voter", output)) == 3, output
 
+    def doctor_works_without_a_majority() -> None:
+        done = release.execute("rukun-0", "rukun", "doctor", check=False)
+        assert "the endpoint rukun:7500 is unreachable" in done.stdout, done.stdout
+        assert "no quorum" in done.stdout and done.returncode == 1, done.stdout
+    with release.frozen("rukun-1"), release.frozen("rukun-2"):
+        eventually(doctor_works_without_a_majority, 60)
+
 
 @scenario
 def the_commands_in_the_notes_work(release: Release) -> None:
     notes = release.helm(replicas=1).split("\nNOTES:\n")[1]
     assert "no errors found" in release.follow(notes)
+    # The Service routes to no pod just after the installation, and while no pod is ready.
+    release.kubectl("patch", "service", "rukun", "-p", '{"spec": {"selector": {"no": "pod"}}}')
+
+    def works_without_the_service() -> None:
+        assert "the endpoint rukun:7500 is unreachable" in release.follow(notes)
+    eventually(works_without_the_service, 60)
+    assert "voter" in release.execute("rukun-0", "rukun", "cluster", "info").stdout
 
 
 @scenario
@@ -414,6 +431,12 @@ def every_pod_serves_sqs_with_the_same_access_key(release):
                  ingress={"enabled": True, "hosts": [{"host": "rukun.example.com"}]},
                  **secure(release))
     release.settle(3)
+
+    def names_resolve():  # DNS may have cached that a pod did not exist yet.
+        for i in range(3):
+            release.kubernetes.run("getent", "hosts",
+                                   f"rukun-{i}.rukun-nodes.{release.namespace}.svc")
+    eventually(names_resolve)
     script = release.cli("token", "aws-credentials") + 'exec "$@"'
     done = release.kubernetes.run(
         "sh", "-c", script, "sh", sys.executable, "-c", SQS_CLIENT, release.namespace,

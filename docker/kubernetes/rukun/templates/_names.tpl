@@ -63,11 +63,14 @@ creates the StatefulSet again counts its orphaned pods. */}}
 {{ if include "rukun.hasSqs" . }}{{ .Values.sqs.keySecret | default "" }}{{ end }}
 {{- end }}
 
-{{- /* What a client in a pod needs: addresses, authorities, token. */}}
+{{- /* (list $ HOST ...): the variables of a client in a pod. It uses the Service and the hosts. */}}
 {{- define "rukun.client" -}}
+{{- $top := first . -}}
+{{- $hasTls := include "rukun.requiresTls" $top -}}
 - name: RUKUN_ENDPOINTS
-  value: {{ if include "rukun.requiresTls" . }}tls://{{ end }}{{ include "rukun.name" . }}:7500
-{{- if include "rukun.requiresTls" . }}
+  value: {{ if $hasTls }}tls://{{ end }}{{ include "rukun.name" $top }}:7500
+    {{- range rest . }},{{ if $hasTls }}tls://{{ end }}{{ . }}:7500{{ end }}
+{{- if $hasTls }}
 - name: RUKUN_CA
   value: /etc/rukun/tls/ca.crt
 - name: RUKUN_CERT

@@ -39,7 +39,7 @@ spec:
                 - |
                   keep={{ int .Values.backup.keep }}
                   {{- .Files.Get "files/backup" | trim | nindent 18 }}
-              env: {{- include "rukun.client" . | nindent 16 }}
+              env: {{- include "rukun.client" (list .) | nindent 16 }}
               volumeMounts:
                 - {name: backup, mountPath: /backup}
                 {{- include "rukun.secretMounts" . | nindent 16 }}

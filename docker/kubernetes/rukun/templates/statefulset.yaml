@@ -53,7 +53,8 @@ spec:
               value: {{ $name }}-nodes.{{ .Release.Namespace }}.svc
             - name: RUKUN_HERE
               value: {{ if include "rukun.requiresTls" . }}https{{ else }}http{{ end }}://localhost:7400
-            {{- include "rukun.client" . | nindent 12 }}
+            {{- /* For `kubectl exec`. Without a majority, the Service routes to no pod. */}}
+            {{- include "rukun.client" (list . "localhost") | nindent 12 }}
             {{- if .Values.adminTokenSecret }}
             - name: RUKUN_TOKEN_FILE
               value: /etc/rukun/token/token
@@ -75,8 +76,10 @@ spec:
             {{- end }}
           readinessProbe:
             {{- include "rukun.probe" (list . "/readyz" (dict "periodSeconds" 2 "timeoutSeconds" 2) .Values.readinessProbe) | nindent 12 }}
-          # Loading a large state at startup takes time. A hung node ignores SIGTERM, so it does
-          # not get the pod's grace period.
+          # Loading a large state can take many minutes.
+          startupProbe:
+            {{- include "rukun.probe" (list . "/livez" (dict "periodSeconds" 1 "timeoutSeconds" 5 "failureThreshold" 3600) (pick (.Values.livenessProbe | default dict) "exec" "httpGet" "tcpSocket" "grpc" "timeoutSeconds")) | nindent 12 }}
+          # A hung node ignores SIGTERM, so it does not get the pod's grace period.
           livenessProbe:
             {{- include "rukun.probe" (list . "/livez" (dict "initialDelaySeconds" 60 "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6 "terminationGracePeriodSeconds" 2) .Values.livenessProbe) | nindent 12 }}
           resources: {{- toYaml (.Values.resources | default dict) | nindent 12 }}
