@@ -91,10 +91,11 @@ def test_consumers_do_not_wait_for_a_log_that_cannot_shrink(free_mib):
         with node.connect() as rpc:
             for number in range(200):
                 backlogs[number % 9].publish(rpc, 1)
+            log_bytes = node.metric("rukun_log_space_bytes")
             cluster.disk(node).fill(keep=free_mib << 20)
-            wait_until(lambda: node.metric("rukun_log_space_bytes")
-                       > 2 * node.metric("rukun_log_space_limit_bytes"), 30, "the log is too long")
-            wait_until(lambda: node.metric("rukun_backlog_disk_messages") > 100, 30, "spills")
+            # Timing decides how many messages fit on the disk, and whether the log shrinks.
+            wait_until(lambda: log_bytes > 2 * node.metric("rukun_log_space_limit_bytes"), 30,
+                       "messages leave memory, which lowers the log's limit")
 
             def take_one():
                 return not any(backlog.drain(rpc, 1) for backlog in backlogs)

@@ -46,6 +46,17 @@ def exhaust_log(cluster, node):
     cluster.disk(node).fill()
 
 
+@contextlib.contextmanager
+def failing_snapshots(node):
+    """A file takes the place of the snapshot directory, which must still be empty."""
+    directory = node.data / "snap"
+    directory.rmdir()
+    directory.touch()
+    yield
+    directory.unlink()
+    directory.mkdir()
+
+
 def check_space_returns(cluster, node):
     wait_until(lambda: not segments(node), 60, "the segments are deleted")
     # A deleted file loses its name before its space is free.
@@ -70,12 +81,13 @@ def test_a_purge_frees_space_with_the_help_of_the_preallocated_log(cluster):
 @pytest.mark.full
 def test_consumers_free_space_after_the_log_was_exhausted(cluster):
     node, backlog = leader(cluster), Backlog("jobs", size=16_000, batch=25)
-    with node.connect() as rpc:
-        backlog.publish(rpc, 750)
-    wait_until(lambda: len(segments(node)) > 1, 30, "messages move to disk")
-    exhaust_log(cluster, node)
     # The node makes space by deleting segments, which it can only while no snapshot needs them.
-    assert not list((node.data / "snap").glob("00001-*.snap"))
+    with failing_snapshots(node):
+        with node.connect() as rpc:
+            backlog.publish(rpc, 750)
+        wait_until(lambda: len(segments(node)) > 1, 30, "messages move to disk")
+        wait_until(lambda: "snapshot failed" in node.log_text(), 30, "a snapshot is due")
+        exhaust_log(cluster, node)
     node.start()
     with leader(cluster).connect() as rpc:
         assert backlog.drain(rpc) == 750

@@ -93,6 +93,7 @@ def test_one_order_among_100000_dead_letters(fresh, browser):  # noqa: F811
 
 
 def test_the_topic_list_counts_the_letters_in_a_dead_topic(rpc, visit):
+    rpc.call("queue.configure", topic="list/failed")
     rpc.call("queue.configure", topic="list/orders", dead_topic="list/failed")
     fail(rpc, "list/orders", [1, 2, 3])
     wait_until(lambda: rpc.call("queue.stats", topic="list/failed")["ready"] == 3)
@@ -102,7 +103,8 @@ def test_the_topic_list_counts_the_letters_in_a_dead_topic(rpc, visit):
     shows(page, "table[aria-label=Topics]", "list/mail")
     rows = page.run("[...document.querySelectorAll('table[aria-label=Topics] tbody tr')]"
                     ".map(row => [0, 1, 4].map(column => row.cells[column].textContent))")
-    assert rows == [["list/failed", "0", "3"], ["list/mail", "1", "0"]]
+    dropped = [] if ENGINE == "embedded" else [["list/orders", "0", "0"]]  # Redis still lists it
+    assert rows == [["list/failed", "0", "3"], ["list/mail", "1", "0"], *dropped]
 
 
 @pytest.mark.parametrize("topic, holder", [("own", "own"), ("source", "shared")])

@@ -250,8 +250,9 @@ def power_loss(run):
 
 
 def kill_unsynced(run):
-    """Only the process dies: what it wrote stays, synced or not."""
-    run.redis("CONFIG", "SET", "appendfsync", "everysec")
+    """Only the process dies: what it wrote stays, synced or not. With `everysec`, Redis would
+    postpone its writes during a slow sync, and lose them."""
+    run.redis("CONFIG", "SET", "appendfsync", "no")
     kill_redis(run)
 
 

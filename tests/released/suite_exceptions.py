@@ -53,6 +53,10 @@ ONE_POLL = [("bindings/test_sigterm.py", old, new) for old, new in (
     ('polls = 8 if "async" in script else 1', "polls = 1"),
     ('"queue.consume", 8)', '"queue.consume")'))]
 
+# The test compares two source files. The bindings set this new option themselves.
+OWN_OPTION = ("bindings/test_python_layer.py", '"values", "mode"}',
+              '"values", "mode", "unconverted_cache_values"}')
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
@@ -67,6 +71,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
          r'\x80\0\0\0\0\0\0\0", 2.0 ^ 63'),
     ],
     "bb09a4f": [
+        OWN_OPTION,
         BATCHED_EXTEND,
         DROPPED_LUA_LOCK,
         SILENT_NODE,
@@ -85,6 +90,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_values_everywhere.py", " is an integer above 64 bits", " is an integer"),
     ],
     "2f6f8116": [
+        OWN_OPTION,
         *CACHE_BALLAST,
         *ONE_POLL,
         # Two workers that take turns would each see only one application.
@@ -101,8 +107,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
-    "e5ec8546": [PINNED_HTTPX, *ONE_POLL],
+    "e5ec8546": [OWN_OPTION, PINNED_HTTPX, *ONE_POLL],
     "b43979c4": [
+        OWN_OPTION,
         # A wrong result: the retry of a hung attempt failed without running.
         ("bindings/test_python_scheduler.py", """    worker.now = 61
     assert advance(worker.scheduler.admit(retry)).request[0] == "queue_fail"\n""", ""),

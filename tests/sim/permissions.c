@@ -25,6 +25,7 @@ enum impairment { HUNG_DISK, SLOW_DISK, LEADER_LINK, CUT_OFF, DEAF, FROZEN, IMPA
 struct run {
     struct sim *sim;
     struct sim_node *impaired; /* NULL: none yet */
+    struct sim_node *leader;   /* of group 0, for LEADER_LINK */
     enum impairment impairment;
     struct {
         uint64_t index, applied_us;
@@ -131,6 +132,7 @@ static void impair(struct run *run)
         uint32_t leader = 0;
         while (!sim->nodes[leader].views[0].is_leader)
             if (++leader == sim->config.nodes) sim_fail(sim, "group 0 has no leader");
+        run->leader = &sim->nodes[leader];
         node = &sim->nodes[(leader + 1) % sim->config.nodes];
         sim_net_cut(sim, node->at, leader, true);
         sim_net_cut(sim, leader, node->at, true);
@@ -174,7 +176,9 @@ void sim_permissions_run(struct sim *sim)
     phase(&run, true);
     if (node->is_paused) sim_node_resume(node);
     check(&run, node);
-    if (!run.has_missed && run.impairment != SLOW_DISK)
+    /* A member that was cut off only from the leader catches up with the next one. */
+    bool has_new_leader = run.leader != NULL && !run.leader->views[0].is_leader;
+    if (!run.has_missed && run.impairment != SLOW_DISK && !has_new_leader)
         sim_fail(sim, "%s has missed no change, so nothing was checked", node->name);
     node->disk_min_us = sim->config.disk_min_us;
     node->disk_max_us = sim->config.disk_max_us;

@@ -6,20 +6,40 @@ import contextlib
 import functools
 import os
 import pathlib
+import socket
+import struct
 
 from harness.rukun_cluster import Cluster, Node
 
 from .relay import Listener, Stream, until_first_ends
 
+Address = tuple[str, int]
 
-def _has_local_port(node: Node, port: int) -> bool:
-    """Whether a TCP socket of the node's process is bound to the port."""
-    process = pathlib.Path(f"/proc/{node.process.pid}")
-    rows = (line.split() for line in (process / "net/tcp").read_text().splitlines()[1:])
-    sockets = {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
-    for descriptor in (process / "fd").iterdir():
+_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST = 4, 20, 1
+_ANY, _HEADER_SIZE, _INODE_OFFSET = 0xFFFFFFFF, 16, 68
+
+
+def _socket_inode(local: Address, remote: Address) -> int | None:
+    """See sock_diag(7). Reading /proc/net/tcp instead can stall all links for seconds, because it
+    also lists the closed connections of other tests."""
+    query = (struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, _ANY)
+             + struct.pack("!HH16s16s", local[1], remote[1], socket.inet_aton(local[0]),
+                           socket.inet_aton(remote[0]))
+             + struct.pack("=III", 0, _ANY, _ANY))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(struct.pack("=IHHII", _HEADER_SIZE + len(query), _SOCK_DIAG_BY_FAMILY,
+                                _NLM_F_REQUEST, 0, 0) + query)
+        response = kernel.recv(4096)
+    if struct.unpack_from("=H", response, 4)[0] != _SOCK_DIAG_BY_FAMILY:
+        return None  # the connection is gone
+    return int(struct.unpack_from("=I", response, _HEADER_SIZE + _INODE_OFFSET)[0])
+
+
+def _owns_socket(node: Node, local: Address, remote: Address) -> bool:
+    target = f"socket:[{_socket_inode(local, remote)}]"
+    for descriptor in pathlib.Path(f"/proc/{node.process.pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
-            if os.readlink(descriptor) in sockets:
+            if os.readlink(descriptor) == target:
                 return True
     return False
 
@@ -36,11 +56,11 @@ class PeerLinks:
                                  for node, listener in self._listeners.items())
 
     async def _serve(self, target: Node, inbound: Stream, outbound: Stream) -> None:
-        source_port = inbound[1].get_extra_info("peername")[1]
+        dialer, dialed = map(inbound[1].get_extra_info, ("peername", "sockname"))
 
         @functools.cache
         def touches(node: Node) -> bool:
-            return node is target or _has_local_port(node, source_port)
+            return node is target or _owns_socket(node, dialer, dialed)
 
         def is_dropped(is_to_target: bool) -> bool:
             if self._isolated is None or not touches(self._isolated):

@@ -158,7 +158,12 @@ class Proxy:
         """Closes the ports of these nodes, or of all, and their connections."""
         for (node, _), listener in self._listeners.items():
             if not nodes or node in nodes:
-                listener.close()
+                listener.refuse()
+
+    def release(self) -> None:
+        """Closes everything, and frees the ports for other tests."""
+        for listener in self._listeners.values():
+            listener.close()
 
     def _step(self, method: str, fields: Fields, kinds: tuple[type[Step], ...]) -> Step | None:
         step = next((step for step in self._steps.get(method, ()) if step.times > 0), None)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 import ssl
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
@@ -49,6 +50,7 @@ class Listener:
         self._serve = serve
         self._client_context = client_context
         self._tasks: set[asyncio.Task[None]] = set()
+        self._bound: socket.socket | None = None
         self.accepted = 0
         self._server = run(asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=server_context))
         self.address = f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
@@ -74,6 +76,20 @@ class Listener:
     def disconnect(self) -> None:
         run_function(lambda: [task.cancel() for task in self._tasks])
 
+    def refuse(self) -> None:
+        """Stops listening. The port stays bound, so that no retry reaches another test's proxy."""
+        def switch() -> None:
+            addresses = [listening.getsockname() for listening in self._server.sockets]
+            self._server.close()
+            for address in addresses:
+                self._bound = socket.socket()
+                self._bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                self._bound.bind(address)
+        run_function(switch)
+        self.disconnect()
+
     def close(self) -> None:
         run_function(self._server.close)
         self.disconnect()
+        if self._bound:
+            self._bound.close()

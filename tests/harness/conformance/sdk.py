@@ -249,7 +249,7 @@ class Sdk:
         for command in closing:
             command.finished.wait(self.process.patience)
         for proxy in self._proxies:
-            proxy.close()
+            proxy.release()
         log = "".join(process.take_log() for process in [self.process, *self._processes])
         for process in self._processes:
             process.close()
