@@ -654,7 +654,7 @@ paths:
     post:
       operationId: "lock.top"
       summary: "List the most contended locks"
-      description: "Lists locks by number of waiters, highest first. Locks without waiters are omitted.\n\nPermission: `lock.top`. Built-in roles: `admin`, `app`, `observer`."
+      description: "Lists locks by number of waiters, highest first. By default, locks without waiters are omitted.\n\nPermission: `lock.top`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -4574,6 +4574,53 @@ paths:
                 "$ref": "#/components/schemas/jobset.list.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /jobset/retain:
+    post:
+      operationId: "jobset.retain"
+      summary: "Protect a job set from eviction"
+      description: "Keeps a set and its results for a while, even if memory or a quota runs out. The set is still deleted after its `keep_ms`. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.retain"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.retain"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.retain.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.retain.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   /queue/finished:
     post:
       operationId: "queue.finished"
@@ -7040,6 +7087,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "The longest current wait in milliseconds, if any."
+              abandoned_ms:
+                type: "integer"
+                format: "int64"
+                description: "Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of earlier waits."
             required:
               - "resource"
               - "mode"
@@ -7175,6 +7226,12 @@ components:
           maximum: 1000
           description: "Maximum number of locks to return."
           default: 100
+        stuck_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 86400000
+          description: "Also list the locks without waiters that have been held for this many milliseconds, if a wait for them has ended without a grant in that time. They come last."
         client:
           type: "string"
           minLength: 1
@@ -7246,6 +7303,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "The longest current wait in milliseconds, if any."
+              abandoned_ms:
+                type: "integer"
+                format: "int64"
+                description: "Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of earlier waits."
             required:
               - "resource"
               - "mode"
@@ -14726,6 +14787,68 @@ components:
           description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "jobsets"
+    jobset.retain:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        ttl_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 100
+          maximum: 31536000000
+          description: "Milliseconds from now for which the set is not evicted. This replaces an earlier request's time, so a short one ends the protection."
+          default: 3600000
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.retain.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
     queue.finished:
       type: "object"
       properties:

@@ -43,7 +43,8 @@ SHAPE(session_line, rk_listed, LISTED(TEXT, name, "session", ALWAYS),
       LISTED(U64, ttl_ms, "ttl_ms", ALWAYS), LISTED(U64, holder_count, "locks", ALWAYS));
 #define LOCK_AGES                                                                          \
     LISTED(TEXT, owner, "owner", SET), LISTED(U64, held_ms, "held_ms", SET),               \
-        LISTED(U64, waited_ms, "waited_ms", SET)
+        LISTED(U64, waited_ms, "waited_ms", SET),                                          \
+        LISTED(U64, abandoned_ms, "abandoned_ms", SET)
 SHAPE(lock_line, rk_listed, LISTED(TEXT, name, "resource", ALWAYS),
       LISTED(MODE, mode, "mode", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
       LISTED(U64, holder_count, "holders", ALWAYS),
@@ -264,7 +265,7 @@ _Static_assert(COUNT_OF(parts_memory_line) == 3 + RK_HOLDING_COUNT, "every kind 
 
 /* The log form: everything of every line. Places are fixed for ever; add at the end. */
 GROWN_SHAPE(log_holder, rk_holder, 2, HOLDER_PARTS, HOLDER_ADDED);
-GROWN_SHAPE(log_listed, rk_listed, 3, LISTED(TEXT, name, "name", ALWAYS),
+GROWN_SHAPE(log_listed, rk_listed, 4, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U8, mode, "mode", ALWAYS), LISTED(U64, holder_count, "holders", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),

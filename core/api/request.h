@@ -243,6 +243,7 @@ struct rk_request {
     uint64_t delay_ms;
     uint64_t fill_ms;
     uint64_t takeover_ms;
+    uint64_t stuck_ms;
     uint64_t fence;
     uint64_t if_version;
     uint64_t target_seq;

@@ -215,25 +215,28 @@ static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *
            TEXT(one->name), TEXT(one->topic));
 }
 
-/* Waiters that time out and retry never wait long, so the holder's time counts too. The
- * candidates of an election wait by design. */
+/* Waiters that time out and retry never wait long, and may be between two attempts. The
+ * holder's time and a recently abandoned wait therefore count too. The candidates of an
+ * election wait by design. */
 static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
 {
     static const char advice[] =
         "Run rukun lock info for details. If the holder hangs, stop it or run rukun lock "
         "break. If standby processes wait by design, start the name with election/.";
     char span[RK_FIGURE_TEXT_SIZE];
-    bool is_long_wait = lock->waited_ms >= STUCK_MS;
+    bool is_long_wait = lock->waited_ms >= SCAN_STUCK_LOCK_MS;
     double age_ms = (double)(is_long_wait ? lock->waited_ms : lock->held_ms);
-    if (lock->waiter_count == 0 || age_ms < STUCK_MS ||
+    bool is_abandoned = lock->abandoned_ms != 0 && lock->abandoned_ms < SCAN_STUCK_LOCK_MS;
+    const char *what = is_long_wait             ? "has waited for"
+                       : lock->waiter_count > 0 ? "waits for"
+                                                : "gave up waiting for";
+    if ((lock->waiter_count == 0 && !is_abandoned) || age_ms < SCAN_STUCK_LOCK_MS ||
         rk_slice_has_prefix(lock->name, RK_SLICE_LITERAL("election/")))
         return;
     report(scan, (struct finding){SCAN_LOCKS, age_ms, false, "lock", lock->name, advice},
-           "%s lock %.*s%s for %s%s%.*s",
-           is_long_wait ? "a client has waited for" : "a client waits for",
-           TEXT(lock->name), is_long_wait ? "" : ", which has been held",
-           rk_span_text(span, age_ms), lock->owner.size > 0 ? "; its holder is " : "",
-           TEXT(lock->owner));
+           "a client %s lock %.*s%s for %s%s%.*s", what, TEXT(lock->name),
+           is_long_wait ? "" : ", which has been held", rk_span_text(span, age_ms),
+           lock->owner.size > 0 ? "; its holder is " : "", TEXT(lock->owner));
 }
 
 /* A short-lived token is always near its expiry, so only its last fifth counts. */

@@ -10,11 +10,11 @@
 enum {
     PAGE_ROWS = 250,
     SMALL_PAGE_ROWS = 100,
-    QUICK_PAGES_MAX = 8,     /* full pages of each list */
-    LISTS_PERCENT = 70,      /* of the time; the rest is for queue.top and lookups */
-    JOBS_VERSION = 8,        /* the state machine version that has these operations */
-    WAITS_VERSION = 13,      /* and the one that reports lock waits and blocked schedules */
-    SET_FILTER_VERSION = 20, /* and the one that lists job sets by state */
+    QUICK_PAGES_MAX = 8,  /* full pages of each list */
+    LISTS_PERCENT = 70,   /* of the time; the rest is for queue.top and lookups */
+    JOBS_VERSION = 8,     /* the state machine version that has these operations */
+    WAITS_VERSION = 13,   /* and the one that reports lock waits and blocked schedules */
+    FILTERS_VERSION = 20, /* and the one that lists job sets by state, and stuck locks */
 };
 
 static const struct list {
@@ -50,7 +50,7 @@ static struct scan_lookup *next_lookup(struct rk_scan *scan)
 static bool is_needless(const struct rk_scan *scan, const struct list *list)
 {
     return list->is_fallback || (list->check == SCAN_JOBSETS && scan->budget_count == 0) ||
-           (list->check == SCAN_ABANDONED_SETS && scan->lacks_set_filter) ||
+           (list->check == SCAN_ABANDONED_SETS && scan->lacks_filters) ||
            (list->check == SCAN_TOKENS && !scan->options.has_tokens);
 }
 
@@ -115,7 +115,7 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_init(&scan->rankings[i].kept);
     rk_data_begin(scan, options->cluster);
-    scan->lacks_set_filter = has_node_below(options->cluster, SET_FILTER_VERSION);
+    scan->lacks_filters = has_node_below(options->cluster, FILTERS_VERSION);
     if (!options->has_quorum)
         skip_lists(scan, "unavailable", "the cluster is unavailable");
     else if (has_node_below(options->cluster, JOBS_VERSION))
@@ -161,6 +161,8 @@ static bool build_request(struct rk_request *out, struct rk_scan *scan)
     rk_request_init(out, lists[scan->list].op);
     out->set_state = lists[scan->list].set_state;
     out->limit = RK_BATCH_MAX;
+    if (out->op == RK_OP_LOCK_TOP && !scan->lacks_filters)
+        out->stuck_ms = SCAN_STUCK_LOCK_MS;
     if (is_paged(out->op))
         out->limit = scan->options.has_small_pages ? SMALL_PAGE_ROWS : PAGE_ROWS;
     if (is_paged(out->op) && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);

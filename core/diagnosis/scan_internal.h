@@ -9,6 +9,9 @@ enum {
     SCAN_LOOKUPS_MAX = 100, /* topics for which one check makes a further request */
     SCAN_WARNINGS_MAX = 10, /* findings of a check that has no errors */
     SCAN_BUDGETS_MAX = 10,
+    /* A hold is long from this time on, and an abandoned wait counts for as long. With the
+     * 3 minutes that RukunLockStuck looks back, one wait must stay below its 5 minutes. */
+    SCAN_STUCK_LOCK_MS = 60000,
 };
 
 enum scan_check {
@@ -69,7 +72,7 @@ struct rk_scan {
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;
-    bool lacks_set_filter; /* a node cannot list job sets by state */
+    bool lacks_filters; /* a node cannot list job sets by state, or stuck locks */
     uint64_t dead_count;
     uint64_t waiting_count, growth_size; /* in Redis, if all those messages fail */
     json_t *counted; /* as keys: topics with dead letters whose TOPIC/dead is yet to come */

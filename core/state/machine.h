@@ -16,6 +16,7 @@ enum {
     RK_MACHINE_VERSION = 20,      /* the newest behaviour that this build knows */
     RK_PREFIXES_VERSION = 20,     /* an invalidation affects only its prefix */
     RK_SET_KEYS_VERSION = 20,     /* job sets know their members by key, and can abort */
+    RK_ABANDONED_VERSION = 20,    /* lock lists report waits that ended without a grant */
     RK_CONTAINMENT_VERSION = 19,  /* see its row in CONTRIBUTING.md */
     RK_IDENTITY_VERSION = 18,     /* a dead letter carries its job's identity */
     RK_JOBSETS_VERSION = 17,      /* job sets, and notices of ended dead letters */

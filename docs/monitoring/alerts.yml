@@ -214,10 +214,12 @@ groups:
           description: >-
             Run "rukun doctor", which names the destination. Then add consumers there, or raise its
             limit or quota.
+      # A quota that rejects only large batches can stay far from its limit.
       - alert: RukunQuotaFull
         expr: >-
           max by (job, cluster, namespace, service, prefix)
-          (max_over_time(rukun_diagnosis_findings{check="quotas", level="error"}[2m]))
+          (max_over_time(rukun_diagnosis_findings{check="quotas", level="error"}[2m])
+          or increase(rukun_quota_rejected_total[2m]) > 0)
         for: 3m
         labels: {severity: page}
         annotations:

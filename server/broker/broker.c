@@ -91,7 +91,11 @@ static bool reject_too_new(struct rk_broker *broker, uint64_t number,
     if (version == RK_MACHINE_VERSION) return false;
     uint32_t needed = rk_request_version(request);
     if (needed <= version || needed < RK_BROKER_VERSION) return false;
-    rk_broker_error(&reply, request->op, RK_EUNAVAILABLE, NULL,
+    /* Clients retry `unavailable`, which would stall waiting jobs during an upgrade. Older
+     * versions evict no sets, so they can go on without this request. */
+    rk_broker_error(&reply, request->op,
+                    request->op == RK_OP_JOBSET_RETAIN ? RK_EUNSUPPORTED : RK_EUNAVAILABLE,
+                    NULL,
                     "%s: this request is not supported until all nodes are upgraded; it "
                     "needs machine version %u, and the cluster has %u",
                     rk_op_info(request->op)->name, needed, version);

@@ -99,7 +99,7 @@ def run_job_sets(runner):
     runner.run("jobset", "open")
     do("queue.publish", topic="parts", jobset="import-42", messages=[{"data": 1}, {"data": 2}])
     do("queue.ack", id=do("queue.consume", topic="parts")["id"], value=50)
-    runner.run("jobset", "seal info results list cancel")
+    runner.run("jobset", "seal retain info results list cancel")
 
 
 def run_observations(runner):

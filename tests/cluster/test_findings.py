@@ -145,6 +145,28 @@ def test_faults_that_show_after_a_minute(fresh: Fresh, flags: list[str]) -> None
 
 
 @pytest.mark.slow
+def test_a_waiter_between_two_attempts(fresh: Fresh, flags: list[str]) -> None:  # noqa: F811
+    cluster = fresh(flags=flags).wait_ready()
+    node = cluster["n1"]
+    ok(node, "token.create", name="first", role="admin")
+    shop = team(node, "shop", "lock.list shop/")
+    for lock in "shop/stock", "shop/forgotten":
+        ok(node, "lock.acquire", resource=lock, owner="hung", lease_ms=3600000)
+    assert post(node, "lock.acquire", resource="shop/forgotten", owner="b", wait_ms=1).status != 200
+    time.sleep(61)  # The holds are now long, and that wait is too old to count.
+    assert post(node, "lock.acquire", resource="shop/stock", owner="b", wait_ms=1).status != 200
+    assert ok(node, "lock.top")["locks"] == []
+    for one in cluster:
+        for token in ADMIN, shop:
+            (text,) = texts(diagnose(one, token), "locks")
+            assert text.startswith("a client gave up waiting for lock shop/stock, which has been")
+        doctor(one.rpc, 0, "gave up waiting for lock shop/stock", RUKUN_TOKEN=ADMIN,
+               absent=["forgotten"])
+    part = finding("locks", "warning", lock="shop/stock")
+    wait_until(lambda: any(part in scrape(one) for one in cluster), 50)
+
+
+@pytest.mark.slow
 def test_a_token_near_its_expiry(fresh: Fresh, flags: list[str]) -> None:  # noqa: F811
     node = fresh(size=1, flags=flags).wait_ready()["n1"]
     ok(node, "token.create", name="first", role="admin")

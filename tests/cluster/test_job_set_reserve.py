@@ -1,5 +1,7 @@
 """Successful job sets give way only to writes that do not fit, and only beyond their reserve."""
 
+import itertools
+
 import pytest
 import test_job_sets
 from harness.rukun_cluster import Cluster, Rpc, RpcError, wait_until
@@ -43,6 +45,15 @@ def test_a_quota_that_rejects_nothing_evicts_nothing(rpc: Rpc) -> None:
     rpc.call("quota.delete", prefix=prefix)
 
 
+def test_a_quota_without_a_byte_limit_evicts_nothing(rpc: Rpc) -> None:
+    prefix = unique("team") + "/"
+    rpc.call("quota.set", prefix=prefix, objects_max=50)
+    run_sets(rpc, f"{prefix}parts", range(40), 10_000)
+    fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x")
+    assert count_whole(rpc, f"{prefix}parts") == 40
+    rpc.call("quota.delete", prefix=prefix)
+
+
 @pytest.mark.parametrize("count", [30, 300])
 def test_a_full_quota_leaves_the_reserve(rpc: Rpc, count: int) -> None:
     prefix = unique("team") + "/"
@@ -50,6 +61,27 @@ def test_a_full_quota_leaves_the_reserve(rpc: Rpc, count: int) -> None:
     run_sets(rpc, f"{prefix}parts", range(count), 2000)
     fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 20_000)
     assert 30 <= count_whole(rpc, f"{prefix}parts") <= 50
+    rpc.call("quota.delete", prefix=prefix)
+
+
+def test_a_retained_set_is_evicted_only_after_its_time(rpc: Rpc) -> None:
+    prefix = unique("team") + "/"
+    topic = f"{prefix}parts"
+    rpc.call("quota.set", prefix=prefix, bytes_max=400_000)
+    run_sets(rpc, topic, range(2), 2000)
+    firsts = itertools.count(2, 30)
+    for name, ttl_ms in ("0000", 600_000), ("0001", 600_000), ("0001", 100):
+        assert rpc.call("jobset.retain", topic=topic, name=name, ttl_ms=ttl_ms)["ok"]
+
+    def is_evicted() -> bool:
+        run_sets(rpc, topic, range(first := next(firsts), first + 30), 2000)
+        fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 5000)
+        rpc.call("queue.purge", topic=f"{prefix}mail")
+        lines = rpc.call("jobset.list", topic=topic, prefix="0001")["jobsets"]
+        return all(line.get("shrunk") for line in lines)
+
+    wait_until(is_evicted)
+    assert rpc.call("jobset.results", topic=topic, name="0000")["results"][0]["result"]
     rpc.call("quota.delete", prefix=prefix)
 
 

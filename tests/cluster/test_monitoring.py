@@ -27,7 +27,7 @@ def promtool(*arguments, text=""):
 def test_rules_fire_for_recorded_faults():
     """The series are those of nodes with the fault; see tests/monitoring/record."""
     promtool("check", "rules", RULES)
-    promtool("test", "rules", ROOT / "tests" / "monitoring" / "alerts.test.yml")
+    promtool("test", "rules", *sorted((ROOT / "tests" / "monitoring").glob("*.test.yml")))
 
 
 @pytest.mark.parametrize("paused_in, count", [("staging", 1), ("production", 0)])

@@ -257,6 +257,7 @@ def use_locks(api):
     api.do("lock.acquire", resource=other, owner="b", lease_ms=LONG_MS, client="c", seq=1)
     api.do("lock.cancel", client="c", seq=1)
     assert api.call("lock.acquire", {"resource": one, "owner": "b"})["code"] == "held"
+    assert api.call("lock.acquire", {"resource": other, "owner": "c", "wait_ms": 1}).status != 200
     waiter = threading.Thread(target=api.call, args=("lock.acquire", {
         "resource": other, "owner": "a", "session": session, "wait_ms": 60000, "priority": 1}))
     waiter.start()
@@ -336,6 +337,7 @@ def use_job_sets(api):
         api.do("jobset.results", topic=topic, name="a", limit=limit)
         api.do("jobset.list", topic=topic, limit=limit)
         api.do("queue.finished", topic=topic, limit=limit)
+    api.do("jobset.retain", topic=topic, name="a")
     api.do("jobset.cancel", topic=topic, name="a")
 
 

@@ -88,7 +88,7 @@ NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.de
 NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}
 READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "queue.watch", "cache.top"}
 NAMED |= {f"jobset.{verb}": lambda name: {"topic": name, "name": "set"}
-          for verb in ("open", "seal", "cancel", "info", "results")}
+          for verb in ("open", "seal", "retain", "cancel", "info", "results")}
 NAMED["jobset.list"] = lambda name: {"prefix": name}
 READS |= {"jobset.info", "jobset.results", "jobset.list", "queue.finished"}
 

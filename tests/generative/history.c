@@ -349,9 +349,11 @@ static bool is_local(enum rk_op op)
            op == RK_OP_QUEUE_TABLE || op == RK_OP_CACHE_STATS || op == RK_OP_CACHE_TOP;
 }
 
-/* A visibility timeout starts again in a restored machine. */
-static void forget_deadlines(struct rk_reply *reply)
+/* A restored machine starts visibility timeouts again, and knows no abandoned waits. */
+static void forget_unstored_times(struct rk_reply *reply)
 {
+    for (uint32_t i = 0; i < reply->listed_count; i++)
+        reply->listed[i].abandoned_ms = 0;
     for (uint32_t i = 0; i < reply->message_count; i++)
         if (rk_slice_is_equal(reply->messages[i].state, RK_SLICE_LITERAL("in_flight")))
             reply->messages[i].due_at = 0;
@@ -368,7 +370,7 @@ static uint64_t read_from(struct history *history, struct rk_machine *machine,
     usage_count(machine);
     enum rk_status status =
         rk_machine_query(machine, request, history->now, &arena, &reply);
-    forget_deadlines(&reply);
+    forget_unstored_times(&reply);
     if (status != RK_OK || rk_reply_to_msgpack(&packed, &reply, &arena) != RK_OK)
         fail("%s fails", rk_op_info(request->op)->name);
     uint64_t digest = rk_hash(rk_buf_slice(&packed));

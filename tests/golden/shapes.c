@@ -182,6 +182,7 @@ static const struct workload_shape data_shapes[] = {
      "{\"topic\":\"$t\",\"name\":\"s$n\",\"added\":1,\"incarnation\":$N}"},
     {RK_OP_JOBSET_CANCEL, "{\"topic\":\"$t\",\"name\":\"s$n\"}"},
     {RK_OP_JOBSET_CANCEL, "{\"topic\":\"$t\",\"name\":\"s$n\",\"keep_ms\":$N}"},
+    {RK_OP_JOBSET_RETAIN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"ttl_ms\":1$N}"},
     {RK_OP_ROUTES, NULL},
     {RK_OP_OUTBOX_TRIM, NULL},
     {RK_OP_DELIVER, NULL},

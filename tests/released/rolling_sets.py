@@ -37,6 +37,9 @@ def upgrade(check: Checks, cluster: Cluster, new: pathlib.Path, engine: str) -> 
               status >= 400 and problem["outcome"] == "not_done"
               and "upgrade" in problem["detail"], problem)
 
+    problem = call(first.http, "jobset.retain", **SET)[1]
+    check.same(f"{engine}: jobset.retain is not retried", problem["code"], "unsupported")
+
     replace(last, new, check)
     for operation, fields in REQUESTS:
         status, response = served(first, operation, **fields)

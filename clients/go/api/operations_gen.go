@@ -81,6 +81,7 @@ var Operations = map[string]Operation{
 	"jobset.list":         {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"jobset.open":         {Effect: EffectStores, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"jobset.results":      {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
+	"jobset.retain":       {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"jobset.seal":         {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"limit.take":          {Effect: EffectLeader, Route: RouteName, RouteFields: []string{"name"}},
 	"lock.acquire":        {Effect: EffectGrows, Route: RouteZero, Waits: true},

@@ -1256,6 +1256,33 @@ type JobsetResult struct {
 	Reason string `msgpack:"reason,omitempty"`
 }
 
+// JobsetRetainRequest is the request of `jobset.retain`.
+//
+// Keeps a set and its results for a while, even if memory or a quota runs out. The set is still
+// deleted after its `keep_ms`. The SDKs send this for a job that waits for a set.
+//
+// Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
+type JobsetRetainRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// Milliseconds from now for which the set is not evicted. This replaces an earlier request's time,
+	// so a short one ends the protection. Default: 3600000.
+	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+}
+
+// Method returns "jobset.retain".
+func (JobsetRetainRequest) Method() string { return "jobset.retain" }
+
+// JobsetRetainResponse is the response of `jobset.retain`.
+type JobsetRetainResponse struct {
+	// Always true.
+	OK bool `msgpack:"ok"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
 // JobsetSealRequest is the request of `jobset.seal`.
 //
 // Seals a set, so that it completes when no job is pending. Afterwards only the follow-ups of its
@@ -1669,6 +1696,9 @@ type LockSummary struct {
 	HeldMs int64 `msgpack:"held_ms,omitempty"`
 	// The longest current wait in milliseconds, if any.
 	WaitedMs int64 `msgpack:"waited_ms,omitempty"`
+	// Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of
+	// earlier waits.
+	AbandonedMs int64 `msgpack:"abandoned_ms,omitempty"`
 }
 
 // LockReleaseRequest is the request of `lock.release`.
@@ -1738,12 +1768,15 @@ type LockRenewResponse struct {
 
 // LockTopRequest is the request of `lock.top`.
 //
-// Lists locks by number of waiters, highest first. Locks without waiters are omitted.
+// Lists locks by number of waiters, highest first. By default, locks without waiters are omitted.
 //
 // Permission: `lock.top`. Built-in roles: `admin`, `app`, `observer`.
 type LockTopRequest struct {
 	// Maximum number of locks to return. Default: 100.
 	Limit int64 `msgpack:"limit,omitempty"`
+	// Also list the locks without waiters that have been held for this many milliseconds, if a wait
+	// for them has ended without a grant in that time. They come last.
+	StuckMs *int64 `msgpack:"stuck_ms,omitempty"`
 }
 
 // Method returns "lock.top".

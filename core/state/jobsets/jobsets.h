@@ -83,6 +83,7 @@ struct rk_jobset {
     uint64_t added, checksum, digest;
     uint64_t ttl_ms, keep_ms;
     uint64_t created_ms, ended_ms, expires_ms; /* group time; the last two may be 0 */
+    uint64_t retained_ms; /* group time until which it is not evicted, or 0 */
     struct rk_slice steps[RK_JOBSET_STEPS]; /* held blobs; see struct rk_content_jobset */
     uint8_t state;                          /* enum rk_jobset_state */
     uint8_t step_states[RK_JOBSET_STEPS]; /* enum rk_step_state, once the message is gone */
@@ -257,7 +258,7 @@ rk_jobset_delete(struct rk_machine *machine, struct rk_apply *apply, struct rk_j
 enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_topic *topic, bool *has_more);
 
-/* --- requests.c: jobset.open, jobset.seal and jobset.cancel */
+/* --- requests.c: jobset.open, jobset.seal, jobset.retain and jobset.cancel */
 
 /* The set that a publish or a seal expects. NULL: the request is rejected. */
 struct rk_jobset *rk_jobset_expect(const struct rk_machine *machine,

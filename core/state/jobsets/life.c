@@ -141,6 +141,7 @@ enum rk_status rk_jobset_settle(struct rk_machine *machine, struct rk_apply *app
         status = rk_set_keys_forget(machine, apply, set);
     if (status == RK_OK && set->is_shrunk)
         status = rk_jobset_free_rows(machine, apply, set);
+    if (set->retained_ms <= apply->now) set->retained_ms = 0;
     rk_jobset_shelve(machine, set);
     if ((rk_jobset_is_stopped(set) && counts[RK_ENDING_NONE] != 0) ||
         (set->state != RK_JOBSET_OPEN && set->keys != NULL) ||
@@ -148,6 +149,8 @@ enum rk_status rk_jobset_settle(struct rk_machine *machine, struct rk_apply *app
         rk_timer_start(machine, &set->object, apply->now, 0);
     else if (set->state == RK_JOBSET_RUNNING)
         rk_timer_stop(machine, &set->object);
+    else if (set->retained_ms != 0 && set->retained_ms < rk_jobset_deadline(set))
+        rk_timer_start_at(machine, &set->object, set->retained_ms);
     else
         rk_timer_start_at(machine, &set->object, rk_jobset_deadline(set));
     return status;

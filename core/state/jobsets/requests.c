@@ -1,4 +1,4 @@
-/* jobset.open, jobset.seal and jobset.cancel. */
+/* jobset.open, jobset.seal, jobset.retain and jobset.cancel. */
 #include "state/jobsets/jobsets.h"
 
 #include "api/contracts/outbox.h"
@@ -111,6 +111,18 @@ static enum rk_status seal(struct rk_machine *machine, struct rk_apply *apply)
                            : status;
 }
 
+static enum rk_status retain(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_jobset *set =
+        rk_jobset_find(machine, apply->request->topic, apply->request->name);
+    if (set == NULL) return rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
+    enum rk_status status = rk_object_touch(machine, &set->object);
+    if (status != RK_OK) return status;
+    set->retained_ms = apply->now + apply->request->ttl_ms;
+    apply->reply->ok = true;
+    return rk_jobset_settle(machine, apply, set);
+}
+
 static enum rk_status change_keep(struct rk_machine *machine, struct rk_apply *apply,
                                   struct rk_jobset *set)
 {
@@ -138,6 +150,7 @@ static enum rk_status cancel(struct rk_machine *machine, struct rk_apply *apply)
 const struct rk_op_handler rk_jobset_handlers[] = {
     {RK_OP_JOBSET_OPEN, open_set, NULL},
     {RK_OP_JOBSET_SEAL, seal, NULL},
+    {RK_OP_JOBSET_RETAIN, retain, NULL},
     {RK_OP_JOBSET_CANCEL, cancel, NULL},
     {RK_OP_SETS_RECLAIM, rk_jobsets_reclaim, NULL},
     {RK_OP_NONE, NULL, NULL},

@@ -42,7 +42,8 @@ static enum rk_shelf shelf_of(const struct rk_jobset *set)
     if (set->topic_id == 0) return RK_SHELF_NONE;
     if (set->state != RK_JOBSET_COMPLETE || set->counts[RK_ENDING_DEAD] != 0)
         return RK_SHELF_UNFINISHED;
-    if (set->counts[RK_ENDING_DONE] != set->total || awaits_steps(set))
+    if (set->counts[RK_ENDING_DONE] != set->total || awaits_steps(set) ||
+        set->retained_ms != 0)
         return RK_SHELF_NONE;
     return set->is_shrunk ? RK_SHELF_SHRUNK : RK_SHELF_SPARE;
 }

@@ -253,7 +253,7 @@ static uint8_t flags_of(const struct rk_jobset *set)
 static bool is_extended(const struct rk_jobset *set)
 {
     return set->steps[RK_ON_ABORT].size != 0 || flags_of(set) != 0 || set->digest != 0 ||
-           set->shrunk_total != 0 || set->letters_from != 0;
+           set->shrunk_total != 0 || set->letters_from != 0 || set->retained_ms != 0;
 }
 
 static void set_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -277,6 +277,7 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, set->digest);
     rk_buf_varint(out, set->shrunk_total);
     rk_buf_varint(out, set->letters_from);
+    if (set->retained_ms != 0) rk_buf_varint(out, set->retained_ms);
 }
 
 static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -305,6 +306,9 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
         to->shrunk_total = rk_read_varint(body);
         letters_from = rk_record_u32(body);
     }
+    bool is_retained = rk_reader_left(body) != 0;
+    uint64_t retained_ms = is_retained ? rk_read_varint(body) : 0;
+    if (is_retained && retained_ms == 0) return RK_EPROTO;
     struct rk_topic *topic = topic_id != 0 ? rk_topic_find(machine, content.name) : NULL;
     if (body->is_failed || topic_id != (topic != NULL ? topic->object.id : 0))
         return RK_EPROTO;
@@ -314,6 +318,7 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     *out = &set->object;
     set->is_released = (flags & FLAG_RELEASED) != 0;
     set->letters_from = letters_from;
+    set->retained_ms = retained_ms;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         set->step_states[step] = flags >> STATE_BITS * (step + 1) & 3;
     return has_more == is_extended(set) ? RK_OK : RK_EPROTO;

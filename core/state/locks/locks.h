@@ -19,18 +19,20 @@ enum {
 
 struct rk_lock {
     struct rk_object object;
-    struct rk_map_node node;   /* by name */
-    struct rk_name_node order; /* for lists */
-    struct rk_list holds;      /* struct rk_hold, oldest first */
-    struct rk_list places;     /* struct rk_place, in the order of service */
-    struct rk_list exclusive;  /* those of them that want it alone */
-    struct rk_list *finger;    /* where the last search was among these, or NULL */
-    struct rk_list dirty;      /* linked: to be looked at by settle */
-    uint64_t limit;            /* 0: a lock; else a semaphore of so many permits */
-    uint64_t fence;            /* of the last grant */
-    uint64_t closed_until;     /* group time; the timer decides */
-    uint64_t delay_ms;         /* while broken: how long it stays closed after that */
-    uint64_t seen;             /* index of the last acquire that named it */
+    struct rk_map_node node;       /* by name */
+    struct rk_name_node order;     /* for lists */
+    struct rk_list holds;          /* struct rk_hold, oldest first */
+    struct rk_list places;         /* struct rk_place, in the order of service */
+    struct rk_list exclusive;      /* those of them that want it alone */
+    struct rk_list *finger;        /* where the last search was among these, or NULL */
+    struct rk_list dirty;          /* linked: to be looked at by settle */
+    uint64_t limit;                /* 0: a lock; else a semaphore of so many permits */
+    uint64_t fence;                /* of the last grant */
+    uint64_t closed_until;         /* group time; the timer decides */
+    uint64_t delay_ms;             /* while broken: how long it stays closed after that */
+    uint64_t seen;                 /* index of the last acquire that named it */
+    uint64_t abandoned_at;         /* when a wait last ended without a grant; not stored */
+    struct rk_list abandoned_link; /* linked if one has */
     uint32_t hold_count;
     uint32_t exclusive_holds;
     uint32_t place_count;
@@ -168,6 +170,7 @@ struct rk_locks {
     struct rk_wait *entering; /* made by the acquire under way; answered in its reply */
     uint64_t round;           /* of serving queues; each grant begins a new one */
     struct rk_ranks by_waiters;
+    struct rk_list abandoned;     /* struct rk_lock, by abandoned_at; of this node alone */
     struct rk_lock_totals totals; /* derived, or of this node alone */
 };
 

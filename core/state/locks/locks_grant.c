@@ -306,6 +306,12 @@ enum rk_status rk_wait_finish(struct rk_machine *machine, struct rk_apply *apply
             rk_answer_pending(machine, apply, wait->client, wait->seq, reply);
         if (status != RK_OK) return status;
     }
+    for (uint32_t i = 0; reply->status != RK_OK && i < wait->place_count; i++) {
+        struct rk_lock *lock = wait->places[i].lock;
+        lock->abandoned_at = apply->now;
+        rk_list_remove(&lock->abandoned_link);
+        rk_list_push_back(&locks->abandoned, &lock->abandoned_link);
+    }
     return rk_wait_remove(machine, wait);
 }
 

@@ -153,6 +153,8 @@ void rk_lock_lines_add_ages(const struct rk_machine *machine, uint64_t now,
         const struct rk_lock *lock = rk_lock_find(machine, line->name);
         struct rk_list *first = rk_list_first(&lock->holds);
         line->waited_ms = longest_wait_ms(lock, now);
+        if (lock->abandoned_at != 0 && machine->version >= RK_ABANDONED_VERSION)
+            line->abandoned_ms = age_ms(lock->abandoned_at, now);
         if (first == NULL) continue;
         const struct rk_grant *grant = rk_hold_at(first)->grant;
         line->owner = grant->owner->name;

@@ -17,6 +17,7 @@ void rk_lock_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->places, &from->places);
     rk_relink_list(&to->exclusive, &from->exclusive);
     rk_relink_list(&to->dirty, &from->dirty);
+    rk_relink_list(&to->abandoned_link, &from->abandoned_link);
     rk_relink_list(&to->by_waiters.link, &from->by_waiters.link);
     rk_list_each (link, &to->holds)
         RK_CONTAINER(link, struct rk_hold, link)->lock = to;

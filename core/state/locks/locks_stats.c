@@ -27,6 +27,22 @@ uint32_t rk_machine_waited_locks(struct rk_machine *machine, uint32_t max,
     return count;
 }
 
+static void list_stuck(const struct rk_machine *machine, uint64_t now, uint64_t stuck_ms,
+                       uint32_t limit, struct rk_reply *reply)
+{
+    const struct rk_list *abandoned = &machine->locks->abandoned;
+    for (const struct rk_list *link = abandoned->prev;
+         link != abandoned && reply->listed_count < limit; link = link->prev) {
+        const struct rk_lock *lock =
+            RK_CONTAINER_CONST(link, struct rk_lock, abandoned_link);
+        struct rk_list *first = rk_list_first(&lock->holds);
+        if (lock->abandoned_at + stuck_ms <= now) break;
+        if (lock->place_count == 0 && first != NULL &&
+            rk_hold_at(first)->grant->granted_ms + stuck_ms <= now)
+            reply->listed[reply->listed_count++] = rk_lock_line(lock);
+    }
+}
+
 bool rk_machine_has_lock(const struct rk_machine *machine, struct rk_slice name)
 {
     return rk_lock_find(machine, name) != NULL;
@@ -45,6 +61,7 @@ enum rk_status rk_lock_top(struct rk_machine *machine, const struct rk_request *
     reply->listed = rk_arena_calloc(arena, limit, sizeof(*reply->listed));
     if (reply->listed == NULL) return RK_ENOMEM;
     reply->listed_count = rk_machine_waited_locks(machine, limit, reply->listed);
+    if (request->stuck_ms != 0) list_stuck(machine, now, request->stuck_ms, limit, reply);
     rk_lock_lines_add_ages(machine, now, reply);
     return RK_OK;
 }

@@ -29,6 +29,7 @@ void rk_locks_init(struct rk_locks *locks)
     rk_list_init(&locks->suspects);
     rk_list_init(&locks->waits);
     rk_ranks_init(&locks->by_waiters);
+    rk_list_init(&locks->abandoned);
 }
 
 void rk_locks_fini(struct rk_locks *locks)
@@ -105,6 +106,7 @@ void rk_lock_remove(struct rk_machine *machine, struct rk_lock *lock)
 {
     RK_ASSERT(rk_lock_is_idle(lock));
     rk_list_remove(&lock->dirty);
+    rk_list_remove(&lock->abandoned_link);
     rk_names_remove(&machine->locks->names, &lock->order);
     rk_map_remove(&machine->locks->by_name, &lock->node);
     rk_object_leave(machine, &lock->object);

@@ -102,7 +102,9 @@ static void on_reclaimed(void *context, const struct rk_reply *reply)
     uint8_t key[RK_JOBSET_KEY_MAX];
     relief->has_freed |= freed != 0;
     relief->wanted -= freed < relief->wanted ? freed : relief->wanted;
-    if (freed >= relief->bytes) {
+    if (reply->status != RK_OK) { /* so that no set is deleted instead of being shrunk */
+        finish(quota);
+    } else if (freed >= relief->bytes) {
         end_pass(quota);
     } else if (freed != 0) {
         relief->bytes -= freed;

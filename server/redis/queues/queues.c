@@ -438,6 +438,7 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_WATERMARK] = rk_watermark_start,
         [RK_OP_JOBSET_OPEN] = rk_jobset_open_start,
         [RK_OP_JOBSET_SEAL] = rk_jobset_start,
+        [RK_OP_JOBSET_RETAIN] = rk_jobset_start,
         [RK_OP_JOBSET_CANCEL] = rk_jobset_start,
         [RK_OP_JOBSET_INFO] = rk_jobset_start,
         [RK_OP_JOBSET_RESULTS] = rk_jobset_results_start,

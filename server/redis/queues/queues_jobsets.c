@@ -88,7 +88,8 @@ static void shown(struct rk_ask *call, const struct redisReply *reply)
     line.topic = call->topic->name;
     if (call->is_write) rk_topic_changed(call->store, call->topic);
     bool is_new = rk_answer_number(reply, RK_RESULT_VALUE) != 0;
-    rk_ask_answer(call, &(struct rk_reply){.jobset = &line, .created = is_new});
+    bool ok = call->request.op == RK_OP_JOBSET_RETAIN; /* the others show the set */
+    rk_ask_answer(call, &(struct rk_reply){.ok = ok, .jobset = &line, .created = is_new});
 }
 
 void rk_jobset_open_start(struct rk_ask *call)
@@ -120,6 +121,7 @@ void rk_jobset_start(struct rk_ask *call)
     if (request->incarnation != 0)
         rk_args_number(&args, RK_SEAL_INCARNATION, request->incarnation);
     if (request->checksum != 0) rk_args_number(&args, RK_SEAL_DIGEST, request->checksum);
+    if (request->ttl_ms != 0) rk_args_number(&args, RK_SEAL_TTL_MS, request->ttl_ms);
     if (request->keep_ms != 0) rk_args_number(&args, RK_SEAL_KEEP_MS, request->keep_ms);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
 }

@@ -81,6 +81,73 @@ static void test_lines_have_ages_once_all_nodes_know_them(void **state)
     world_close(world);
 }
 
+static struct rk_reply top_with_stuck(struct world *world, uint64_t stuck_ms)
+{
+    struct rk_request top = ask(RK_OP_LOCK_TOP);
+    top.stuck_ms = stuck_ms;
+    return world_query(world, &top);
+}
+
+static void test_abandoned_waits_are_listed_on_request(void **state)
+{
+    (void)state;
+    struct world *world = world_open();
+    struct rk_request list = ask(RK_OP_LOCK_LIST);
+    assert_int_equal(acquire(world, "a", "ada", 0), RK_OK);
+    assert_int_equal(acquire(world, "b", "ada", 0), RK_OK);
+    assert_int_equal(acquire(world, "c", "ada", 0), RK_OK);
+    assert_int_equal(acquire(world, "a", "bob", 1000), RK_EBUSY);
+    assert_int_equal(acquire(world, "c", "bob", 1000), RK_EBUSY);
+    assert_int_equal(acquire(world, "b", "eve", 50000), RK_EBUSY);
+    struct rk_request cancel = ask_cancel("eve", world->seq);
+    assert_int_equal(acquire(world, "c", "ian", 50000), RK_EBUSY);
+    assert_int_equal(world_pass(world, 3000), 2);
+    world_pass(world, 1000);
+    assert_int_equal(world_query(world, &list).listed[0].abandoned_ms, 0);
+    world_raise(world, RK_ABANDONED_VERSION);
+    assert_int_equal(world_call(world, "eve", &cancel)->status, RK_OK);
+    world_pass(world, 500);
+
+    assert_int_equal(top_with_stuck(world, 0).listed_count, 1);
+    assert_int_equal(top_with_stuck(world, 500).listed_count, 1);
+    assert_int_equal(top_with_stuck(world, 501).listed_count, 2);
+    assert_int_equal(top_with_stuck(world, 4501).listed_count, 1); /* no hold is that old */
+    struct rk_reply top = top_with_stuck(world, 4500);
+    assert_int_equal(top.listed_count, 3);
+    assert_text(top.listed[0].name, "c");
+    assert_text(top.listed[1].name, "b");
+    assert_int_equal(top.listed[1].abandoned_ms, 500);
+    assert_text(top.listed[2].name, "a");
+    assert_int_equal(world_query(world, &list).listed[0].abandoned_ms, 1500);
+
+    /* The lock a gets a new holder, and b ceases to exist. */
+    assert_int_equal(acquire(world, "a", "bob", 1000), RK_EBUSY);
+    for (const char *const *name = (const char *[]){"a", "b", NULL}; *name != NULL;
+         name++) {
+        struct rk_request release = ask_named(RK_OP_LOCK_RELEASE, *name, "ada", 0);
+        assert_int_equal(world_call(world, "ada", &release)->status, RK_OK);
+    }
+    assert_int_equal(top_with_stuck(world, 4500).listed_count, 1);
+    world_close(world);
+}
+
+static void test_a_reader_that_passes_does_not_hide_a_hung_one(void **state)
+{
+    (void)state;
+    struct world *world = world_open();
+    struct rk_request hung = ask_acquire("a", "ada", RK_MODE_SHARED, 0);
+    struct rk_request reader = ask_acquire("a", "eve", RK_MODE_SHARED, 20000);
+    world_raise(world, RK_ABANDONED_VERSION);
+    assert_int_equal(world_call(world, "ada", &hung)->status, RK_OK);
+    assert_int_equal(acquire(world, "a", "bob", 1000), RK_EBUSY);
+    assert_true(world_send(world, "eve", 0, &reader)->is_pending);
+    assert_int_equal(world_pass(world, 3000), 1);
+    struct rk_reply top = top_with_stuck(world, 2000);
+    assert_int_equal(top.listed_count, 1);
+    assert_int_equal(top.listed[0].holder_count, 2);
+    world_close(world);
+}
+
 static void test_deadlocks_count_once(void **state)
 {
     (void)state;
@@ -113,6 +180,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_and_holds),
         cmocka_unit_test(test_lines_have_ages_once_all_nodes_know_them),
+        cmocka_unit_test(test_abandoned_waits_are_listed_on_request),
+        cmocka_unit_test(test_a_reader_that_passes_does_not_hide_a_hung_one),
         cmocka_unit_test(test_deadlocks_count_once),
         cmocka_unit_test(test_what_is_replayed_is_no_news),
     };

@@ -1350,6 +1350,34 @@ export interface JobsetResult {
 }
 
 /**
+ * The request of `jobset.retain`.
+ *
+ * Keeps a set and its results for a while, even if memory or a quota runs out. The set is still
+ * deleted after its `keep_ms`. The SDKs send this for a job that waits for a set.
+ *
+ * Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
+ */
+export interface JobsetRetainRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /**
+   * Milliseconds from now for which the set is not evicted. This replaces an earlier request's
+   * time, so a short one ends the protection. Default: 3600000.
+   */
+  ttl_ms?: number | undefined;
+}
+
+/** The response of `jobset.retain`. */
+export interface JobsetRetainResponse {
+  /** Always true. */
+  ok: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
  * The request of `jobset.seal`.
  *
  * Seals a set, so that it completes when no job is pending. Afterwards only the follow-ups of its
@@ -1793,6 +1821,11 @@ export interface LockSummary {
   held_ms?: number;
   /** The longest current wait in milliseconds, if any. */
   waited_ms?: number;
+  /**
+   * Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of
+   * earlier waits.
+   */
+  abandoned_ms?: number;
 }
 
 /**
@@ -1865,13 +1898,18 @@ export interface LockRenewResponse {
 /**
  * The request of `lock.top`.
  *
- * Lists locks by number of waiters, highest first. Locks without waiters are omitted.
+ * Lists locks by number of waiters, highest first. By default, locks without waiters are omitted.
  *
  * Permission: `lock.top`. Built-in roles: `admin`, `app`, `observer`.
  */
 export interface LockTopRequest {
   /** Maximum number of locks to return. Default: 100. */
   limit?: number | undefined;
+  /**
+   * Also list the locks without waiters that have been held for this many milliseconds, if a wait
+   * for them has ended without a grant in that time. They come last.
+   */
+  stuck_ms?: number | undefined;
 }
 
 /** The response of `lock.top`. */
@@ -4493,6 +4531,7 @@ export interface Operations {
   "jobset.list": { request: JobsetListRequest; response: JobsetListResponse };
   "jobset.open": { request: JobsetOpenRequest; response: JobsetOpenResponse };
   "jobset.results": { request: JobsetResultsRequest; response: JobsetResultsResponse };
+  "jobset.retain": { request: JobsetRetainRequest; response: JobsetRetainResponse };
   "jobset.seal": { request: JobsetSealRequest; response: JobsetSealResponse };
   "limit.take": { request: LimitTakeRequest; response: LimitTakeResponse };
   "lock.acquire": { request: LockAcquireRequest; response: LockAcquireResponse };
@@ -4663,6 +4702,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "jobset.results": {
     effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.retain": {
+    effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
   },
   "jobset.seal": {
     effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,

@@ -4,7 +4,7 @@
 -- Creates the set of the arguments OPEN in arguments.def, without a state. Its steps follow `from`.
 local function jobset_create(topic, incarnation, from)
     local sets, name = jobsets(), ARGV[RK_SET_NAME]
-    local jobset = {name = name, topic = topic, event_id = ARGV[RK_OPEN_EVENT_ID]}
+    local jobset = {name = name, topic = topic, event_id = ARGV[RK_OPEN_EVENT_ID], retained = 0}
     for i = 2, #sets.FIELDS do jobset[sets.FIELDS[i]] = 0 end
     for _, field in ipairs(sets.MORE) do jobset[field] = 0 end
     jobset.incarnation, jobset.created_at, jobset.is_extended = incarnation, now, sets.may_extend

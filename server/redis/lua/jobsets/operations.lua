@@ -57,6 +57,12 @@ function operations.seal(_, jobset)
     return answer_of(0, jobset_show(jobset))
 end
 
+function operations.retain(_, jobset)
+    if not jobset then return unknown() end
+    sets.retain(jobset, now + ARGV[RK_SEAL_TTL_MS])
+    return answer_of(0, jobset_show(jobset))
+end
+
 function operations.cancel(_, jobset)
     if not jobset then return unknown() end
     if jobset.state < sets.COMPLETE or jobset.state == sets.COMPLETE and jobset.dead > 0 then
@@ -138,7 +144,7 @@ local function main()
     local answer = repeated_answer()
     if answer then return answer end
     local verb, name = ARGV[RK_ARG_OP]:match('%.(.*)'), ARGV[RK_SET_NAME]
-    if verb == 'open' or verb == 'seal' or verb == 'cancel' then
+    if verb == 'open' or verb == 'seal' or verb == 'retain' or verb == 'cancel' then
         begin(verb == 'open' and call('HEXISTS', KEYS[RK_KEYS_TOPIC] .. ':sets', name) == 0)
     end
     local topic = topic_begin()

@@ -51,6 +51,8 @@ function jobsets()
             is_extended = more[1] or sets.may_extend}
         for i = 1, #FIELDS do jobset[FIELDS[i]] = values[i] end
         for i = 1, #MORE do jobset[MORE[i]] = more[i] or 0 end
+        at = more[#MORE + 1] or #record + 1 -- the time of jobset.retain follows, unless it is 0
+        jobset.retained = at <= #record and struct.unpack('<d', record, at) or 0
         topic.loaded_sets[name] = jobset
         return jobset
     end
@@ -63,7 +65,9 @@ function jobsets()
     local SHRUNK = 4
     local function shelf_of(jobset)
         if jobset.state ~= COMPLETE or jobset.dead > 0 then return 2 end
-        if jobset.done ~= jobset.total or awaits_steps(jobset) then return 1 end
+        if jobset.done ~= jobset.total or awaits_steps(jobset) or jobset.retained ~= 0 then
+            return 1
+        end
         return 3 + jobset.shrunk
     end
 
@@ -107,7 +111,8 @@ function jobsets()
             if jobset.is_extended then sets.shelve(jobset) end
             call('HSET', topic.base .. ':sets', jobset.name, packed(jobset, RECORD, FIELDS) ..
                 jobset.event_id ..
-                (jobset.is_extended and '\0' .. packed(jobset, MORE_RECORD, MORE) or ''))
+                (jobset.is_extended and '\0' .. packed(jobset, MORE_RECORD, MORE) or '') ..
+                (jobset.retained ~= 0 and struct.pack('<d', jobset.retained) or ''))
         end)
     end
 
@@ -116,8 +121,16 @@ function jobsets()
         local topic, at = jobset.topic, jobset.expires_at
         if at == 0 then return call('ZREM', topic.base .. ':sets:due', jobset.name) end
         if awaits_steps(jobset) then at = math.max(at, jobset.ended_at + STEP_WAIT_MS) end
+        if jobset.retained ~= 0 then at = math.min(at, jobset.retained) end
         call('ZADD', topic.base .. ':sets:due', text(at), jobset.name)
         if topic.sets_due == 0 or at < topic.sets_due then set(topic, 'sets_due', at) end
+    end
+
+    -- Until that time, or no longer for 0, the set is not evicted.
+    function sets.retain(jobset, until_ms)
+        jobset.retained = until_ms
+        sets.touch(jobset, 0)
+        schedule(jobset)
     end
 
     function sets.keys_key(topic, incarnation) return topic.base .. ':sets:keys:' .. incarnation end
@@ -311,6 +324,7 @@ function jobsets()
 
     local function run_timer(jobset, at)
         local CANCEL_WAIT_MS = 100
+        if jobset.retained ~= 0 and jobset.retained <= at then return sets.retain(jobset, 0) end
         if jobset.state == OPEN then return sets.abort(jobset, EXPIRED, at) end
         if jobset.pending > 0 and jobset.is_extended then -- on_abort follows their removal
             return sets.state_set(jobset, jobset.state, jobset.ended_at, now + CANCEL_WAIT_MS)
