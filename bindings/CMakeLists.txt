@@ -114,8 +114,8 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     losses.py near.py notices.py process.py queue.py serializers.py testing.py
     aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
     arrivals.py job.py memoize_space.py memoize_stale.py aio/runner.py
-    aio/jobset.py jobsets/__init__.py jobsets/keys.py jobsets/steps.py
-    jobsets/submission.py handling/nesting.py handling/results.py
+    aio/jobset.py jobsets/__init__.py jobsets/deadlock.py jobsets/keys.py jobsets/steps.py
+    jobsets/retention.py jobsets/submission.py handling/nesting.py handling/results.py
     handling/__init__.py handling/crashes.py handling/follow_ups.py
     handling/limits.py handling/live.py handling/progress.py handling/scheduler.py
     handling/acks.py handling/timeouts.py handling/waits.py worker/declarations.py

@@ -46,6 +46,7 @@ type Job struct {
 	kept        atomic.Bool
 	settled     atomic.Bool
 	progress    progressSender
+	awaited     recentSets            // Its ack releases these.
 	processed   atomic.Bool           // Its worker is done with it.
 	abandoned   atomic.Bool           // A stopping worker has given up on settling it.
 	settleErr   atomic.Pointer[error] // Of the last attempt to settle that failed.
@@ -122,6 +123,9 @@ func (j *Job) ack(ctx context.Context, request *api.QueueAckRequest, mayPend boo
 	})
 	if err == nil && isProgress {
 		j.runner.noteProgress()
+	}
+	if err == nil {
+		j.releaseSets(ctx)
 	}
 	return err
 }

@@ -16,10 +16,19 @@ var lateWakeWarning sync.Once
 
 // WaitFor returns the set's state if it has ended. Otherwise, it snoozes the job until then, and
 // returns an error like that of Snooze, which the handler must return. The job holds no slot
-// meanwhile, and uses no attempt. Its handler then runs again from the start.
+// meanwhile, and uses no attempt. Its handler then runs again from the start. It fails with
+// ErrDeadlock if the set needs this job to end first.
 func (j *Job) WaitFor(ctx context.Context, set *JobSet) (JobSetInfo, error) {
+	j.awaited.add(set)
+	j.client.recentSets.add(set)
 	info, err := set.Info(ctx)
 	if err != nil || info.HasEnded() {
+		return info, err
+	}
+	if err := j.checkDeadlock(ctx, set); err != nil {
+		return info, err
+	}
+	if err := j.client.recentSets.retain(ctx); err != nil {
 		return info, err
 	}
 	until := time.Now().Add(nestingSnooze)

@@ -60,12 +60,14 @@ type JobSetOptions struct {
 
 	// Jobs applies to each job of Submit. It cannot have an ID, Unique, Fence or JobSet.
 	Jobs PublishOptions
-	// SkipVerify makes a repeated Submit compare neither the jobs nor the next steps. Without Key, it
+	// SkipVerify makes a repeated Submit compare neither the jobs nor the next steps. Without keys, it
 	// skips as many items as the set has jobs, so the list must not change.
 	SkipVerify bool
-	// Key identifies an item of Submit, for example by its row ID. Items with the same key are one job.
-	// By default, the key is the item's data and its occurrence.
+	// Key identifies an item of Submit, for example by its row ID. A repeat can then have other items,
+	// in any order. Items with the same key are one job.
 	Key func(job any) string
+	// KeyByData uses an item's data and its occurrence as its key.
+	KeyByData bool
 	// OnAbort is published once, if the set is cancelled or expires.
 	OnAbort *Message
 }

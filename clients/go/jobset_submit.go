@@ -3,7 +3,6 @@ package rukun
 import (
 	"context"
 	"hash/crc32"
-	"log"
 
 	"rukun.invalid/rukun/api"
 )
@@ -15,8 +14,8 @@ const submitBatchBytes = 512 << 10
 const submitShrink = 8
 
 // Submit opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
-// jobs that are missing, in any order. Afterwards it fails unless it has the same jobs. It fails with
-// ErrGone if the set was cancelled or has expired.
+// jobs that are missing. Without keys, it fails unless the list begins with the set's jobs. After the
+// seal, it fails unless it has the same jobs. It fails with ErrGone if the set was cancelled or has expired.
 func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -26,11 +25,15 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 		return JobSetInfo{}, newError(ErrInvalid, "Jobs cannot have an ID, Unique, Fence or JobSet; "+
 			"use Open, PublishMessages and Seal")
 	}
+	if o.Key != nil && o.KeyByData {
+		return JobSetInfo{}, newError(ErrInvalid, "set either Key or KeyByData, not both")
+	}
 	u := submission{set: s, options: o, requestMax: batchMax}
-	if !o.SkipVerify || o.Key != nil {
+	if o.Key != nil || o.KeyByData {
 		u.keys = &memberKeys{key: o.Key, occurrences: map[[keyHashSize]byte]int{}}
 	}
 	info, err := u.run(ctx, jobs)
+	s.client.recentSets.add(s)
 	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
 		err = withUnknownOutcome(err)
 	}
@@ -47,7 +50,6 @@ type submission struct {
 	keys                        *memberKeys // nil: it resumes only by position.
 	batch                       []submittedJob
 	count                       int64 // Of the list so far.
-	foundCount                  int64 // The jobs of earlier runs.
 	storedCount, storedChecksum int64
 	incarnation, digest         int64
 	requestMax                  int
@@ -94,16 +96,7 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 			u.batch, size = u.batch[:0], 0
 		}
 	}
-	u.warnIfUnrecognized()
 	return u.seal(ctx)
-}
-
-// Data with a timestamp looks the same as a query that returns only the remaining rows.
-func (u *submission) warnIfUnrecognized() {
-	if u.isKeyed && u.options.Key == nil && u.foundCount > 0 && u.count > 0 && u.storedCount == u.foundCount+u.count {
-		log.Printf("rukun: job set %q had %d jobs, and none was in this list; if their data changes "+
-			"between runs, they were added again, and Submit needs the option Key", u.set.name, u.foundCount)
-	}
 }
 
 func (u *submission) open(ctx context.Context) error {
@@ -119,7 +112,7 @@ func (u *submission) open(ctx context.Context) error {
 	case u.isKeyed && info.Added < u.storedCount:
 		return u.lostError()
 	case u.incarnation == 0:
-		u.incarnation, u.isCreated, u.foundCount = info.Incarnation, info.Created, info.Added
+		u.incarnation, u.isCreated = info.Incarnation, info.Created
 	}
 	u.storedCount, u.storedChecksum, u.isSealed = info.Added, info.Checksum, info.State != "open"
 	if u.keys != nil {
@@ -144,8 +137,9 @@ func (u *submission) missing() ([]submittedJob, error) {
 	case stored < 0:
 		return nil, u.lostError()
 	case stored > 0 && isChecked && u.batch[stored-1].checksum != u.storedChecksum:
-		return nil, newError(ErrVersionMismatch, "job set %q has %d jobs from another list, without keys; "+
-			"pass the same jobs in the same order, or use another name", u.set.name, u.storedCount)
+		return nil, newError(ErrVersionMismatch, "job set %q has %d jobs from another list; "+
+			"pass the same jobs in the same order, or cancel it and use another name; "+
+			"a list that can change needs Key from its first run", u.set.name, u.storedCount)
 	}
 	return u.batch[stored:], nil
 }

@@ -60,6 +60,7 @@ func (r *runner) ack(ctx context.Context, job *Job) error {
 	})
 	if err == nil {
 		r.noteProgress()
+		job.releaseSets(ctx)
 	}
 	return err
 }

@@ -73,6 +73,8 @@ def test_a_set_is_built_in_steps(queue: rukun.Queue) -> None:
     jobset = queue.jobset("a")
     with pytest.raises(TypeError, match="jobs: expected a list"):
         jobset.submit("abc")
+    with pytest.raises(ValueError, match="either key or key_by_data"):
+        jobset.submit([1], key=str, key_by_data=True)
     assert jobset.open(ttl=60).created
     queue.publish_many([1, 2], jobset="a")
     queue.publish_many([3, 3], ids=["x", "x"], jobset="a")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from harness.conformance.job_sets import ITEMS, key_of, submit, take_all
-from harness.conformance.proxy import Reject
+from harness.conformance.proxy import HoldRequest, Reject
 from harness.conformance.sdk import Job, Sdk
 
 pytestmark = pytest.mark.needs("jobsets")
@@ -29,7 +29,7 @@ def hashed(canonical: str, occurrence: int = 1) -> str:
 def test_all_languages_compute_the_same_keys(sdk: Sdk) -> None:
     proxy, key = sdk.proxy(), key_of(sdk)
     items = [{"b": [1.0, None], "a": "é<\n\u2028", "10": True, "9": 0}, 0.5, b"raw", 7, 7]
-    submit(sdk.connect(proxy), key, items).result()
+    submit(sdk.connect(proxy), key, items, key_by_data=True).result()
     keys = [hashed('j{"10":true,"9":0,"a":"é<\\n\u2028","b":[1,null]}'),
             hashed('j"\\u00003fe0000000000000"'), hashed("braw"), hashed("j7"), hashed("j7", 2)]
     assert proxy.exchanges("queue.publish")[0].request["jobset_keys"] == keys
@@ -60,11 +60,33 @@ def test_interrupted_submits_of_changing_rows_run_each_key_once(sdk: Sdk, seed: 
     assert step.headers["rukun-jobset-done"] == step.headers["rukun-jobset-total"] == "2503"
 
 
-def test_without_a_key_equal_items_are_separate_jobs(sdk: Sdk) -> None:
+def test_with_keys_by_data_equal_items_are_separate_jobs(sdk: Sdk) -> None:
     key = key_of(sdk)
-    interrupt(sdk, key, ["a", "b", "a"])
-    assert submit(sdk.connect(), key, ["c", "a", "a", "a"]).result()["total"] == 5
+    interrupt(sdk, key, ["a", "b", "a"], key_by_data=True)
+    assert submit(sdk.connect(), key, list("caaa"), key_by_data=True).result()["total"] == 5
     assert [job["message"] for job in take_all(sdk, key["topic"])] == list("abaca")
+
+
+def test_a_set_that_was_sealed_with_keys_accepts_only_the_same_jobs(sdk: Sdk) -> None:
+    client, key = sdk.connect(), key_of(sdk)
+    for items in [1, 2, 3], [3, 1, 2]:
+        assert submit(client, key, items, key_by_data=True).result()["total"] == 3
+    assert submit(client, key, [1, 2, 3]).result()["total"] == 3
+    for items, code in ([0, 2, 3], "version_mismatch"), ([1], "version_mismatch"), \
+            ([1, 2, 3, 4], "invalid"):
+        assert submit(client, key, items, key_by_data=True).error().code == code
+    assert [job["message"] for job in take_all(sdk, key["topic"])] == [1, 2, 3]
+
+
+@pytest.mark.parametrize("first", [{}, {"key_field": "id"}], ids=["keyless", "keyed"])
+def test_without_keys_changed_data_adds_no_job_twice(sdk: Sdk, first: dict[str, str]) -> None:
+    """A program for 0.4.0 meets this error, and then resumes by position."""
+    client, key = sdk.connect(), key_of(sdk)
+    earlier, later = ([{"id": row, "read_at": run} for row in range(3)] for run in (1, 2))
+    interrupt(sdk, key, earlier[:2], **first)
+    assert submit(client, key, later).error().code == "version_mismatch"
+    submit(client, key, later, verify=False).result()
+    assert [job["message"]["id"] for job in take_all(sdk, key["topic"])] == [0, 1, 2]
 
 
 def test_without_verify_a_repeat_keeps_the_first_steps(sdk: Sdk) -> None:
@@ -78,11 +100,10 @@ def test_without_verify_a_repeat_keeps_the_first_steps(sdk: Sdk) -> None:
 
 
 def test_a_set_without_keys_resumes_by_position(sdk: Sdk) -> None:
-    """An older SDK has left it open."""
     client, key = sdk.connect(), key_of(sdk)
-    interrupt(sdk, key, ITEMS, "queue.publish", verify=False)
-    assert submit(client, key, ITEMS[::-1]).error().code == "version_mismatch"
-    submit(client, key, ITEMS).result()
+    interrupt(sdk, key, ITEMS, "queue.publish")
+    assert submit(client, key, ITEMS[::-1], key_by_data=True).error().code == "version_mismatch"
+    submit(client, key, ITEMS, key_by_data=True).result()
     assert [job["message"] for job in take_all(sdk, key["topic"])] == ITEMS
 
 
@@ -136,6 +157,82 @@ def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: boo
         run("child")
     run("parent", wait_for_set=key)
     sdk.wait_for_stats(key["topic"], acked=2, dead=0, delayed=0)
+    worker.control("stop")
+    worker.result()
+
+
+@pytest.mark.parametrize("child_group, error", [
+    (None, "its own job set"), ("a", 'behind this one in group "a"'), ("b", None)])
+def test_a_wait_that_cannot_end_fails(sdk: Sdk, child_group: str | None, error: str | None) -> None:
+    key = key_of(sdk, deliveries_max=1)
+    topic, member = key["topic"], {"jobset": key["name"]}
+    sdk.admin("jobset.open", **key)
+    sdk.admin("queue.publish", topic=topic, data="done", **member)
+    sdk.admin("queue.ack", id=take_all(sdk, topic)[0]["id"])
+    if child_group is None:
+        sdk.admin("queue.publish", topic=topic, data="parent", **member)
+    else:
+        sdk.admin("queue.publish", topic=topic, data="parent", group="a")
+        sdk.admin("queue.publish", topic=topic, data="child", group=child_group, delay_ms=600_000,
+                  **member)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1)
+    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
+    if error:
+        sdk.wait_for_stats(topic, dead=1)
+        letter, = sdk.admin("queue.peek", topic=topic, dead=True)["messages"]
+        assert error in letter["headers"]["rukun-reason"]
+    else:
+        sdk.wait_for_stats(topic, delayed=2, dead=0)
+    worker.control("stop")
+    worker.result()
+
+
+def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
+    proxy, slow, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
+    fast = slow | {"name": "fast"}
+    proxy.script("jobset.retain", Reject("not_found"), Reject("forbidden"))  # 0.4.0; a narrow role
+    client = sdk.connect(proxy)
+    submit(sdk.connect(), slow, ["child"]).result()
+    submit(client, fast, []).result()
+    client.publish(parents, "parent")
+    worker = client.start("queue.run", topic=parents, concurrency=1)
+    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=slow)
+    sdk.wait_for_stats(parents, delayed=1, failed=0)
+    assert [it.request["name"] for it in proxy.exchanges("jobset.retain")] == ["import", "fast"]
+    sdk.wait(lambda: "permission jobset.retain" in sdk.process.read_log(), "the warning")
+    worker.control("stop")
+    worker.result()
+
+
+@pytest.mark.parametrize("concurrency", [1, 4])
+def test_an_acked_job_releases_the_set_that_it_has_waited_for(sdk: Sdk, concurrency: int) -> None:
+    proxy, key, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
+    client = sdk.connect(proxy)
+    submit(client, key, []).result()
+    client.publish(parents, "parent")
+    worker = client.start("queue.run", topic=parents, concurrency=concurrency)
+    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
+    sdk.wait(lambda: any(it.response for it in proxy.exchanges("jobset.retain")), "the release")
+    sdk.wait_for_stats(parents, acked=1)
+    assert [(it.request["name"], it.request["ttl_ms"], (it.response or {}).get("ok"))
+            for it in proxy.exchanges("jobset.retain")] == [("import", 100, True)]
+    worker.control("stop")
+    worker.result()
+
+
+@pytest.mark.full
+def test_a_stalled_release_delays_a_worker_only_briefly(sdk: Sdk) -> None:
+    proxy, key, parents, hold = sdk.proxy(), key_of(sdk), sdk.name("parents"), HoldRequest()
+    proxy.script("jobset.retain", hold)
+    client = sdk.connect(proxy, deadline_ms=600_000)
+    submit(client, key, []).result()
+    client.publish(parents, "parent")
+    worker = client.start("queue.run", topic=parents, concurrency=1)
+    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
+    hold.wait()
+    client.publish(parents, "next")
+    worker.control("resume", job=Job(sdk.process, worker.event()).id)
+    sdk.wait_for_stats(parents, acked=2, failed=0)
     worker.control("stop")
     worker.result()
 

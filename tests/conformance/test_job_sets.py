@@ -55,12 +55,12 @@ def test_a_repeated_submit_adds_no_job_twice(sdk: Sdk) -> None:
     assert submit(client, key, ITEMS).error().outcome == "unknown"
     early = take_all(sdk, key["topic"])
     sdk.admin("queue.ack", ids=[job["id"] for job in early])
-    for items in ITEMS, ITEMS[::-1]:
-        assert submit(client, key, items).result() == {
-            "state": "running", "total": len(ITEMS), "created": False}
-    for other in [-1, *ITEMS[1:]], ITEMS[:5]:
+    for other in ITEMS[::-1], ITEMS[:5]:
         error = submit(client, key, other).error()
         assert (error.code, error.outcome) == ("version_mismatch", "not_done")
+    for _ in range(2):
+        assert submit(client, key, ITEMS).result() == {
+            "state": "running", "total": len(ITEMS), "created": False}
     late = take_all(sdk, key["topic"])
     assert [job["message"] for job in early + late] == ITEMS
     sdk.admin("queue.ack", ids=[job["id"] for job in late])
@@ -68,25 +68,15 @@ def test_a_repeated_submit_adds_no_job_twice(sdk: Sdk) -> None:
 
 
 @needs("jobsets")
-@pytest.mark.parametrize("items, is_recognized", [([3, 2], True), ([3, 4], False)])
-def test_a_resume_warns_if_it_recognizes_no_job(sdk: Sdk, items: list[int],
-                                                is_recognized: bool) -> None:
-    proxy, key = sdk.proxy(), key_of(sdk)
-    proxy.script("jobset.seal", Reject("forbidden"))
-    client = sdk.connect(proxy)
-    submit(client, key, [1, 2]).error()
-    assert submit(client, key, items).result()["total"] == len({1, 2, *items})
-    assert ("had 2 jobs, and none was in this list" not in sdk.process.read_log()) == is_recognized
-
-
-@needs("jobsets")
 @pytest.mark.parametrize("is_same", [True, False])
-def test_two_creators_at_once(sdk: Sdk, is_same: bool) -> None:
+@pytest.mark.parametrize("key_by_data", [False, True])
+def test_two_creators_at_once(sdk: Sdk, is_same: bool, key_by_data: bool) -> None:
     proxy, key, hold = sdk.proxy(), key_of(sdk), HoldRequest()
     proxy.script("queue.publish", hold)
-    slow = submit(sdk.connect(proxy), key, [1, 23] if is_same else [12, 3])
+    slow = submit(sdk.connect(proxy), key, [1, 23] if is_same else [12, 3],
+                  key_by_data=key_by_data)
     hold.wait()
-    submit(sdk.connect(), key, [1, 23]).result()
+    submit(sdk.connect(), key, [1, 23], key_by_data=key_by_data).result()
     hold.release()
     assert slow.result()["total"] == 2 if is_same else slow.error().code == "version_mismatch"
     assert [job["message"] for job in take_all(sdk, key["topic"])] == [1, 23]

@@ -11,8 +11,9 @@ import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
-from . import _rukun, errors, failures, pauses, process, values
+from . import _rukun, errors, failures, paging, pauses, process, values
 from .handling import nesting, progress, results
+from .jobsets import deadlock, retention
 from .messages import Message, ack_arguments
 from .settling import Settler, SpaceWait
 from .values import Duration
@@ -90,6 +91,7 @@ class BaseJob:
     _group: str | None = None
     _result: str | None = None  # as JSON, if the last ack has that and nothing else
     _is_batched = False  # the worker acks it after its `with` block
+    _awaited: frozenset[tuple[str, str]] = frozenset()  # job sets, which its ack releases
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
@@ -338,7 +340,7 @@ class BaseJob:
     def _may_batch(self) -> bool:
         """Whether a handler that has returned leaves only a plain ack to a running worker."""
         return self._settler is not None and self._at_exit(None) == "ack" and \
-            self not in self._settler.late_reports
+            self not in self._settler.late_reports and not self._awaited
 
     @property
     def _is_open(self) -> bool:
@@ -403,6 +405,12 @@ class Job(BaseJob):
                 self._lead(joined[0], request, wait)
             elif self.id not in joined[0].confirmed.result():
                 self._send(request, wait)
+        if self._awaited and _is_ack(request):
+            before = _rukun.deadline_use(1000 * retention.RELEASE_SECONDS)
+            try:
+                paging.run(self._client._recent_sets.release(self._awaited), self._client.call)
+            finally:
+                _rukun.deadline_use(before)
 
     def _lead(self, batch: results.Batch, request: Request, wait: SpaceWait | None) -> None:
         assert self._settler is not None
@@ -467,9 +475,13 @@ class Job(BaseJob):
     def wait_for(self, jobset: JobSet) -> JobSetInfo:
         """Returns the set's state if it has ended. Otherwise, this snoozes the job until then, and
         raises `Snooze` to end the handler. The job holds no slot meanwhile, and uses no attempt.
-        Its handler then runs again from the start."""
+        Its handler then runs again from the start. Raises `Deadlock` if the set needs this job to
+        end first."""
+        self._awaited |= {self._client._recent_sets.add(jobset._key)}
         if (info := jobset.info()).has_ended:
             return info
+        paging.run(deadlock.check(self, jobset._key), self._client.call)
+        paging.run(self._client._recent_sets.retain(), self._client.call)
         snoozed_at = time.monotonic()
         self.snooze(nesting.SNOOZE_SECONDS)
         raise self._wake_after(jobset._key, snoozed_at)

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from .. import jobsets, paging
 from ..handling import waits
 from ..jobsets import steps
-from ..jobsets.keys import KeyFunction
+from ..jobsets.keys import KeyFunction, keys_of
 from ..jobsets.submission import Submission
 from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
@@ -38,18 +38,20 @@ class JobSet:
                      group: str | None = None, delay: Duration = 0, priority: int = 0,
                      headers: Mapping[str, str] | None = None,
                      tenant: str | None = None, on_abort: Message | None = None,
-                     key: KeyFunction | None = None) -> JobSetInfo:
+                     key: KeyFunction | None = None, key_by_data: bool = False) -> JobSetInfo:
         jobsets.check_jobs(jobs, Iterable, AsyncIterable)
         submission = Submission(
             self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
-            key)
+            keys_of(key, key_by_data))
         await paging.run_async(submission.open(), self._call)
         async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
             if submission.add(data):
                 await paging.run_async(submission.flush(), self._call)
                 await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
-        return await paging.run_async(submission.seal(), self._call)
+        info = await paging.run_async(submission.seal(), self._call)
+        self._inner._client._recent_sets.add(self._inner._key)
+        return info
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
                    ttl: Duration | None = None, keep: Duration | None = None,

@@ -16,8 +16,8 @@ from .. import queues as _queues
 from .. import values
 from ..handling import nesting, progress, results, waits
 from ..handling.limits import Limits
-from ..job import UNSETTLED, BaseJob, Request, Snooze
-from ..jobsets import steps
+from ..job import UNSETTLED, BaseJob, Request, Snooze, _is_ack
+from ..jobsets import deadlock, retention, steps
 from ..messages import Message, publish_options
 from ..settling import SpaceWait
 from ..values import Duration
@@ -70,6 +70,11 @@ class Job(BaseJob):
                 await self._lead(joined[0], lambda: self._send(outside_worker, request, wait))
             elif self.id not in await asyncio.wrap_future(joined[0].confirmed):
                 await self._send(outside_worker, request, wait)
+        if self._awaited and _is_ack(request):
+            release = paging.run_async(self._client._recent_sets.release(self._awaited),
+                                       self._calls.call)
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(release, retention.RELEASE_SECONDS)
 
     async def _lead(self, batch: results.Batch, send_alone: Callable[[], Awaitable[None]]) -> None:
         assert self._settler is not None
@@ -149,8 +154,11 @@ class Job(BaseJob):
         await self._settle(self._calls.run, self._snooze(delay))
 
     async def wait_for(self, jobset: JobSet) -> records.JobSetInfo:
+        self._awaited |= {self._client._recent_sets.add(jobset._inner._key)}
         if (info := await jobset.info()).has_ended:
             return info
+        await paging.run_async(deadlock.check(self, jobset._inner._key), self._calls.call)
+        await paging.run_async(self._client._recent_sets.retain(), self._calls.call)
         snoozed_at = time.monotonic()
         await self.snooze(nesting.SNOOZE_SECONDS)
         raise self._wake_after(jobset._inner._key, snoozed_at)

@@ -11,7 +11,7 @@ from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
 from ..values import Duration
 from . import steps
-from .keys import KeyFunction
+from .keys import KeyFunction, keys_of
 from .submission import Submission
 
 if TYPE_CHECKING:
@@ -38,14 +38,16 @@ class JobSet:
                keep: Duration | None = None, verify: bool = True, group: str | None = None,
                delay: Duration = 0, priority: int = 0, headers: Mapping[str, str] | None = None,
                tenant: str | None = None, on_abort: Message | None = None,
-               key: KeyFunction | None = None) -> JobSetInfo:
+               key: KeyFunction | None = None, key_by_data: bool = False) -> JobSetInfo:
         """Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
-        jobs that are missing, in any order. Afterwards it raises unless it has the same jobs. It
-        raises Gone if the set was cancelled or has expired.
+        jobs that are missing. Without keys, it raises unless the list begins with the set's jobs.
+        After the seal, it raises unless it has the same jobs. It raises Gone if the set was
+        cancelled or has expired.
 
-        key: returns a str or an int that identifies an item, such as its row ID. Items with the
-            same key are one job. By default, the key is the item's data and its occurrence.
-        verify: with False, a repeat compares neither the jobs nor the next steps. Without `key`,
+        key: returns a str or an int that identifies an item, such as its row ID. A repeat can then
+            have other items, in any order. Items with the same key are one job.
+        key_by_data: uses an item's data and its occurrence as its key.
+        verify: with False, a repeat compares neither the jobs nor the next steps. Without keys,
             it skips as many items as the set has jobs, so the list must not change.
         group, delay, priority, headers, tenant: apply to each job, as in `Queue.publish`.
 
@@ -54,12 +56,14 @@ class JobSet:
         submission = Submission(
             self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
-            key)
+            keys_of(key, key_by_data))
         paging.run(submission.open(), self._client.call)
         for data in jobs:
             if submission.add(data):
                 paging.run(submission.flush(), self._client.call)
-        return paging.run(submission.seal(), self._client.call)
+        info = paging.run(submission.seal(), self._client.call)
+        self._client._recent_sets.add(self._key)
+        return info
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
              ttl: Duration | None = None, keep: Duration | None = None,

@@ -30,8 +30,6 @@ class Keys:
     """The keys of one list of jobs, in order."""
 
     def __init__(self, key: KeyFunction | None):
-        if key is not None and not callable(key):
-            raise TypeError(f"key: expected a function, got {type(key).__name__}")
         self._key = key
         self._occurrences: dict[str, int] = {}
         self._sum = 0
@@ -57,6 +55,17 @@ class Keys:
         text = hashlib.sha256(canonical).hexdigest()[:_HASH_DIGITS]
         count = self._occurrences[text] = self._occurrences.get(text, 0) + 1
         return f"{text}-{count}"
+
+
+def keys_of(key: KeyFunction | None, key_by_data: bool) -> Keys | None:
+    """Checks the options of `submit`."""
+    if key is None:
+        return Keys(None) if key_by_data else None
+    if not callable(key):
+        raise TypeError(f"key: expected a function, got {type(key).__name__}")
+    if key_by_data:
+        raise ValueError("pass either key or key_by_data, not both")
+    return Keys(key)
 
 
 def _text_of(key: object) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import zlib
 from typing import Any, NamedTuple
 
@@ -10,7 +9,7 @@ from .. import _rukun, errors, values
 from ..paging import Steps
 from ..records import JobSetInfo
 from ..serializers import Codec
-from .keys import KeyFunction, Keys
+from .keys import Keys
 from .steps import Fields, payload_of, to_sorted_json
 
 _BATCH_MAX = 1000
@@ -33,19 +32,18 @@ class Submission:
     - Any other set gets the jobs after its position `added`, if the checksums agree up to there.
 
     opening: the fields of jobset.open.
-    options: the publish fields of each job."""
+    options: the publish fields of each job.
+    keys: without them, it resumes only by position."""
 
     def __init__(self, codec: Codec, opening: Fields, options: Fields, verify: bool,
-                 key: KeyFunction | None):
+                 keys: Keys | None):
         self._codec = codec
         self._opening = opening
         self._key = {"topic": opening["topic"], "name": opening["name"]}
         self._options = options
         self._options_bytes = len(values.to_json(options))
         self._verify = verify
-        self._keys = Keys(key) if verify or key is not None else None
-        self._has_key_function = key is not None
-        self._found_count = 0  # the jobs of earlier runs
+        self._keys = keys
         self._batch: list[_Job] = []
         self._batch_bytes = 0
         self._request_max = _BATCH_MAX
@@ -61,8 +59,7 @@ class Submission:
         if self._is_keyed and info["added"] < self._stored_count:
             raise self._lost()
         self._is_created |= info.get("created", False)
-        if not self._incarnation:
-            self._incarnation, self._found_count = info["incarnation"], info["added"]
+        self._incarnation = self._incarnation or info["incarnation"]
         self._stored_count, self._stored_checksum = info["added"], info["checksum"]
         self._is_sealed = info["state"] != "open"
         if self._keys is not None:
@@ -124,7 +121,6 @@ class Submission:
 
     def seal(self) -> Steps[JobSetInfo]:
         yield from self.flush()
-        self._warn_if_unrecognized()
         while True:
             if self._digest:
                 self._compare()
@@ -138,15 +134,6 @@ class Submission:
                 if not self._is_keyed:
                     raise
             yield from self.open()  # another run has added more
-
-    def _warn_if_unrecognized(self) -> None:
-        """Data with a timestamp looks the same as a query that returns only the remaining rows."""
-        if self._is_keyed and not self._has_key_function and self._found_count and self._count \
-                and self._stored_count == self._found_count + self._count:
-            logging.getLogger("rukun").warning(
-                "rukun: job set %r had %d jobs, and none was in this list; if their data changes "
-                "between runs, they were added again, and submit needs the option key",
-                self._key["name"], self._found_count)
 
     def _compare(self) -> None:
         """Raises unless the sealed set has the jobs of the whole list."""
@@ -169,9 +156,9 @@ class Submission:
         is_checked = self._verify or (self._keys is not None and not self._is_sealed)
         if is_checked and 0 < stored <= len(self._batch) and \
                 self._batch[stored - 1].checksum != self._stored_checksum:
-            raise self._error(_rukun.EVERSION, f"has {self._stored_count} jobs from another list, "
-                              "without keys; pass the same jobs in the same order, or use "
-                              "another name")
+            raise self._error(_rukun.EVERSION, f"has {self._stored_count} jobs from another list; "
+                              "pass the same jobs in the same order, or cancel it and use another "
+                              "name; a list that can change needs `key` from its first run")
         return self._batch[stored:]
 
     def _request(self, operation: str, fields: Fields) -> Steps[Fields]:

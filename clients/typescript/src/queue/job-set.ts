@@ -7,6 +7,7 @@ import { callOptions, optionalMs, optionNames, requireFunction } from "../fields
 import type * as api from "../generated/api";
 import { pages } from "../listing";
 import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
+import { MemberKeys } from "./member-keys";
 import { DeliveryOptions, NextStep, nextStepFields } from "./publish";
 import { Submission } from "./submission";
 
@@ -27,12 +28,14 @@ export interface JobSetOptions extends CallOptions {
 export interface SubmitOptions<T = unknown> extends JobSetOptions,
   Pick<DeliveryOptions, "group" | "priority" | "tenant" | "headers" | "delayMs"> {
   /**
-   * Identifies an item, for example by its row ID. Items with the same key are one job. By default,
-   * the key is the item's data and its occurrence.
+   * Identifies an item, for example by its row ID. A repeat can then have other items, in any
+   * order. Items with the same key are one job.
    */
   key?: ((job: T) => string | number | bigint) | undefined;
+  /** Uses an item's data and its occurrence as its key. */
+  keyByData?: boolean | undefined;
   /**
-   * With false, a repeat compares neither the jobs nor the next steps. Without `key`, it skips as
+   * With false, a repeat compares neither the jobs nor the next steps. Without keys, it skips as
    * many items as the set has jobs, so the list must not change.
    */
   verify?: boolean | undefined;
@@ -60,7 +63,7 @@ const CANCEL_OPTIONS = optionNames<JobSetCancelOptions>("keepMs");
 const OPEN_NAMES = ["onComplete", "onSuccess", "onAbort", "ttlMs", "keepMs"] as const;
 const OPEN_OPTIONS = optionNames<JobSetOptions>(...OPEN_NAMES);
 const SUBMIT_OPTIONS = optionNames<SubmitOptions>(
-  ...OPEN_NAMES, "key", "verify", "group", "priority", "tenant", "headers", "delayMs");
+  ...OPEN_NAMES, "key", "keyByData", "verify", "group", "priority", "tenant", "headers", "delayMs");
 const RESULTS_OPTIONS = optionNames<ResultsOptions>("state");
 
 /** `T` is the type of the jobs' data and `R` that of their results. Neither is checked. */
@@ -76,8 +79,9 @@ export class JobSet<T = unknown, R = unknown> {
 
   /**
    * Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the jobs
-   * that are missing, in any order. Afterwards it rejects unless it has the same jobs. It rejects
-   * with `gone` if the set was cancelled or has expired.
+   * that are missing. Without keys, it rejects unless the list begins with the set's jobs. After
+   * the seal, it rejects unless it has the same jobs. It rejects with `gone` if the set was
+   * cancelled or has expired.
    */
   async submit(jobs: Iterable<T> | AsyncIterable<T>,
     options: SubmitOptions<T> = {}): Promise<api.JobsetOpenResponse> {
@@ -87,8 +91,10 @@ export class JobSet<T = unknown, R = unknown> {
       throw invalid("jobs", `expected an array or an iterator, got ${describe(jobs)}`);
     }
     if (options.key !== undefined) requireFunction("key", options.key);
-    const { verify = true, key, group, priority, tenant, headers, delayMs } = options;
-    return await new Submission(this.core, this.opening(options), verify, key, options)
+    const { verify = true, key, keyByData, group, priority, tenant, headers, delayMs } = options;
+    if (key && keyByData) throw invalid("keyByData", "pass either key or keyByData, not both");
+    const keys = key || keyByData ? new MemberKeys(key) : undefined;
+    return await new Submission(this.core, this.opening(options), verify, keys, options)
       .run(jobs, { group, priority, tenant, headers, delayMs });
   }
 

@@ -10,6 +10,7 @@ import { callOptions, optionalMs, optionNames, requireFunction } from "../fields
 import { Delivery, JobsetInfoResponse, QueueAckRequest, QueueNackRequest } from "../generated/api";
 import { encodeValue } from "../values";
 import { batchedResult } from "./acks";
+import { checkDeadlock } from "./deadlock";
 import type { JobSet } from "./job-set";
 import { Keepalive, Loss } from "./keepalive";
 import { NESTING_SNOOZE_MS, wakeAfter } from "./nesting";
@@ -17,6 +18,8 @@ import { ProgressSender } from "./progress";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
+import { addRecentSet, releaseSets, retainRecentSets } from "./retention";
+import type { SetName } from "./retention";
 import {
   isRejection, isTransient, SendOptions, Settler, settleRepeatedly, wraps,
 } from "./settling";
@@ -95,6 +98,8 @@ export class Job<T = unknown> {
   private pendingAck: { fields: QueueAckRequest; rejection: RukunError } | undefined;
   /** What `waitFor` has thrown to end the handler. */
   private waitError: RukunError | undefined;
+  /** The job sets that its ack releases. */
+  private awaited: SetName[] | undefined;
   private settled = false;
   private settlementsInFlight = 0;
   /** Called when no settlement is in flight any more. */
@@ -232,12 +237,18 @@ export class Job<T = unknown> {
   /**
    * Resolves with the set's state if it has ended. Otherwise, this snoozes the job until then, and
    * rejects with `cancelled` to end the handler, which a worker does not report. The job holds no
-   * slot meanwhile, and uses no attempt. Its handler then runs again from the start.
+   * slot meanwhile, and uses no attempt. Its handler then runs again from the start. Rejects with
+   * `deadlock` if the set needs this job to end first.
    */
   async waitFor(set: Pick<JobSet, "topic" | "name" | "info">,
     options: CallOptions = {}): Promise<JobsetInfoResponse> {
+    addRecentSet(this.core, set);
+    (this.awaited ??= []).push(set);
+    this.mayBatch = false; // `batch` would not release the set.
     const info = await set.info(options);
     if (info.ended_at !== undefined) return info;
+    await checkDeadlock(this.core, this, set, callOptions(options));
+    await retainRecentSets(this.core, callOptions(options));
     const until = now() + NESTING_SNOOZE_MS;
     await this.snooze(NESTING_SNOOZE_MS, options);
     void wakeAfter(this.core, this, set, until, this.worker?.stopSignal ?? this.stop);
@@ -462,7 +473,7 @@ export class Job<T = unknown> {
 
   private sendAck(fields: QueueAckRequest, options: SendOptions, isProgress: boolean,
     isFinal?: (error: RukunError) => boolean): Promise<unknown> {
-    const { core, worker } = this;
+    const { core, worker, awaited } = this;
     // A batch would not end with the caller's signal or deadline.
     let result = this.mayBatch && !options.signal && options.deadlineMs === undefined ?
       batchedResult(core, fields) : undefined;
@@ -473,6 +484,7 @@ export class Job<T = unknown> {
         await core.request("queue.ack", fields, attempt);
     }, isFinal);
     if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
+    if (awaited) ack.then(() => releaseSets(core, awaited), ignore);
     return worker && this.addsData(fields) ? worker.watchAck(this, ack) : ack;
   }
 

@@ -5,8 +5,9 @@ import { nextIteration } from "../core/timers";
 import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type * as api from "../generated/api";
 import type { Encoded } from "../msgpack/encode";
-import { MemberKeys } from "./member-keys";
+import type { MemberKeys } from "./member-keys";
 import { DeliveryOptions, messageFields } from "./publish";
+import { addRecentSet } from "./retention";
 import { BATCH_MAX } from "./source";
 
 const BATCH_BYTES = 512 << 10;
@@ -25,12 +26,8 @@ const FNV_PRIME = 0x01000193;
 export class Submission<T> {
   /** Each job has the checksum of the list up to and including itself. */
   private batch: { message: api.Message; key: string; checksum: number }[] = [];
-  /** Without them, it resumes only by position. */
-  private readonly keys: MemberKeys<T> | undefined;
   private requestMax = BATCH_MAX;
   private count = 0;
-  /** The jobs of earlier runs. */
-  private foundCount: number | undefined;
   private checksum = FNV_BASIS;
   private stored = { added: 0, checksum: 0 };
   /** The list has had the set's checksum at its position. */
@@ -44,10 +41,9 @@ export class Submission<T> {
 
   constructor(private readonly core: Core, private readonly opening: api.JobsetOpenRequest,
     private readonly verify: boolean,
-    private readonly key: ((job: T) => unknown) | undefined,
-    private readonly options: CallOptions) {
-    this.keys = verify || key ? new MemberKeys(key) : undefined;
-  }
+    /** Without them, it resumes only by position. */
+    private readonly keys: MemberKeys<T> | undefined,
+    private readonly options: CallOptions) {}
 
   async run(jobs: Iterable<T> | AsyncIterable<T>,
     each: DeliveryOptions): Promise<api.JobsetOpenResponse> {
@@ -63,8 +59,9 @@ export class Submission<T> {
         size = 0;
       }
       await this.flush();
-      this.warnIfUnrecognized();
-      return { ...await this.seal(), created: this.isCreated };
+      const info = await this.seal();
+      addRecentSet(this.core, this.opening);
+      return { ...info, created: this.isCreated };
     } catch (error) {
       throw this.isCreated || this.hasAdded ? withUnknownOutcome(error) : error;
     }
@@ -83,7 +80,6 @@ export class Submission<T> {
     if (this.isKeyed && info.added < this.stored.added) throw this.lost();
     this.isCreated ||= info.created;
     this.incarnation ??= info.incarnation;
-    this.foundCount ??= info.added;
     this.stored = info;
     this.isSealed = info.state !== "open";
     if (this.keys) [this.isKeyed, this.digest] = [info.keyed === true, info.digest];
@@ -151,17 +147,6 @@ export class Submission<T> {
     }
   }
 
-  /** Data with a timestamp looks the same as a query that returns only the remaining rows. */
-  private warnIfUnrecognized(): void {
-    const { foundCount, count } = this;
-    if (this.isKeyed && !this.key && foundCount && count &&
-      this.stored.added === foundCount + count) {
-      console.warn(`rukun: job set "${this.opening.name}" had ${foundCount} jobs, and none was in ` +
-        "this list; if their data changes between runs, they were added again, and submit needs " +
-        "the option key");
-    }
-  }
-
   /** Throws unless the sealed set has the jobs of the whole list. */
   private compare(): void {
     if (this.keys?.digest === this.digest) return;
@@ -181,8 +166,9 @@ export class Submission<T> {
     if (stored < 0) throw this.lost();
     const isChecked = this.verify || (this.keys !== undefined && !this.isSealed);
     if (isChecked && (this.batch[stored - 1]?.checksum ?? checksum) !== checksum) {
-      throw this.error("version_mismatch", `has ${added} jobs from another list, without keys; ` +
-        "pass the same jobs in the same order, or use another name");
+      throw this.error("version_mismatch", `has ${added} jobs from another list; ` +
+        "pass the same jobs in the same order, or cancel it and use another name; " +
+        "a list that can change needs `key` from its first run");
     }
     return this.batch.slice(stored, stored + this.requestMax);
   }

@@ -62,6 +62,7 @@ type command struct {
 
 	Deaf, Detailed, Quick, Echo bool
 	KeyField                    string `json:"key_field"`
+	KeyByData                   bool   `json:"key_by_data"`
 	AbortTo                     string `json:"abort_to"`
 	State                       string
 	WaitForSet                  *command `json:"wait_for_set"`

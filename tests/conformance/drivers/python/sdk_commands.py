@@ -329,7 +329,7 @@ class Commands:
     async def jobset_submit(self, command: Fields) -> Fields:
         field, abort_to = command.get("key_field"), command.get("abort_to")
         info = await done(self._jobset(command).submit(
-            map(decode, command["items"]), **options(command, "verify"),
+            map(decode, command["items"]), **options(command, "verify", "key_by_data"),
             key=field and (lambda item: item[field]),
             on_abort=abort_to and rukun.Message(abort_to, None),
             on_complete=rukun.Message(command["to"], decode(command["data"]))))

@@ -24,7 +24,7 @@ export interface Command {
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
   quick?: boolean; jobset?: string; verify?: boolean; echo?: boolean;
-  key_field?: string; abort_to?: string; state?: "running";
+  key_field?: string; key_by_data?: boolean; abort_to?: string; state?: "running";
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;
   cache: string; value: Value | string; delta: Value;

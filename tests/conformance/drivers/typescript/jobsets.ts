@@ -14,6 +14,7 @@ export const jobSetHandlers: Handlers = {
     const { state, total, created } = await setOf(c, task).submit(c.items.map(decode), {
       onComplete: { topic: c.to, data: decode(c.data) }, verify: c.verify,
       onAbort: c.abort_to ? { topic: c.abort_to, data: null } : undefined,
+      keyByData: c.key_by_data,
       key: field ? (job) => (job as Record<string, number>)[field] ?? "" : undefined,
     });
     return { state, total, created };

@@ -1,0 +1,38 @@
+"""Rejects a wait for a job set that cannot end before the waiting job. See `Job.wait_for`."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING, Any
+
+from .. import errors
+from ..paging import Steps
+
+if TYPE_CHECKING:
+    from ..job import BaseJob
+
+
+def _first_pending_group(key: dict[str, str]) -> Steps[str | None]:
+    """Later jobs are checked after later snoozes, when those before them have ended."""
+    fields: dict[str, Any] = {**key, "state": "pending", "limit": 1}
+    while not (page := (yield "jobset.results", fields))["results"]:
+        if "after" not in page:
+            return None
+        fields["after"] = page["after"]
+    found = yield "queue.peek", {"topic": key["topic"], "id": page["results"][0]["id"]}
+    return next((message.get("group") for message in found["messages"]), None)
+
+
+def check(job: BaseJob, key: dict[str, str]) -> Steps[None]:
+    if job.topic != key["topic"]:
+        return
+    if job.jobset == key["name"]:
+        raise errors.Deadlock(f'the job cannot wait for its own job set "{job.jobset}"')
+    group = None
+    if job._group:
+        # The job may be gone by now, and a worker does not need these permissions otherwise.
+        with contextlib.suppress(errors.Error):
+            group = yield from _first_pending_group(key)
+    if group and group == job._group:
+        raise errors.Deadlock(f'job set "{key["name"]}" has a job behind this one in group '
+                              f'"{group}"; give the set\'s jobs another group or topic')

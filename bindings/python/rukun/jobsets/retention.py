@@ -1,0 +1,64 @@
+"""Keeps the job sets that a snoozed job needs from being evicted. See `Job.wait_for`."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection
+
+from .. import errors, notices
+from ..paging import Steps
+
+#: The topic and the name.
+SetName = tuple[str, str]
+
+#: An acked job holds its slot until its sets are released.
+RELEASE_SECONDS = 2
+_SETS_MAX = 256
+_TTL_MS_MIN = 100
+
+
+class RecentSets:
+    """The sets that a client has submitted or waited for since a job last snoozed for one.
+
+    A handler runs again from the start, so it needs all its sets, also those that it has not waited
+    for yet. Retaining some sets of other handlers too is cheaper than following each handler.
+
+    Threads share it without a lock, because each call of the dictionary is atomic."""
+
+    def __init__(self) -> None:
+        self._names: dict[SetName, None] = {}  # oldest first
+
+    def add(self, key: dict[str, str]) -> SetName:
+        name = key["topic"], key["name"]
+        self._names.pop(name, None)
+        self._names[name] = None
+        for oldest in list(self._names)[:-_SETS_MAX]:
+            self._names.pop(oldest, None)
+        return name
+
+    def retain(self) -> Steps[None]:
+        for _ in range(len(self._names)):
+            try:
+                topic, name = self._names.popitem()[0]
+            except KeyError:  # another thread has taken it
+                return
+            key = {"topic": topic, "name": name}
+            try:
+                # Nodes before 0.5.0 lack the operation, and evict no sets.
+                with contextlib.suppress(errors.NotFound, errors.Unsupported):
+                    yield "jobset.retain", key
+            except errors.Forbidden:
+                notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "
+                                  "evicted while a job waits", topic, subject=topic)
+            except BaseException:
+                self.add(key)
+                raise
+
+    def release(self, names: Collection[SetName]) -> Steps[None]:
+        """Ends the protection of an acked job's sets. After an error, it expires by itself."""
+        for topic, name in names:
+            self._names.pop((topic, name), None)
+        with contextlib.suppress(errors.Error):
+            for topic, name in names:
+                with contextlib.suppress(errors.NotFound):
+                    yield "jobset.retain", {"topic": topic, "name": name, "ttl_ms": _TTL_MS_MIN}

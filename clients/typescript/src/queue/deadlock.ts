@@ -1,0 +1,37 @@
+// Rejects a wait for a job set that cannot end before the waiting job. See `Job.waitFor`.
+
+import type { CallOptions, Core } from "../core/core";
+import { RukunError } from "../errors";
+import type { Job } from "./job";
+import type { SetName } from "./retention";
+
+/** Later jobs are checked after later snoozes, when those before them have ended. */
+async function firstPendingGroup(core: Core, { topic, name }: SetName,
+  options: CallOptions): Promise<string | undefined> {
+  let after: string | undefined;
+  do {
+    const page = await core.request("jobset.results",
+      { topic, name, state: "pending", limit: 1, after }, options);
+    const id = page.results[0]?.id;
+    if (id !== undefined) {
+      return (await core.request("queue.peek", { topic, id }, options)).messages[0]?.group;
+    }
+    after = page.after;
+  } while (after !== undefined);
+  return undefined;
+}
+
+/** @internal */
+export async function checkDeadlock(core: Core, job: Pick<Job, "topic" | "group" | "jobSet">,
+  set: SetName, options: CallOptions): Promise<void> {
+  if (job.topic !== set.topic) return;
+  if (job.jobSet === set.name) {
+    throw new RukunError("deadlock", `the job cannot wait for its own job set "${set.name}"`);
+  }
+  if (job.group === undefined) return;
+  // The job may be gone by now, and a worker does not need these permissions otherwise.
+  if (job.group === await firstPendingGroup(core, set, options).catch(() => undefined)) {
+    throw new RukunError("deadlock", `job set "${set.name}" has a job behind this one in group ` +
+      `"${job.group}"; give the set's jobs another group or topic`);
+  }
+}
