@@ -1,5 +1,6 @@
 """Runs the examples in docs/recipes, and the failure cases that those pages describe."""
 
+import importlib
 import os
 import re
 import sqlite3
@@ -11,6 +12,7 @@ import uuid
 import pytest
 import rukun
 from harness.paths import BUILD, ROOT
+from harness.postgres import Postgres
 from harness.rukun_cluster import Cluster, wait_until
 
 ENVIRONMENT = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python")}
@@ -112,3 +114,24 @@ def test_a_fenced_write_after_the_lock_is_lost(client, has_successor):
         recipe.edit(client, db, 1, pause)
     [(body,)] = db.execute("SELECT body FROM documents")
     assert body == ("successor" if has_successor else "late")
+
+
+@pytest.mark.slow
+def test_a_fenced_write_with_postgresql(client):
+    recipe = load("fenced-database-write")
+    exec(blocks("fenced-database-write")[1], vars(recipe))
+
+    def pause(body):
+        client.call("lock.break", resource="documents/1")
+        recipe.edit(client, db, 1, str.upper)
+        return "late"
+
+    with Postgres() as server:
+        db = importlib.import_module("psycopg2").connect(server.create_database())
+        db.autocommit = True
+        cursor = db.cursor()
+        cursor.execute(recipe.SCHEMA)
+        with pytest.raises(recipe.Superseded):
+            recipe.edit(client, db, 1, pause)
+        cursor.execute("SELECT body FROM documents")
+        assert cursor.fetchall() == [("DRAFT",)]
