@@ -1,5 +1,6 @@
 """The connection state, hooks, token function and fallback of the Lua SDK."""
 
+import socket
 import subprocess
 
 import pytest
@@ -78,6 +79,30 @@ def test_a_token_function_is_called_again_after_a_rejection():
             end }))
             local admin = assert(rukun.connect({ endpoints = arg[1], token = arg[4] }))
             assert(admin:call("token.revoke", { name = arg[2]:match("^[^.]+") }))
+            -- The node closes the connection. A write that it cuts off is not repeated.
+            while client:connection().state == "connected" do os.execute("sleep 0.05") end
             assert(client:queue("t"):publish(1))
             print(count)
         """, roles.address, *tokens, roles.admin._options["token"]) == ["2"]
+
+
+def test_a_write_that_a_revocation_cuts_off_is_not_sent_twice(node):
+    def answer(operation, fields, usual=node.answer):
+        if operation == "hello" and fields["token"] == "old" and node.asked("queue.publish"):
+            raise Problem("unauthorized", 401)
+        return usual(operation, fields)
+
+    def publish(_):
+        if len(node.asked("queue.publish")) > 1:
+            return {"id": "m2"}
+        node.streams[-1].shutdown(socket.SHUT_RDWR)
+        return SILENCE
+    node.answer, node.answers["queue.publish"] = answer, publish
+    assert lua("""
+        local tokens = { "new", "old" }
+        local client = assert(rukun.connect({ endpoints = arg[1],
+            token = function() return table.remove(tokens) end }))
+        print(select(4, client:queue("t"):publish(1)).outcome)
+        print(client:queue("t"):publish(2))
+    """, node.address) == ["unknown", "m2"]
+    assert len(node.asked("queue.publish")) == 2
