@@ -13,7 +13,12 @@ def put(node, first, count):
 
 
 def snapshot_mib(node):
-    return max((path.stat().st_size for path in node.data.glob("snap/*.snap")), default=0) // MIB
+    """Of the data group's smallest snapshot. The node deletes it once a newer one is in use."""
+    try:
+        sizes = [path.stat().st_size for path in node.data.glob("snap/00001-*.snap")]
+    except FileNotFoundError:
+        return 0
+    return min(sizes, default=0) // MIB
 
 
 @pytest.mark.embedded("Redis holds the entries")
@@ -21,8 +26,10 @@ def test_a_growing_state_is_saved_each_time_it_doubles():
     with Cluster(size=1, flags=["--groups", "1"]) as cluster:
         node = cluster.wait_ready()["n1"]
         assert node.post("/cache/configure", {"bytes_max": 256 * MIB}).status == 200
-        put(node, 0, 144)
-        wait_until(lambda: snapshot_mib(node) >= 72 / 2, timeout=10)
+        # A snapshot can start late and include later entries, so each round waits for its own.
+        for first, count, mib in (0, 34, 16), (34, 36, 32), (70, 74, 64):
+            put(node, first, count)
+            wait_until(lambda mib=mib: snapshot_mib(node) >= mib)
         assert node.metric("rukun_snapshots_total") <= 6
 
         # After a restart, the threshold still comes from that snapshot and not from the minimum.
