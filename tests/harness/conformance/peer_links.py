@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
 import os
 import pathlib
@@ -31,6 +32,9 @@ def _socket_inode(local: Address, remote: Address) -> int | None:
                                 _NLM_F_REQUEST, 0, 0) + query)
         response = kernel.recv(4096)
     if struct.unpack_from("=H", response, 4)[0] != _SOCK_DIAG_BY_FAMILY:
+        error = -struct.unpack_from("=i", response, _HEADER_SIZE)[0]
+        if error != errno.ENOENT:
+            raise OSError(error, f"sock_diag: {os.strerror(error)}")
         return None  # the connection is gone
     return int(struct.unpack_from("=I", response, _HEADER_SIZE + _INODE_OFFSET)[0])
 
