@@ -14805,8 +14805,13 @@ components:
           format: "int64"
           minimum: 100
           maximum: 31536000000
-          description: "Milliseconds from now for which the set is not evicted. This replaces an earlier request's time, so a short one ends the protection."
+          description: "Milliseconds from now for which the set is not evicted. A short time ends an earlier protection, unless another owner has asked for it too."
           default: 3600000
+        owner:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end a protection that only `*` has asked for."
         client:
           type: "string"
           minLength: 1

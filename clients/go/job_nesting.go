@@ -28,7 +28,7 @@ func (j *Job) WaitFor(ctx context.Context, set *JobSet) (JobSetInfo, error) {
 	if err := j.checkDeadlock(ctx, set); err != nil {
 		return info, err
 	}
-	if err := j.client.recentSets.retain(ctx); err != nil {
+	if err := j.retainSets(ctx); err != nil {
 		return info, err
 	}
 	until := time.Now().Add(nestingSnooze)

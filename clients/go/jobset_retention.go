@@ -11,6 +11,7 @@ import (
 const (
 	recentSetsMax  = 256
 	retainTTLMsMin = 100
+	anyOwner       = "*"
 )
 
 var retainWarning sync.Once
@@ -57,26 +58,48 @@ func (r *recentSets) pop() *JobSet {
 	return set
 }
 
-// retain keeps the sets from being evicted.
-func (r *recentSets) retain(ctx context.Context) error {
+func (r *recentSets) list() []*JobSet {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]*JobSet(nil), r.sets...)
+}
+
+// retainSets keeps the sets from being evicted. Those that the job has not waited for may belong to
+// other jobs, so any job can release them.
+func (j *Job) retainSets(ctx context.Context) error {
+	recent := &j.client.recentSets
+	for _, set := range j.awaited.list() {
+		recent.remove(set)
+		if err := recent.retain(ctx, set, j.MessageID); err != nil {
+			return err
+		}
+	}
 	for i := 0; i < recentSetsMax; i++ {
-		set := r.pop()
+		set := recent.pop()
 		if set == nil {
 			break
 		}
-		err := set.client.send(ctx, &api.JobsetRetainRequest{Topic: set.topic, Name: set.name}, nil, callOptions{})
-		if codeOf(err) == ErrForbidden {
-			retainWarning.Do(func() {
-				log.Printf("rukun: %s: without the permission jobset.retain, a set can be "+
-					"evicted while a job waits", set.topic)
-			})
-			continue
-		}
-		// Nodes before 0.5.0 lack the operation, and evict no sets.
-		if code := codeOf(err); err != nil && code != ErrNotFound && code != ErrUnsupported {
-			r.add(set)
+		if err := recent.retain(ctx, set, anyOwner); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (r *recentSets) retain(ctx context.Context, set *JobSet, owner string) error {
+	request := api.JobsetRetainRequest{Topic: set.topic, Name: set.name, Owner: owner}
+	err := set.client.send(ctx, &request, nil, callOptions{})
+	if codeOf(err) == ErrForbidden {
+		retainWarning.Do(func() {
+			log.Printf("rukun: %s: without the permission jobset.retain, a set can be "+
+				"evicted while a job waits", set.topic)
+		})
+		return nil
+	}
+	// Nodes before 0.5.0 lack the operation, and evict no sets.
+	if code := codeOf(err); err != nil && code != ErrNotFound && code != ErrUnsupported {
+		r.add(set)
+		return err
 	}
 	return nil
 }
@@ -85,7 +108,8 @@ func (r *recentSets) retain(ctx context.Context) error {
 func (j *Job) releaseSets(ctx context.Context) {
 	for set := j.awaited.pop(); set != nil; set = j.awaited.pop() {
 		j.client.recentSets.remove(set)
-		request := api.JobsetRetainRequest{Topic: set.topic, Name: set.name, TTLMs: retainTTLMsMin}
+		request := api.JobsetRetainRequest{Topic: set.topic, Name: set.name, Owner: j.MessageID,
+			TTLMs: retainTTLMsMin}
 		err := set.client.send(ctx, &request, nil, callOptions{timeout: requeueTimeout})
 		if err != nil && codeOf(err) != ErrNotFound {
 			return

@@ -113,6 +113,12 @@ uint64_t rk_jobset_fingerprint(const struct rk_request *request)
     return (hash & RK_EXACT_MAX) | 1;
 }
 
+uint32_t rk_jobset_retainer(struct rk_slice owner)
+{
+    if (rk_slice_is_equal(owner, RK_SLICE_LITERAL("*"))) return RK_RETAINER_ANY;
+    return (uint32_t)rk_hash_seeded(owner, 0) | 2;
+}
+
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name)
 {
     /* No message has a number with this bit. */

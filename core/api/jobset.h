@@ -107,6 +107,10 @@ struct rk_slice rk_jobset_state_text(enum rk_jobset_state state);
 /* Identifies the next steps of a jobset.open. It is below 2^53, and 0 without any. It is
  * stored, so the function never changes. */
 uint64_t rk_jobset_fingerprint(const struct rk_request *request);
+/* Identifies the owner of a jobset.retain: never RK_RETAINERS_SEVERAL, and
+ * RK_RETAINER_ANY only for "*". It is stored, so the function never changes. */
+enum { RK_RETAINER_ANY, RK_RETAINERS_SEVERAL };
+uint32_t rk_jobset_retainer(struct rk_slice owner);
 /* An engine reports the end of a set like that of a job with this ID. */
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name);
 /* Makes one page of the pages of several groups. `whole` has all their lines, and the

@@ -68,19 +68,30 @@ def test_a_retained_set_is_evicted_only_after_its_time(rpc: Rpc) -> None:
     prefix = unique("team") + "/"
     topic = f"{prefix}parts"
     rpc.call("quota.set", prefix=prefix, bytes_max=400_000)
-    run_sets(rpc, topic, range(2), 2000)
-    firsts = itertools.count(2, 30)
-    for name, ttl_ms in ("0000", 600_000), ("0001", 600_000), ("0001", 100):
-        assert rpc.call("jobset.retain", topic=topic, name=name, ttl_ms=ttl_ms)["ok"]
+    long, short = 600_000, 100
+    kept = [[(None, long)], [(None, long), ("a", short)], [("a", long), ("b", long), ("b", short)],
+            [("a", long), ("b", long), ("a", short)], [("a", long), ("*", short)]]
+    released = [[(None, long), (None, short)], [("*", long), ("a", short)],
+                [("*", long), ("a", long), ("*", long), ("a", short)]]
+    cases = kept + released
+    run_sets(rpc, topic, range(len(cases)), 2000)
+    firsts = itertools.count(len(cases), 30)
+    for number, requests in enumerate(cases):
+        for owner, ttl_ms in requests:
+            fields = {"owner": owner} if owner else {}
+            assert rpc.call("jobset.retain", topic=topic, name=f"{number:04}", ttl_ms=ttl_ms,
+                            **fields)["ok"]
 
-    def is_evicted() -> bool:
+    def are_released() -> bool:
         run_sets(rpc, topic, range(first := next(firsts), first + 30), 2000)
         fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 5000)
         rpc.call("queue.purge", topic=f"{prefix}mail")
-        lines = rpc.call("jobset.list", topic=topic, prefix="0001")["jobsets"]
-        return all(line.get("shrunk") for line in lines)
+        lines = rpc.call("jobset.list", topic=topic, prefix="000")["jobsets"]
+        whole = {int(line["name"]) for line in lines if not line.get("shrunk")}
+        assert whole >= set(range(len(kept)))
+        return not whole & set(range(len(kept), len(cases)))
 
-    wait_until(is_evicted)
+    wait_until(are_released)
     assert rpc.call("jobset.results", topic=topic, name="0000")["results"][0]["result"]
     rpc.call("quota.delete", prefix=prefix)
 

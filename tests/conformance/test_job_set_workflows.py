@@ -187,6 +187,19 @@ def test_a_wait_that_cannot_end_fails(sdk: Sdk, child_group: str | None, error: 
     worker.result()
 
 
+def test_a_forbidden_deadlock_check_is_reported(sdk: Sdk) -> None:
+    proxy, key = sdk.proxy(), key_of(sdk)
+    proxy.script("jobset.results", Reject("forbidden"))
+    sdk.admin("jobset.open", **key)
+    sdk.admin("queue.publish", topic=key["topic"], data="parent", group="a")
+    worker = sdk.connect(proxy).start("queue.run", topic=key["topic"], concurrency=1)
+    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
+    sdk.wait_for_stats(key["topic"], delayed=1, failed=0)
+    sdk.wait(lambda: "jobset.results and queue.peek" in sdk.process.read_log(), "the warning")
+    worker.control("stop")
+    worker.result()
+
+
 def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
     proxy, slow, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
     fast = slow | {"name": "fast"}
@@ -196,9 +209,11 @@ def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
     submit(client, fast, []).result()
     client.publish(parents, "parent")
     worker = client.start("queue.run", topic=parents, concurrency=1)
-    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=slow)
+    parent = Job(sdk.process, worker.event())
+    worker.control("resume", job=parent.id, wait_for_set=slow)
     sdk.wait_for_stats(parents, delayed=1, failed=0)
-    assert [it.request["name"] for it in proxy.exchanges("jobset.retain")] == ["import", "fast"]
+    assert [(it.request["name"], it.request["owner"]) for it in proxy.exchanges("jobset.retain")] \
+        == [("import", parent.message_id), ("fast", "*")]
     sdk.wait(lambda: "permission jobset.retain" in sdk.process.read_log(), "the warning")
     worker.control("stop")
     worker.result()
@@ -211,11 +226,14 @@ def test_an_acked_job_releases_the_set_that_it_has_waited_for(sdk: Sdk, concurre
     submit(client, key, []).result()
     client.publish(parents, "parent")
     worker = client.start("queue.run", topic=parents, concurrency=concurrency)
-    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
+    parent = Job(sdk.process, worker.event())
+    worker.control("resume", job=parent.id, wait_for_set=key)
     sdk.wait(lambda: any(it.response for it in proxy.exchanges("jobset.retain")), "the release")
     sdk.wait_for_stats(parents, acked=1)
-    assert [(it.request["name"], it.request["ttl_ms"], (it.response or {}).get("ok"))
-            for it in proxy.exchanges("jobset.retain")] == [("import", 100, True)]
+    release, = proxy.exchanges("jobset.retain")
+    assert [release.request[field] for field in ("name", "owner", "ttl_ms")] == \
+        ["import", parent.message_id, 100]
+    assert (release.response or {}).get("ok")
     worker.control("stop")
     worker.result()
 

@@ -408,7 +408,8 @@ class Job(BaseJob):
         if self._awaited and _is_ack(request):
             before = _rukun.deadline_use(1000 * retention.RELEASE_SECONDS)
             try:
-                paging.run(self._client._recent_sets.release(self._awaited), self._client.call)
+                paging.run(self._client._recent_sets.release(self.message_id, self._awaited),
+                           self._client.call)
             finally:
                 _rukun.deadline_use(before)
 
@@ -481,7 +482,8 @@ class Job(BaseJob):
         if (info := jobset.info()).has_ended:
             return info
         paging.run(deadlock.check(self, jobset._key), self._client.call)
-        paging.run(self._client._recent_sets.retain(), self._client.call)
+        paging.run(self._client._recent_sets.retain(self.message_id, self._awaited),
+                   self._client.call)
         snoozed_at = time.monotonic()
         self.snooze(nesting.SNOOZE_SECONDS)
         raise self._wake_after(jobset._key, snoozed_at)

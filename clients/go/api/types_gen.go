@@ -1267,9 +1267,12 @@ type JobsetRetainRequest struct {
 	Topic string `msgpack:"topic"`
 	// Name of the set.
 	Name string `msgpack:"name"`
-	// Milliseconds from now for which the set is not evicted. This replaces an earlier request's time,
-	// so a short one ends the protection. Default: 3600000.
+	// Milliseconds from now for which the set is not evicted. A short time ends an earlier protection,
+	// unless another owner has asked for it too. Default: 3600000.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+	// Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end
+	// a protection that only `*` has asked for.
+	Owner string `msgpack:"owner,omitempty"`
 }
 
 // Method returns "jobset.retain".

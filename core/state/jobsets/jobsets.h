@@ -92,13 +92,14 @@ struct rk_jobset {
     unsigned shelf : 2;   /* enum rk_shelf; derived */
     unsigned shrunk_total : 28; /* its jobs, which were all done */
     uint32_t letters_from;      /* no row before this ordinal still has a dead letter */
+    uint32_t retainer;          /* see rk_jobset_retainer; valid until retained_ms */
 
     /* Derived. */
+    uint32_t topic_hash;
     uint32_t total, counts[RK_ENDINGS];
-    struct rk_set_keys *keys;   /* owned, or NULL */
-    struct rk_set_page **pages; /* owned; the capacity is a power of two */
-    uint64_t value_bytes;       /* logical */
-    uint64_t topic_hash;
+    struct rk_set_keys *keys;    /* owned, or NULL */
+    struct rk_set_page **pages;  /* owned; the capacity is a power of two */
+    uint64_t value_bytes;        /* logical */
     struct rk_slice topic, name; /* in the key */
     uint8_t key[];
 };

@@ -118,7 +118,14 @@ static enum rk_status retain(struct rk_machine *machine, struct rk_apply *apply)
     if (set == NULL) return rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
     enum rk_status status = rk_object_touch(machine, &set->object);
     if (status != RK_OK) return status;
-    set->retained_ms = apply->now + apply->request->ttl_ms;
+    uint64_t until_ms = apply->now + apply->request->ttl_ms;
+    uint32_t retainer = rk_jobset_retainer(apply->request->owner);
+    if (set->retained_ms <= apply->now || set->retainer == RK_RETAINER_ANY)
+        set->retainer = retainer;
+    if (set->retainer == retainer || set->retained_ms < until_ms)
+        set->retained_ms = until_ms;
+    if (set->retainer != retainer && retainer != RK_RETAINER_ANY)
+        set->retainer = RK_RETAINERS_SEVERAL;
     apply->reply->ok = true;
     return rk_jobset_settle(machine, apply, set);
 }

@@ -52,7 +52,7 @@ struct rk_jobset *rk_jobset_find_incarnation(const struct rk_machine *machine,
                                              struct rk_slice topic, uint64_t incarnation)
 {
     const struct rk_tree *ties = &machine->jobsets->ties;
-    const struct rk_tree_key key = {incarnation, rk_hash(topic), 0};
+    const struct rk_tree_key key = {incarnation, (uint32_t)rk_hash(topic), 0};
     for (struct rk_tree_node *node = rk_tree_seek(ties, key, tie_key); node != NULL;
          node = rk_tree_next(ties, node, tie_key)) {
         struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, tie_node);
@@ -159,7 +159,7 @@ static struct rk_jobset *set_new(const struct rk_content *content, struct rk_sli
         .name_node.name = {set->key, key.size},
         .topic = {set->key, content->name.size},
         .name = {set->key + content->name.size + 1, content->key.size},
-        .topic_hash = rk_hash(content->name),
+        .topic_hash = (uint32_t)rk_hash(content->name),
         .incarnation = from->incarnation,
         .fingerprint = from->fingerprint,
         .added = from->added,
@@ -277,7 +277,9 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, set->digest);
     rk_buf_varint(out, set->shrunk_total);
     rk_buf_varint(out, set->letters_from);
-    if (set->retained_ms != 0) rk_buf_varint(out, set->retained_ms);
+    if (set->retained_ms == 0) return;
+    rk_buf_varint(out, set->retained_ms);
+    rk_buf_varint(out, set->retainer);
 }
 
 static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -308,6 +310,7 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     }
     bool is_retained = rk_reader_left(body) != 0;
     uint64_t retained_ms = is_retained ? rk_read_varint(body) : 0;
+    uint32_t retainer = is_retained ? rk_record_u32(body) : 0;
     if (is_retained && retained_ms == 0) return RK_EPROTO;
     struct rk_topic *topic = topic_id != 0 ? rk_topic_find(machine, content.name) : NULL;
     if (body->is_failed || topic_id != (topic != NULL ? topic->object.id : 0))
@@ -319,6 +322,7 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     set->is_released = (flags & FLAG_RELEASED) != 0;
     set->letters_from = letters_from;
     set->retained_ms = retained_ms;
+    set->retainer = retainer;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         set->step_states[step] = flags >> STATE_BITS * (step + 1) & 3;
     return has_more == is_extended(set) ? RK_OK : RK_EPROTO;

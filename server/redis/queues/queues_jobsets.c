@@ -121,7 +121,10 @@ void rk_jobset_start(struct rk_ask *call)
     if (request->incarnation != 0)
         rk_args_number(&args, RK_SEAL_INCARNATION, request->incarnation);
     if (request->checksum != 0) rk_args_number(&args, RK_SEAL_DIGEST, request->checksum);
-    if (request->ttl_ms != 0) rk_args_number(&args, RK_SEAL_TTL_MS, request->ttl_ms);
+    if (request->op == RK_OP_JOBSET_RETAIN) {
+        rk_args_number(&args, RK_SEAL_TTL_MS, request->ttl_ms);
+        rk_args_number(&args, RK_SEAL_RETAINER, rk_jobset_retainer(request->owner));
+    }
     if (request->keep_ms != 0) rk_args_number(&args, RK_SEAL_KEEP_MS, request->keep_ms);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
 }

@@ -71,8 +71,8 @@ class Job(BaseJob):
             elif self.id not in await asyncio.wrap_future(joined[0].confirmed):
                 await self._send(outside_worker, request, wait)
         if self._awaited and _is_ack(request):
-            release = paging.run_async(self._client._recent_sets.release(self._awaited),
-                                       self._calls.call)
+            release = paging.run_async(
+                self._client._recent_sets.release(self.message_id, self._awaited), self._calls.call)
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(release, retention.RELEASE_SECONDS)
 
@@ -158,7 +158,8 @@ class Job(BaseJob):
         if (info := await jobset.info()).has_ended:
             return info
         await paging.run_async(deadlock.check(self, jobset._inner._key), self._calls.call)
-        await paging.run_async(self._client._recent_sets.retain(), self._calls.call)
+        await paging.run_async(self._client._recent_sets.retain(self.message_id, self._awaited),
+                               self._calls.call)
         snoozed_at = time.monotonic()
         await self.snooze(nesting.SNOOZE_SECONDS)
         raise self._wake_after(jobset._inner._key, snoozed_at)

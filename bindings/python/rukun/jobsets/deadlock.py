@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 from typing import TYPE_CHECKING, Any
 
-from .. import errors
+from .. import errors, notices
 from ..paging import Steps
 
 if TYPE_CHECKING:
@@ -30,9 +29,14 @@ def check(job: BaseJob, key: dict[str, str]) -> Steps[None]:
         raise errors.Deadlock(f'the job cannot wait for its own job set "{job.jobset}"')
     group = None
     if job._group:
-        # The job may be gone by now, and a worker does not need these permissions otherwise.
-        with contextlib.suppress(errors.Error):
+        try:
             group = yield from _first_pending_group(key)
+        except errors.Forbidden:
+            notices.warn_once("rukun: %s: without the permissions jobset.results and queue.peek, a "
+                              "job can wait forever for its own group", job.topic,
+                              subject=job.topic)
+        except errors.Error:
+            pass  # The pending job may be gone by now. The next snooze checks again.
     if group and group == job._group:
         raise errors.Deadlock(f'job set "{key["name"]}" has a job behind this one in group '
                               f'"{group}"; give the set\'s jobs another group or topic')

@@ -15,6 +15,7 @@ SetName = tuple[str, str]
 RELEASE_SECONDS = 2
 _SETS_MAX = 256
 _TTL_MS_MIN = 100
+_ANY_OWNER = "*"
 
 
 class RecentSets:
@@ -36,29 +37,37 @@ class RecentSets:
             self._names.pop(oldest, None)
         return name
 
-    def retain(self) -> Steps[None]:
+    def retain(self, owner: str, awaited: Collection[SetName]) -> Steps[None]:
+        """The other sets may belong to other jobs, so any job can release them."""
+        for name in awaited:
+            self._names.pop(name, None)
+            yield from self._retain(name, owner)
         for _ in range(len(self._names)):
             try:
-                topic, name = self._names.popitem()[0]
+                name = self._names.popitem()[0]
             except KeyError:  # another thread has taken it
                 return
-            key = {"topic": topic, "name": name}
-            try:
-                # Nodes before 0.5.0 lack the operation, and evict no sets.
-                with contextlib.suppress(errors.NotFound, errors.Unsupported):
-                    yield "jobset.retain", key
-            except errors.Forbidden:
-                notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "
-                                  "evicted while a job waits", topic, subject=topic)
-            except BaseException:
-                self.add(key)
-                raise
+            yield from self._retain(name, _ANY_OWNER)
 
-    def release(self, names: Collection[SetName]) -> Steps[None]:
+    def _retain(self, name: SetName, owner: str) -> Steps[None]:
+        key = {"topic": name[0], "name": name[1]}
+        try:
+            # Nodes before 0.5.0 lack the operation, and evict no sets.
+            with contextlib.suppress(errors.NotFound, errors.Unsupported):
+                yield "jobset.retain", {**key, "owner": owner}
+        except errors.Forbidden:
+            notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "
+                              "evicted while a job waits", name[0], subject=name[0])
+        except BaseException:
+            self.add(key)
+            raise
+
+    def release(self, owner: str, names: Collection[SetName]) -> Steps[None]:
         """Ends the protection of an acked job's sets. After an error, it expires by itself."""
         for topic, name in names:
             self._names.pop((topic, name), None)
         with contextlib.suppress(errors.Error):
             for topic, name in names:
                 with contextlib.suppress(errors.NotFound):
-                    yield "jobset.retain", {"topic": topic, "name": name, "ttl_ms": _TTL_MS_MIN}
+                    yield "jobset.retain", {"topic": topic, "name": name, "owner": owner,
+                                            "ttl_ms": _TTL_MS_MIN}

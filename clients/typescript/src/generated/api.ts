@@ -1363,10 +1363,15 @@ export interface JobsetRetainRequest {
   /** Name of the set. */
   name: string;
   /**
-   * Milliseconds from now for which the set is not evicted. This replaces an earlier request's
-   * time, so a short one ends the protection. Default: 3600000.
+   * Milliseconds from now for which the set is not evicted. A short time ends an earlier
+   * protection, unless another owner has asked for it too. Default: 3600000.
    */
   ttl_ms?: number | undefined;
+  /**
+   * Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can
+   * end a protection that only `*` has asked for.
+   */
+  owner?: string | undefined;
 }
 
 /** The response of `jobset.retain`. */

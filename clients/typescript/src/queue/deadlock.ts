@@ -1,9 +1,11 @@
 // Rejects a wait for a job set that cannot end before the waiting job. See `Job.waitFor`.
 
 import type { CallOptions, Core } from "../core/core";
-import { RukunError } from "../errors";
+import { isRukunError, RukunError } from "../errors";
 import type { Job } from "./job";
 import type { SetName } from "./retention";
+
+let hasWarned = false;
 
 /** Later jobs are checked after later snoozes, when those before them have ended. */
 async function firstPendingGroup(core: Core, { topic, name }: SetName,
@@ -29,8 +31,14 @@ export async function checkDeadlock(core: Core, job: Pick<Job, "topic" | "group"
     throw new RukunError("deadlock", `the job cannot wait for its own job set "${set.name}"`);
   }
   if (job.group === undefined) return;
-  // The job may be gone by now, and a worker does not need these permissions otherwise.
-  if (job.group === await firstPendingGroup(core, set, options).catch(() => undefined)) {
+  // After an error, the next snooze checks again. The pending job may be gone by now.
+  const group = await firstPendingGroup(core, set, options).catch((error: unknown) => {
+    if (!isRukunError(error, "forbidden") || hasWarned) return;
+    hasWarned = true;
+    console.warn(`rukun: ${set.topic}: without the permissions jobset.results and queue.peek, a ` +
+      "job can wait forever for its own group");
+  });
+  if (job.group === group) {
     throw new RukunError("deadlock", `job set "${set.name}" has a job behind this one in group ` +
       `"${job.group}"; give the set's jobs another group or topic`);
   }

@@ -248,7 +248,7 @@ export class Job<T = unknown> {
     const info = await set.info(options);
     if (info.ended_at !== undefined) return info;
     await checkDeadlock(this.core, this, set, callOptions(options));
-    await retainRecentSets(this.core, callOptions(options));
+    await retainRecentSets(this.core, this.messageId, this.awaited, callOptions(options));
     const until = now() + NESTING_SNOOZE_MS;
     await this.snooze(NESTING_SNOOZE_MS, options);
     void wakeAfter(this.core, this, set, until, this.worker?.stopSignal ?? this.stop);
@@ -484,7 +484,7 @@ export class Job<T = unknown> {
         await core.request("queue.ack", fields, attempt);
     }, isFinal);
     if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
-    if (awaited) ack.then(() => releaseSets(core, awaited), ignore);
+    if (awaited) ack.then(() => releaseSets(core, this.messageId, awaited), ignore);
     return worker && this.addsData(fields) ? worker.watchAck(this, ack) : ack;
   }
 

@@ -9,6 +9,7 @@ export interface SetName { topic: string; name: string }
 
 const SETS_MAX = 256;
 const TTL_MIN_MS = 100;
+const ANY_OWNER = "*";
 const RELEASE_DEADLINE_MS = 2000;
 /** Nodes before 0.5.0 lack the operation, and evict no sets. */
 const IGNORED = ["not_found", "unsupported", "forbidden"] as const;
@@ -34,32 +35,42 @@ export function addRecentSet(core: Core, { topic, name }: SetName): void {
   }
 }
 
-/** @internal */
-export async function retainRecentSets(core: Core, options: CallOptions): Promise<void> {
-  const sets = recentSets.get(core) ?? new Map<string, SetName>();
-  for (const [key, set] of [...sets].reverse()) {
-    if (!sets.delete(key)) continue; // Another job has taken it.
-    try {
-      await core.request("jobset.retain", set, options);
-    } catch (error) {
-      if (isRukunError(error, "forbidden") && !hasWarned) {
-        hasWarned = true;
-        console.warn(`rukun: ${set.topic}: without the permission jobset.retain, a set can be ` +
-          "evicted while a job waits");
-      }
-      if (IGNORED.some((code) => isRukunError(error, code))) continue;
-      addRecentSet(core, set);
-      throw error;
+async function retain(core: Core, { topic, name }: SetName, owner: string,
+  options: CallOptions): Promise<void> {
+  try {
+    await core.request("jobset.retain", { topic, name, owner }, options);
+  } catch (error) {
+    if (isRukunError(error, "forbidden") && !hasWarned) {
+      hasWarned = true;
+      console.warn(`rukun: ${topic}: without the permission jobset.retain, a set can be ` +
+        "evicted while a job waits");
     }
+    if (IGNORED.some((code) => isRukunError(error, code))) return;
+    addRecentSet(core, { topic, name });
+    throw error;
+  }
+}
+
+/** @internal The other sets may belong to other jobs, so any job can release them. */
+export async function retainRecentSets(core: Core, owner: string, awaited: SetName[],
+  options: CallOptions): Promise<void> {
+  const sets = recentSets.get(core) ?? new Map<string, SetName>();
+  for (const set of awaited) {
+    sets.delete(jobSetKey(set.topic, set.name));
+    await retain(core, set, owner, options);
+  }
+  for (const [key, set] of [...sets].reverse()) {
+    // Another job may have taken it.
+    if (sets.delete(key)) await retain(core, set, ANY_OWNER, options);
   }
 }
 
 /** @internal Ends the protection of an acked job's sets. After an error, it expires by itself. */
-export async function releaseSets(core: Core, sets: SetName[]): Promise<void> {
+export async function releaseSets(core: Core, owner: string, sets: SetName[]): Promise<void> {
   for (const { topic, name } of sets) recentSets.get(core)?.delete(jobSetKey(topic, name));
   for (const { topic, name } of sets) {
     try {
-      await core.request("jobset.retain", { topic, name, ttl_ms: TTL_MIN_MS },
+      await core.request("jobset.retain", { topic, name, owner, ttl_ms: TTL_MIN_MS },
         { deadlineMs: RELEASE_DEADLINE_MS });
     } catch (error) {
       if (!isRukunError(error, "not_found")) return;

@@ -59,7 +59,14 @@ end
 
 function operations.retain(_, jobset)
     if not jobset then return unknown() end
-    sets.retain(jobset, now + ARGV[RK_SEAL_TTL_MS])
+    local ANY, SEVERAL = 0, 1 -- RK_RETAINER_ANY, RK_RETAINERS_SEVERAL
+    local until_ms, retainer = now + ARGV[RK_SEAL_TTL_MS], ARGV[RK_SEAL_RETAINER] + 0
+    if jobset.retained <= now or jobset.retainer == ANY then jobset.retainer = retainer end
+    if jobset.retainer ~= retainer then
+        until_ms = math.max(until_ms, jobset.retained)
+        if retainer ~= ANY then jobset.retainer = SEVERAL end
+    end
+    sets.retain(jobset, until_ms)
     return answer_of(0, jobset_show(jobset))
 end
 

@@ -51,8 +51,11 @@ function jobsets()
             is_extended = more[1] or sets.may_extend}
         for i = 1, #FIELDS do jobset[FIELDS[i]] = values[i] end
         for i = 1, #MORE do jobset[MORE[i]] = more[i] or 0 end
-        at = more[#MORE + 1] or #record + 1 -- the time of jobset.retain follows, unless it is 0
-        jobset.retained = at <= #record and struct.unpack('<d', record, at) or 0
+        at = more[#MORE + 1] or #record + 1 -- the time and owner of jobset.retain may follow
+        jobset.retained = 0
+        if at <= #record then
+            jobset.retained, jobset.retainer = struct.unpack('<dd', record, at)
+        end
         topic.loaded_sets[name] = jobset
         return jobset
     end
@@ -109,10 +112,12 @@ function jobsets()
             if topic.loaded_sets[jobset.name] ~= jobset then return end
             assert(jobset.total == jobset.pending + jobset.done + jobset.dead + jobset.removed)
             if jobset.is_extended then sets.shelve(jobset) end
+            local retained = jobset.retained ~= 0 and
+                struct.pack('<dd', jobset.retained, jobset.retainer) or ''
             call('HSET', topic.base .. ':sets', jobset.name, packed(jobset, RECORD, FIELDS) ..
                 jobset.event_id ..
                 (jobset.is_extended and '\0' .. packed(jobset, MORE_RECORD, MORE) or '') ..
-                (jobset.retained ~= 0 and struct.pack('<d', jobset.retained) or ''))
+                retained)
         end)
     end
 
