@@ -118,7 +118,9 @@ class Redis:
             lines += [f"sentinel {line}" for line in watch]
         else:
             lines += ['save ""', f"appendonly {'yes' if aof else 'no'}", "appendfsync always",
-                      "repl-diskless-sync-delay 0", "enable-debug-command yes"]
+                      "repl-diskless-sync-delay 0", "enable-debug-command yes",
+                      # On a busy machine, the slow log takes 150 KB of a small `maxmemory`.
+                      "slowlog-log-slower-than -1"]
             if password is not None and user is None:
                 lines.append(f'requirepass "{password}"')
         for name, value in options.items():

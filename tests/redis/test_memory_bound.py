@@ -145,7 +145,9 @@ def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded]
 
 
 def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
-    assert call.fill("x" * 50) >= 47500
+    """The buffers of Redis count too, so the first rejection can be temporary."""
+    totals = itertools.accumulate(call.fill("x" * 50) for _ in itertools.count())
+    wait_until(lambda: next(totals) >= 47500, 60, "47,500 messages fit")
 
 
 def test_a_large_publish_counts_its_own_size(call: Bounded) -> None:
