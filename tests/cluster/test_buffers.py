@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import json
+import selectors
 import shutil
 import socket
 import ssl
@@ -144,14 +145,28 @@ def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
 
 def test_readers_with_many_calls_each_get_all_in_their_turn(node):
     call(node, "rpc", "queue.publish", topic="t", data=LARGE)
-    readers = [node.connect(timeout=60) for _ in range(100)]
-    asked = [[rpc.send("queue.peek", topic="t", deadline_ms=60000) for _ in range(8)]
-             for rpc in readers]
-
-    def read(at):
-        with readers[at] as rpc:
-            return all(rpc.wait(one)["messages"][0]["message"] == LARGE for one in asked[at])
-    assert all(at_once(len(readers), read))
+    peek = {"topic": "t", "deadline_ms": 60000}
+    peeks = b"".join(msgpack.packb([0, number, "queue.peek", [peek]]) for number in range(1, 9))
+    # The node may close a reader that stalls for a second. One of many threads can wait that long
+    # on a busy machine, so a single thread serves all sockets in turn.
+    with contextlib.ExitStack() as stack, selectors.DefaultSelector() as selector:
+        readers = [stack.enter_context(node.connect(timeout=60)) for _ in range(100)]
+        for rpc in readers:
+            selector.register(rpc.sock, selectors.EVENT_READ, (rpc.unpacker, set(range(1, 9))))
+            rpc.sock.sendall(peeks)
+        while selector.get_map():
+            ready = selector.select(60 * SLOW)
+            assert ready, "the node sends nothing"
+            for key, _ in ready:
+                unpacker, missing = key.data
+                data = key.fileobj.recv(1 << 18)
+                assert data, "closed by the node"
+                unpacker.feed(data)
+                for _, number, error, result in unpacker:
+                    assert error is None and result["messages"][0]["message"] == LARGE
+                    missing.remove(number)
+                if not missing:
+                    selector.unregister(key.fileobj)
     assert resident(node) < BOUND
 
 
