@@ -3,12 +3,10 @@
 #include "diagnosis.h"
 
 #include <math.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/alloc.h"
-#include "pem/pem.h"
+#include "pem/trust.h"
 
 enum {
     SUBJECT_SIZE = 400,
@@ -245,25 +243,26 @@ static bool shows_first_expiry(const struct probe *health)
     return false;
 }
 
+/* Only the chain that the client sends counts. Its file can have other certificates. */
 static void check_client(struct diagnosis *diagnosis)
 {
-    const char *typed = getenv("RUKUN_CERT");
-    char why[RK_PEM_WHY_MAX], subject[SUBJECT_SIZE];
-    struct rk_pem pem = {0};
-    if (typed == NULL || typed[0] == '\0') return;
-    char *path = rk_pem_path(typed, getenv("HOME"));
-    bool is_read = path != NULL && rk_pem_read(&pem, path, why) == RK_OK;
-    for (int i = 0; is_read && i < sk_X509_num(pem.certs); i++) {
-        struct connection_certificate cert;
-        connection_describe(&cert, sk_X509_value(pem.certs, i));
-        (void)snprintf(subject, sizeof(subject), "the client certificate %.300s", path);
-        if (X509_check_ca(sk_X509_value(pem.certs, i)) != 0)
-            check_ca(diagnosis, &cert);
-        else
-            check_lifetime(diagnosis, NULL, subject, &cert, false);
+    SSL *ssl = rk_trust_begin(diagnosis->survey->settings.trust, "localhost");
+    X509 *own = ssl != NULL ? SSL_get_certificate(ssl) : NULL;
+    STACK_OF(X509) *chain = NULL;
+    struct connection_certificate cert;
+    char subject[SUBJECT_SIZE];
+    if (own != NULL) {
+        connection_describe(&cert, own);
+        (void)snprintf(subject, sizeof(subject), "the client certificate %.300s",
+                       getenv("RUKUN_CERT"));
+        check_lifetime(diagnosis, NULL, subject, &cert, false);
+        (void)SSL_get0_chain_certs(ssl, &chain);
     }
-    rk_pem_fini(&pem);
-    rk_free(path);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        connection_describe(&cert, sk_X509_value(chain, i));
+        check_ca(diagnosis, &cert);
+    }
+    SSL_free(ssl);
 }
 
 static void check_certificates(struct diagnosis *diagnosis)

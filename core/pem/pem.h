@@ -64,4 +64,9 @@ RK_MUST_CHECK enum rk_status rk_pem_use_ca(SSL_CTX *to, const char *path,
 /* Lists of revoked certificates, without which none is trusted from then on. */
 RK_MUST_CHECK enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path,
                                               char why[RK_PEM_WHY_MAX]);
+/* Makes verification with this store reject a certificate if a list in the store revokes it
+ * or a CA above it. Delta, partitioned and indirect lists count too. */
+void rk_pem_check_revocations(X509_STORE *store);
+/* Whether a list in the store revokes this CA, or a CA above it in the store. */
+bool rk_pem_is_revoked(const X509_STORE *store, X509 *ca);
 #endif

@@ -30,11 +30,17 @@ static enum rk_status lacks(char why[RK_PEM_WHY_MAX], const char *wanted,
     return RK_EINVAL;
 }
 
+/* A file can still have a certificate from before its renewal, with the same key. */
+static bool is_missing_or_expired(const X509 *cert)
+{
+    return cert == NULL || X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
+}
+
 /* The certificate of the key. */
 static X509 *own_of(const struct rk_pem *pem, const EVP_PKEY *key)
 {
     X509 *own = NULL;
-    for (int i = 0; own == NULL && i < sk_X509_num(pem->certs); i++)
+    for (int i = 0; is_missing_or_expired(own) && i < sk_X509_num(pem->certs); i++)
         if (X509_check_private_key(sk_X509_value(pem->certs, i), key) == 1)
             own = sk_X509_value(pem->certs, i);
     ERR_clear_error(); /* of those it is not */
@@ -46,7 +52,7 @@ static bool add_chain(SSL_CTX *to, const struct rk_pem *pem, X509 *cert)
 {
     for (int left = sk_X509_num(pem->certs); left > 0; left--) {
         X509 *issuer = NULL;
-        for (int i = 0; issuer == NULL && i < sk_X509_num(pem->certs); i++) {
+        for (int i = 0; is_missing_or_expired(issuer) && i < sk_X509_num(pem->certs); i++) {
             X509 *other = sk_X509_value(pem->certs, i);
             if (other != cert && X509_check_issued(other, cert) == X509_V_OK)
                 issuer = other;
@@ -139,19 +145,6 @@ enum rk_status rk_pem_use_ca(SSL_CTX *to, const char *path, char why[RK_PEM_WHY_
     return status;
 }
 
-/* A root need not have a usable list, but an intermediate CA that it lists is rejected. */
-static int allow_missing_root_list(int is_ok, X509_STORE_CTX *store)
-{
-    int code = X509_STORE_CTX_get_error(store);
-    bool is_about_list =
-        code == X509_V_ERR_UNABLE_TO_GET_CRL ||
-        code == X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER || code == X509_V_ERR_CRL_HAS_EXPIRED ||
-        code == X509_V_ERR_CRL_SIGNATURE_FAILURE || code == X509_V_ERR_DIFFERENT_CRL_SCOPE;
-    if (is_ok || !is_about_list || X509_STORE_CTX_get_error_depth(store) == 0) return is_ok;
-    X509_STORE_CTX_set_error(store, X509_V_OK);
-    return 1;
-}
-
 enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path, char why[RK_PEM_WHY_MAX])
 {
     struct rk_pem pem = {0};
@@ -162,11 +155,7 @@ enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path, char why[RK_PEM_W
     for (int i = 0; status == RK_OK && i < sk_X509_CRL_num(pem.lists); i++)
         if (X509_STORE_add_crl(store, sk_X509_CRL_value(pem.lists, i)) != 1)
             status = refuse(why, NULL);
-    if (status == RK_OK) {
-        (void)X509_STORE_set_flags(store,
-                                   X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-        X509_STORE_set_verify_cb(store, allow_missing_root_list);
-    }
+    if (status == RK_OK) rk_pem_check_revocations(store);
     rk_pem_fini(&pem);
     return status;
 }

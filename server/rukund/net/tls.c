@@ -185,6 +185,24 @@ static void note_chain(struct rk_tls_life *life, SSL_CTX *of, const char *cert_f
     ERR_clear_error();
 }
 
+/* Whether the CA file has the list's issuer only as an expired or revoked CA. */
+static bool is_of_retired_ca(const X509_STORE *store, const X509_CRL *list)
+{
+    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
+    bool is_retired = false;
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+        if (ca == NULL ||
+            X509_NAME_cmp(X509_get_subject_name(ca), X509_CRL_get_issuer(list)) != 0)
+            continue;
+        if (X509_cmp_current_time(X509_get0_notAfter(ca)) > 0 &&
+            !rk_pem_is_revoked(store, ca))
+            return false;
+        is_retired = true;
+    }
+    return is_retired;
+}
+
 /* Of a role: none is trusted with a list that has ended, nor without an authority. */
 static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *files,
                        SSL_CTX *of, bool is_peer)
@@ -200,7 +218,8 @@ static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *file
         const X509_OBJECT *object = sk_X509_OBJECT_value(all, i);
         const X509 *cert = X509_OBJECT_get0_X509(object);
         const X509_CRL *list = X509_OBJECT_get0_X509_CRL(object);
-        if (list != NULL && X509_CRL_get0_nextUpdate(list) != NULL)
+        if (list != NULL && X509_CRL_get0_nextUpdate(list) != NULL &&
+            !is_of_retired_ca(SSL_CTX_get_cert_store(of), list))
             note_life(life, files->paths[RK_TLS_CRL], X509_CRL_get0_lastUpdate(list),
                       X509_CRL_get0_nextUpdate(list));
         if (cert != NULL && (last == NULL || rk_pem_seconds(X509_get0_notAfter(cert)) >

@@ -70,8 +70,7 @@ static int verify_own(SSL_CTX *own, SSL_CTX *other, const char *purpose, bool is
         if (!is_peer) { /* a client has no revocation lists */
             X509_STORE_CTX_set_verify_cb(store, accept_unknown_issuer);
             (void)X509_VERIFY_PARAM_clear_flags(X509_STORE_CTX_get0_param(store),
-                                                X509_V_FLAG_CRL_CHECK |
-                                                    X509_V_FLAG_CRL_CHECK_ALL);
+                                                X509_V_FLAG_CRL_CHECK);
         }
         bool is_valid = X509_verify_cert(store) == 1;
         code = X509_STORE_CTX_get_error(store);
@@ -158,12 +157,13 @@ static bool check_lists(const SSL_CTX *context, const SSL_CTX *previous,
     const char *why = NULL;
     for (int i = 0; why == NULL && i < sk_X509_OBJECT_num(all); i++) {
         const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
-        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+        X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
         if (list != NULL && X509_cmp_current_time(X509_CRL_get0_lastUpdate(list)) >= 0)
             why = "a revocation list is not valid yet, and takes effect when it is; check "
                   "the clocks of this machine and of the issuer";
         else if (ca != NULL && previous != context && has_current_list(previous, ca) &&
-                 !has_current_list(context, ca))
+                 !has_current_list(context, ca) &&
+                 !rk_pem_is_revoked(SSL_CTX_get_cert_store(context), ca))
             why = "the revocation list of a trusted CA is missing or has expired, so all "
                   "certificates of that CA would be rejected";
     }
