@@ -136,7 +136,7 @@ minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedu
 not_unit='long|bench|fuzz|sim|generative|traces'
 
 step_build() {
-    configure "$build" gcc -DRK_BINDINGS=ON
+    configure_product
     compile "$build"
 }
 
