@@ -8,6 +8,7 @@ rk_library(rk_raft
         log.c
         membership.c
         outbox.c
+        outdated.c
         quorum.c
         raft.c
         reads.c

@@ -90,6 +90,7 @@ void rk_raft_become_leader(struct rk_raft *raft)
     struct rk_raft_entry noop = {.type = RK_RAFT_ENTRY_NORMAL};
     enum rk_status status = rk_raft_leader_append(raft, &noop, 1);
     RK_ASSERT(status == RK_OK); /* rk_raft_prepare made room */
+    if (rk_raft_is_outdated(raft)) self->recovery_index = rk_raft_log_last(&raft->log);
 }
 
 bool rk_raft_is_stalled(const struct rk_raft *raft)
@@ -267,7 +268,9 @@ void rk_raft_handle_vote_resp(struct rk_raft *raft, const struct rk_raft_message
         raft->is_contested = true;
         if (raft->campaign != RK_RAFT_CAMPAIGN_TRANSFER) arm_retry(raft);
     }
-    switch (rk_raft_tracker_poll(&raft->tracker, message->from, !message->reject)) {
+    /* An outdated candidate may have led this term before. Any voter that still has one of
+     * those entries must get to reject it. */
+    switch (rk_raft_tracker_poll(&raft->tracker, message, rk_raft_is_outdated(raft))) {
     case RK_RAFT_VOTE_WON:
         if (raft->role == RK_RAFT_PRE_CANDIDATE) {
             start_campaign(raft, false, raft->campaign);

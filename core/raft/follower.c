@@ -111,8 +111,11 @@ enum rk_status rk_raft_handle_append(struct rk_raft *raft,
 enum rk_status rk_raft_handle_heartbeat(struct rk_raft *raft,
                                         const struct rk_raft_message *message)
 {
-    /* The leader sends no more than this node once acknowledged as durable. */
-    if (!rk_raft_log_commit_to(&raft->log, message->commit)) return RK_ECORRUPT;
+    if (message->outdated == raft->outdated) raft->outdated = 0;
+    /* The leader sends no more than this node once acknowledged as durable. An outdated
+     * node may no longer have those entries. */
+    if (!rk_raft_is_outdated(raft) && !rk_raft_log_commit_to(&raft->log, message->commit))
+        return RK_ECORRUPT;
     rk_raft_send(raft, (struct rk_raft_message){.type = RK_RAFT_MSG_HEARTBEAT_RESP,
                                                 .to = message->from,
                                                 .context = message->context});

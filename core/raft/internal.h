@@ -73,6 +73,7 @@ struct rk_raft {
     uint64_t leader;
     enum rk_raft_role role;
     bool is_learner;
+    uint64_t outdated; /* the tag of this node's responses; 0: it is not outdated */
     struct rk_raft_log log;
     struct rk_raft_tracker tracker;
     struct rk_random random;
@@ -197,6 +198,14 @@ enum rk_status rk_raft_handle_heartbeat(struct rk_raft *raft,
                                         const struct rk_raft_message *message);
 enum rk_status rk_raft_handle_snapshot(struct rk_raft *raft,
                                        const struct rk_raft_message *message);
+
+/* outdated.c, for the leader */
+/* Call it before a response from the peer is handled. tag is that of the response. */
+void rk_raft_recovery_track(struct rk_raft *raft, struct rk_raft_peer *peer, uint64_t tag);
+/* Returns whether an outdated member has caught up, and counts from now on. */
+bool rk_raft_recoveries_finish(struct rk_raft *raft);
+/* The value of `outdated` in a heartbeat for the peer. */
+uint64_t rk_raft_recovery_confirmation(const struct rk_raft_peer *peer);
 
 /* reads.c */
 RK_MUST_CHECK enum rk_status rk_raft_reads_add(struct rk_raft *raft, uint64_t request,

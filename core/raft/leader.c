@@ -7,7 +7,7 @@ bool rk_raft_has_committed_in_term(const struct rk_raft *raft)
            rk_raft_log_term_or_zero(&raft->log, raft->log.committed) == raft->term;
 }
 
-bool rk_raft_advance_commit(struct rk_raft *raft)
+static bool commit_acknowledged(struct rk_raft *raft)
 {
     uint64_t index = rk_raft_tracker_committed(&raft->tracker);
     RK_ASSERT(raft->role == RK_RAFT_LEADER);
@@ -21,6 +21,14 @@ bool rk_raft_advance_commit(struct rk_raft *raft)
     RK_ASSERT(is_inside &&
               (rk_raft_has_committed_in_term(raft) || RK_MUTANT(commit_older_terms)));
     return true;
+}
+
+bool rk_raft_advance_commit(struct rk_raft *raft)
+{
+    bool has_advanced = commit_acknowledged(raft);
+    while (rk_raft_recoveries_finish(raft))
+        has_advanced |= commit_acknowledged(raft);
+    return has_advanced;
 }
 
 enum rk_status rk_raft_leader_append(struct rk_raft *raft,
@@ -243,10 +251,12 @@ void rk_raft_broadcast_heartbeat(struct rk_raft *raft)
             peer->match < raft->log.committed ? peer->match : raft->log.committed;
         if (RK_MUTANT(heartbeat_commit_unchecked)) commit = raft->log.committed;
         RK_ASSERT(commit <= peer->match || RK_MUTANT(heartbeat_commit_unchecked));
-        rk_raft_send(raft, (struct rk_raft_message){.type = RK_RAFT_MSG_HEARTBEAT,
-                                                    .to = peer->id,
-                                                    .commit = commit,
-                                                    .context = context});
+        rk_raft_send(raft, (struct rk_raft_message){
+                               .type = RK_RAFT_MSG_HEARTBEAT,
+                               .to = peer->id,
+                               .commit = commit,
+                               .context = context,
+                               .outdated = rk_raft_recovery_confirmation(peer)});
         peer->sent_commit = commit;
     }
 }
@@ -390,6 +400,9 @@ void rk_raft_leader_step(struct rk_raft *raft, const struct rk_raft_message *mes
     struct rk_raft_peer *peer = rk_raft_tracker_find(&raft->tracker, message->from);
     RK_ASSERT(raft->role == RK_RAFT_LEADER);
     if (peer == NULL) return;
+    if (peer->id != raft->id && (message->type == RK_RAFT_MSG_APP_RESP ||
+                                 message->type == RK_RAFT_MSG_HEARTBEAT_RESP))
+        rk_raft_recovery_track(raft, peer, message->outdated);
     switch (message->type) {
     case RK_RAFT_MSG_APP_RESP: handle_append_resp(raft, peer, message); break;
     case RK_RAFT_MSG_HEARTBEAT_RESP: handle_heartbeat_resp(raft, peer, message); break;

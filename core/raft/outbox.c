@@ -98,6 +98,7 @@ void rk_raft_send(struct rk_raft *raft, struct rk_raft_message message)
     bool is_ballot = type == RK_RAFT_MSG_VOTE || type == RK_RAFT_MSG_VOTE_RESP ||
                      type == RK_RAFT_MSG_PRE_VOTE || type == RK_RAFT_MSG_PRE_VOTE_RESP;
     if (message.from == RK_RAFT_NONE) message.from = raft->id;
+    if (rk_raft_is_response_type(type)) message.outdated = raft->outdated;
     RK_ASSERT(is_ballot == (message.term != 0));
     /* Forwarded proposals and reads belong to no term. */
     if (!is_ballot && type != RK_RAFT_MSG_PROP && type != RK_RAFT_MSG_READ_INDEX)

@@ -112,10 +112,14 @@ enum rk_raft_vote_result rk_raft_majority_vote(const struct rk_raft_members *mem
 enum rk_raft_vote_result rk_raft_joint_vote(const struct rk_raft_conf_state *conf,
                                             rk_raft_voted voted, const void *context)
 {
-    enum rk_raft_vote_result incoming =
-        rk_raft_majority_vote(&conf->voters, voted, context);
-    enum rk_raft_vote_result outgoing =
-        rk_raft_majority_vote(&conf->voters_outgoing, voted, context);
+    return rk_raft_vote_of_both(
+        rk_raft_majority_vote(&conf->voters, voted, context),
+        rk_raft_majority_vote(&conf->voters_outgoing, voted, context));
+}
+
+enum rk_raft_vote_result rk_raft_vote_of_both(enum rk_raft_vote_result incoming,
+                                              enum rk_raft_vote_result outgoing)
+{
     if (incoming == outgoing) return incoming;
     if (incoming == RK_RAFT_VOTE_LOST || outgoing == RK_RAFT_VOTE_LOST)
         return RK_RAFT_VOTE_LOST;

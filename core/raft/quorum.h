@@ -44,4 +44,7 @@ enum rk_raft_vote_result rk_raft_majority_vote(const struct rk_raft_members *mem
                                                rk_raft_voted voted, const void *context);
 enum rk_raft_vote_result rk_raft_joint_vote(const struct rk_raft_conf_state *conf,
                                             rk_raft_voted voted, const void *context);
+/* The result of a joint membership, from those of its halves. */
+enum rk_raft_vote_result rk_raft_vote_of_both(enum rk_raft_vote_result incoming,
+                                              enum rk_raft_vote_result outgoing);
 #endif

@@ -111,6 +111,9 @@ struct rk_raft_message {
     uint64_t commit;
     uint64_t reject_hint;
     uint64_t context; /* heartbeats: the read round; reads: the caller's request */
+    /* In a response: the sender's tag while it is outdated. In a heartbeat: the receiver's
+     * tag, to confirm that it has caught up. Otherwise 0. */
+    uint64_t outdated;
     const struct rk_raft_entry *entries;
     size_t entry_count;
     const struct rk_raft_snapshot *snapshot; /* of RK_RAFT_MSG_SNAP, else NULL */
@@ -328,7 +331,7 @@ enum rk_status rk_raft_tick(struct rk_raft *raft);
  * RK_EPROTO: entries not in order. RK_EDROPPED: a forwarded proposal was refused.
  * RK_ENOMEM: as if the message was lost.
  * RK_ECORRUPT: the leader counts on entries that this node acknowledged and no longer has:
- * its log was lost, the process must end.
+ * the host must call rk_raft_mark_outdated.
  * RK_ELOST: the leader's log contradicts entries that are committed here, so a node that
  * elected it had lost its log. Nothing is acknowledged, and the process must end. */
 RK_MUST_CHECK enum rk_status rk_raft_step(struct rk_raft *raft,
@@ -389,6 +392,11 @@ void rk_raft_set_priority(struct rk_raft *raft, enum rk_raft_priority priority);
 void rk_raft_forbid_votes(struct rk_raft *raft);
 /* Ends that, once the node can restart from its data again. */
 void rk_raft_allow_votes(struct rk_raft *raft);
+/* The log is older than it has been. Until a leader confirms that the node has caught up,
+ * its votes and acknowledgments count only if all voters agree. The host must remember this
+ * across restarts, for as long as rk_raft_is_outdated returns true. */
+void rk_raft_mark_outdated(struct rk_raft *raft);
+bool rk_raft_is_outdated(const struct rk_raft *raft);
 /* While set, a follower ignores appends with entries as if they were lost, except that they
  * still show that the leader is alive. */
 void rk_raft_drop_entries(struct rk_raft *raft, bool drops);

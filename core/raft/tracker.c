@@ -89,6 +89,85 @@ bool rk_raft_tracker_is_singleton(const struct rk_raft_tracker *tracker, uint64_
            conf->voters.ids[0] == self;
 }
 
+/* A question for all members, of which only the intact ones get to answer. */
+struct question {
+    const struct rk_raft_tracker *tracker;
+    rk_raft_acked acked;
+    rk_raft_voted voted;
+};
+
+static bool is_outdated(const struct rk_raft_tracker *tracker, uint64_t id)
+{
+    const struct rk_raft_peer *peer = find_const(tracker, id);
+    return peer != NULL && peer->recovery_index != 0;
+}
+
+static bool has_outdated(const struct rk_raft_tracker *tracker)
+{
+    for (uint32_t i = 0; i < tracker->count; i++)
+        if (tracker->peers[i].recovery_index != 0) return true;
+    return false;
+}
+
+static bool acked_if_intact(const void *context, uint64_t id, uint64_t *out)
+{
+    const struct question *question = context;
+    return (!is_outdated(question->tracker, id) || RK_MUTANT(outdated_acks)) &&
+           question->acked(question->tracker, id, out);
+}
+
+static uint64_t half_index(const struct rk_raft_members *voters,
+                           const struct question *question)
+{
+    uint64_t of_all = UINT64_MAX;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        uint64_t index = 0;
+        if (!question->acked(question->tracker, voters->ids[i], &index)) index = 0;
+        of_all = min_u64(of_all, index);
+    }
+    return max_u64(of_all, rk_raft_majority_index(voters, acked_if_intact, question));
+}
+
+static uint64_t quorum_index(const struct rk_raft_tracker *tracker, rk_raft_acked acked)
+{
+    if (!has_outdated(tracker)) return rk_raft_joint_index(&tracker->conf, acked, tracker);
+    const struct question question = {tracker, .acked = acked};
+    return min_u64(half_index(&tracker->conf.voters, &question),
+                   half_index(&tracker->conf.voters_outgoing, &question));
+}
+
+static enum rk_raft_vote voted_if_intact(const void *context, uint64_t id)
+{
+    const struct question *question = context;
+    if (is_outdated(question->tracker, id) && !RK_MUTANT(outdated_votes))
+        return RK_RAFT_VOTE_NO;
+    return question->voted(question->tracker, id);
+}
+
+static enum rk_raft_vote_result half_vote(const struct rk_raft_members *voters,
+                                          const struct question *question, bool needs_all)
+{
+    enum rk_raft_vote_result of_all = RK_RAFT_VOTE_WON;
+    for (uint32_t i = 0; i < voters->count && of_all != RK_RAFT_VOTE_LOST; i++) {
+        enum rk_raft_vote vote = question->voted(question->tracker, voters->ids[i]);
+        if (vote != RK_RAFT_VOTE_YES)
+            of_all = vote == RK_RAFT_VOTE_NO ? RK_RAFT_VOTE_LOST : RK_RAFT_VOTE_PENDING;
+    }
+    if (needs_all || of_all == RK_RAFT_VOTE_WON) return of_all;
+    enum rk_raft_vote_result of_intact =
+        rk_raft_majority_vote(voters, voted_if_intact, question);
+    return of_intact == RK_RAFT_VOTE_LOST ? of_all : of_intact;
+}
+
+static enum rk_raft_vote_result quorum_vote(const struct rk_raft_tracker *tracker,
+                                            rk_raft_voted voted, bool needs_all)
+{
+    const struct question question = {tracker, .voted = voted};
+    return rk_raft_vote_of_both(
+        half_vote(&tracker->conf.voters, &question, needs_all),
+        half_vote(&tracker->conf.voters_outgoing, &question, needs_all));
+}
+
 static bool acked_match(const void *context, uint64_t id, uint64_t *out)
 {
     const struct rk_raft_peer *peer = find_const(context, id);
@@ -117,7 +196,7 @@ static uint64_t committed_by_anyone(const struct rk_raft_tracker *tracker)
 uint64_t rk_raft_tracker_committed(const struct rk_raft_tracker *tracker)
 {
     if (RK_MUTANT(learner_counts)) return committed_by_anyone(tracker);
-    return rk_raft_joint_index(&tracker->conf, acked_match, tracker);
+    return quorum_index(tracker, acked_match);
 }
 
 static bool acked_read(const void *context, uint64_t id, uint64_t *out)
@@ -130,7 +209,7 @@ static bool acked_read(const void *context, uint64_t id, uint64_t *out)
 
 uint64_t rk_raft_tracker_read_confirmed(const struct rk_raft_tracker *tracker)
 {
-    return rk_raft_joint_index(&tracker->conf, acked_read, tracker);
+    return quorum_index(tracker, acked_read);
 }
 
 static enum rk_raft_vote voted_active(const void *context, uint64_t id)
@@ -142,13 +221,15 @@ static enum rk_raft_vote voted_active(const void *context, uint64_t id)
 
 bool rk_raft_tracker_is_quorum_active(const struct rk_raft_tracker *tracker)
 {
-    return rk_raft_joint_vote(&tracker->conf, voted_active, tracker) == RK_RAFT_VOTE_WON;
+    return quorum_vote(tracker, voted_active, false) == RK_RAFT_VOTE_WON;
 }
 
 void rk_raft_tracker_reset_votes(struct rk_raft_tracker *tracker)
 {
-    for (uint32_t i = 0; i < tracker->count; i++)
+    for (uint32_t i = 0; i < tracker->count; i++) {
         tracker->peers[i].vote = RK_RAFT_VOTE_NONE;
+        tracker->peers[i].recovery_index = 0;
+    }
 }
 
 static enum rk_raft_vote voted_ballot(const void *context, uint64_t id)
@@ -157,13 +238,15 @@ static enum rk_raft_vote voted_ballot(const void *context, uint64_t id)
     return peer != NULL ? peer->vote : RK_RAFT_VOTE_NONE;
 }
 
-enum rk_raft_vote_result rk_raft_tracker_poll(struct rk_raft_tracker *tracker, uint64_t id,
-                                              bool is_granted)
+enum rk_raft_vote_result rk_raft_tracker_poll(struct rk_raft_tracker *tracker,
+                                              const struct rk_raft_message *response,
+                                              bool needs_all)
 {
-    struct rk_raft_peer *peer = rk_raft_tracker_find(tracker, id);
+    struct rk_raft_peer *peer = rk_raft_tracker_find(tracker, response->from);
     if (peer != NULL && peer->vote == RK_RAFT_VOTE_NONE)
-        peer->vote = is_granted ? RK_RAFT_VOTE_YES : RK_RAFT_VOTE_NO;
-    return rk_raft_joint_vote(&tracker->conf, voted_ballot, tracker);
+        peer->vote = response->reject ? RK_RAFT_VOTE_NO : RK_RAFT_VOTE_YES;
+    if (peer != NULL && response->outdated != 0) peer->recovery_index = UINT64_MAX;
+    return quorum_vote(tracker, voted_ballot, needs_all);
 }
 
 bool rk_raft_tracker_is_full(const struct rk_raft_tracker *tracker,
@@ -189,6 +272,8 @@ void rk_raft_peer_reset(struct rk_raft_peer *peer, uint64_t next)
     peer->sent_commit = 0;
     peer->pending_snapshot = 0;
     peer->read_ack = 0;
+    peer->outdated = peer->recovery_index = 0;
+    peer->awaits_confirmation = false;
     peer->state = RK_RAFT_PROBE;
     peer->vote = RK_RAFT_VOTE_NONE;
     peer->is_active = false;
@@ -293,6 +378,8 @@ bool rk_raft_peer_update(struct rk_raft_peer *peer, uint64_t index)
 
 bool rk_raft_peer_decrease(struct rk_raft_peer *peer, uint64_t rejected, uint64_t hint)
 {
+    /* A late acknowledgment can be from before the peer lost its entries. */
+    if (peer->recovery_index != 0 && rejected <= peer->match) peer->match = 0;
     if (peer->state == RK_RAFT_REPLICATE) {
         if (rejected <= peer->match) return false;
         peer->next = peer->match + 1;

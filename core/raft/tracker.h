@@ -26,6 +26,11 @@ struct rk_raft_peer {
     uint64_t sent_commit;
     uint64_t pending_snapshot;
     uint64_t read_ack; /* the last read round it answered */
+    uint64_t outdated; /* its last tag in this term, see outdated.c; 0: none */
+    /* It is outdated until it has this entry, and the entry is committed. 0: it is intact.
+     * A candidate, which has no such entry yet, uses UINT64_MAX. */
+    uint64_t recovery_index;
+    bool awaits_confirmation; /* its last response had the tag */
     enum rk_raft_progress_state state;
     enum rk_raft_vote vote;
     bool is_learner;
@@ -53,13 +58,16 @@ void rk_raft_tracker_delete(struct rk_raft_tracker *tracker, uint64_t id);
 void rk_raft_tracker_replace(struct rk_raft_tracker *tracker,
                              const struct rk_raft_tracker *next);
 bool rk_raft_tracker_is_singleton(const struct rk_raft_tracker *tracker, uint64_t self);
+/* In these functions, a quorum is a majority without the outdated members, or all voters.
+ */
 uint64_t rk_raft_tracker_committed(const struct rk_raft_tracker *tracker);
 uint64_t rk_raft_tracker_read_confirmed(const struct rk_raft_tracker *tracker);
 bool rk_raft_tracker_is_quorum_active(const struct rk_raft_tracker *tracker);
 void rk_raft_tracker_reset_votes(struct rk_raft_tracker *tracker);
-/* The first vote of a node counts. */
-enum rk_raft_vote_result rk_raft_tracker_poll(struct rk_raft_tracker *tracker, uint64_t id,
-                                              bool is_granted);
+/* The first vote of a node counts. needs_all: a majority is not enough. */
+enum rk_raft_vote_result rk_raft_tracker_poll(struct rk_raft_tracker *tracker,
+                                              const struct rk_raft_message *response,
+                                              bool needs_all);
 
 bool rk_raft_tracker_is_full(const struct rk_raft_tracker *tracker,
                              const struct rk_raft_peer *peer);

@@ -7,7 +7,9 @@ enum {
     FLAG_SNAPSHOT = 2,
     FLAG_NUMBERED =
         4, /* entries carry no index of their own: they follow on the message's */
-    FLAGS_ALL = 7,
+    /* Releases without this flag drop the message, so they never count its sender. */
+    FLAG_OUTDATED = 8,
+    FLAGS_ALL = 15,
     ENTRY_SIZE_MIN = 3,   /* type, term, size */
     ENTRY_SIZE_MOST = 21, /* the same */
 };
@@ -82,6 +84,7 @@ void rk_raft_message_encode(struct rk_buf *out, const struct rk_raft_message *me
     if (message->reject) flags |= FLAG_REJECT;
     if (message->snapshot != NULL) flags |= FLAG_SNAPSHOT;
     if (message->type == RK_RAFT_MSG_APP) flags |= FLAG_NUMBERED;
+    if (message->outdated != 0) flags |= FLAG_OUTDATED;
     rk_buf_u8(out, RK_RAFT_WIRE_VERSION);
     rk_buf_u8(out, message->type);
     rk_buf_u8(out, flags);
@@ -94,6 +97,7 @@ void rk_raft_message_encode(struct rk_buf *out, const struct rk_raft_message *me
     rk_buf_varint(out, message->commit);
     rk_buf_varint(out, message->reject_hint);
     rk_buf_varint(out, message->context);
+    if (message->outdated != 0) rk_buf_varint(out, message->outdated);
     rk_buf_varint(out, message->entry_count);
     size_t size = 0;
     for (size_t i = 0; i < message->entry_count; i++)
@@ -168,6 +172,10 @@ enum rk_status rk_raft_message_decode(struct rk_raft_message *out, struct rk_are
     out->commit = rk_read_varint(reader);
     out->reject_hint = rk_read_varint(reader);
     out->context = rk_read_varint(reader);
+    if ((flags & FLAG_OUTDATED) != 0) {
+        out->outdated = rk_read_varint(reader);
+        if (out->outdated == 0) return RK_EPROTO;
+    }
     enum rk_status status = decode_entries(out, arena, reader, is_numbered);
     if (status == RK_OK && (flags & FLAG_SNAPSHOT) != 0)
         status = decode_snapshot(out, arena, reader);
