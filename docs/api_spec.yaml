@@ -15329,7 +15329,7 @@ components:
           description: "Clock offset from the responding node, in milliseconds."
         health:
           type: "string"
-          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`, `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`."
+          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `outdated`, `stopping`, `disk_hung`, `paused`, `disk_low`, `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`."
         impaired:
           type: "boolean"
           description: "True while the node is set aside and not ready. `health` has the reason."
@@ -15747,6 +15747,12 @@ components:
         tls_problem:
           type: "string"
           description: "With TLS: why the files on disk are unusable."
+        started_from_copy:
+          type: "boolean"
+          description: "The node is a cluster of one, and this process started from a copy of its files."
+        dialed_by_other_cluster:
+          type: "string"
+          description: "Names a node of another cluster that takes this node for one of its members. This node keeps serving."
         public_metrics:
           type: "boolean"
           description: "Present if the cluster has tokens, but /metrics needs none."

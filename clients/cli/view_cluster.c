@@ -40,7 +40,7 @@ const char *cli_node_state(const json_t *node)
         {"paused", "paused"},         {"behind", "behind"},
         {"partitioned", "link down"}, {"disk_slow", "disk slow"},
         {"throttled", "throttled"},   {"disk_low", "disk full"},
-        {"link_slow", "link slow"},
+        {"link_slow", "link slow"},   {"outdated", "outdated"},
     };
     const char *memory = document_text(node, "memory");
     bool is_up = document_is_true(node, "up");

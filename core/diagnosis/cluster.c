@@ -29,6 +29,10 @@ static bool check_replication(struct rk_diagnosis *diagnosis, const json_t *node
          "With round trips of two thirds of the election timeout or more, these nodes "
          "cannot elect a leader. Check the network, or raise --election-timeout-ms.",
          RK_FINDING_WRONG},
+        {"outdated",
+         "It catches up by itself once a majority of intact nodes, or all voters, are up. "
+         "If the others are lost, see docs/operations/troubleshooting.md#no-majority.",
+         RK_FINDING_WRONG},
         {"disk_hung", "Check the disk of its data directory, and the kernel log.",
          RK_FINDING_WRONG},
         {"paused", "Free disk space on it, raise its --memory-bytes, or delete data.",
@@ -174,7 +178,8 @@ static void check_member(struct rk_diagnosis *diagnosis, const json_t *cluster,
         rk_diagnosis_add(
             diagnosis, "corruption", RK_FINDING_WRONG, name,
             "Run rukun cluster replace NAME, then start the node with an empty "
-            "data directory (docs/operations/membership.md).",
+            "data directory. If the other nodes form no majority, see "
+            "docs/operations/troubleshooting.md#no-majority.",
             "node %s has corrupt data and cannot vote or lead", name);
     if (!is_up) return; /* its statistics are stale */
     check_memory(diagnosis, node);
@@ -245,7 +250,8 @@ static void check_quorum(struct rk_diagnosis *diagnosis, const json_t *cluster,
         rk_diagnosis_add(
             diagnosis, "quorum", RK_FINDING_WRONG, NULL,
             "Restart or reconnect the missing nodes: more than half of the voters must "
-            "reach each other.",
+            "reach each other. If they have lost their data, see "
+            "docs/operations/troubleshooting.md#no-majority.",
             "no quorum, only %zu of %zu voters are up: the cluster accepts no writes",
             tally.voters_up, tally.voters);
     else if (leaderless > 0)

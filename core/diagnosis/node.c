@@ -101,6 +101,24 @@ static void check_state(struct rk_diagnosis *diagnosis, const json_t *cluster,
                          "node %s is not ready: %s%s", name, source, reason);
 }
 
+static void check_origin(struct rk_diagnosis *diagnosis, const json_t *health)
+{
+    const char *name = document_text(health, "node");
+    const char *dialed = document_text(health, "dialed_by_other_cluster");
+    if (document_is_true(health, "started_from_copy"))
+        rk_diagnosis_add(diagnosis, "state", RK_FINDING_NOTE, name,
+                         "See docs/operations/volume-snapshots.md for what can be lost. A "
+                         "restart of the node ends this warning.",
+                         "node %s started from a copy of its data directory, and lacks any "
+                         "writes that the original accepted later",
+                         name);
+    if (dialed[0] != '\0')
+        rk_diagnosis_add(diagnosis, "state", RK_FINDING_NOTE, name,
+                         "Stop that node, or remove the member from its cluster. Make sure "
+                         "that no client uses both clusters.",
+                         "node %s %s", name, dialed);
+}
+
 static void check_fragmentation(struct rk_diagnosis *diagnosis, const json_t *health)
 {
     const char *name = document_text(health, "node");
@@ -301,6 +319,7 @@ void rk_diagnose_node(struct rk_diagnosis *diagnosis, const json_t *cluster,
                       const json_t *health, int64_t now_s)
 {
     check_state(diagnosis, cluster, health);
+    check_origin(diagnosis, health);
     check_redis(diagnosis, health);
     check_links(diagnosis, cluster, health);
     check_fragmentation(diagnosis, health);

@@ -13,7 +13,8 @@
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 20,      /* the newest behaviour that this build knows */
+    RK_MACHINE_VERSION = 21,      /* the newest behaviour that this build knows */
+    RK_COPIES_VERSION = 21,       /* a leader raises the fencing tokens to its clock */
     RK_PREFIXES_VERSION = 20,     /* an invalidation affects only its prefix */
     RK_SET_KEYS_VERSION = 20,     /* job sets know their members by key, and can abort */
     RK_ABANDONED_VERSION = 20,    /* lock lists report waits that ended without a grant */

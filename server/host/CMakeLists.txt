@@ -16,7 +16,7 @@ rk_library(rk_host
         shard/services/fresh.c shard/services/holders.c shard/services/limiters.c
         shard/services/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c
-        node/forward.c node/frames.c node/identity.c node/lag.c
+        node/fence_floor.c node/forward.c node/frames.c node/identity.c node/lag.c
         node/incoming.c node/members.c node/node.c node/pace.c node/placement.c node/report.c node/reconcile.c node/relay.c
         node/changes.c node/health.c node/latency.c node/majority.c
         node/readiness.c node/review.c node/containment.c node/sighting.c node/version.c
@@ -24,6 +24,6 @@ rk_library(rk_host
         files/backup.c files/backup_capture.c files/damage.c files/files.c files/loading.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
         files/fetching.c files/repair.c files/salvage.c files/serving.c
-        files/log_size.c files/replay.c files/transfer.c files/work.c
+        files/log_size.c files/replay.c files/terms.c files/transfer.c files/work.c
     DEPENDS rk_policy rk_base rk_api rk_ring rk_raft rk_state rk_storage)
 target_include_directories(rk_host PUBLIC ${PROJECT_SOURCE_DIR}/server)

@@ -82,6 +82,7 @@ struct rk_host_options {
     const struct rk_host_peer
         *peers; /* of --peers, this node included; http, rpc may be "" */
     uint32_t peer_count;
+    bool has_peers_setting;       /* the operator gave the list; see claims.h */
     uint32_t group_count;         /* data groups, used at bootstrap only; default 9 */
     uint32_t election_timeout_ms; /* default 1000 */
     uint32_t heartbeat_ms;        /* default 100 */
@@ -365,6 +366,8 @@ struct rk_host_status {
     enum rk_host_level disk_level;
     /* Names a live segment that no peer can repair, and the remedies; "": there is none. */
     const char *lost_segment;
+    const char *dialed; /* another cluster dials this node, which keeps serving; or NULL */
+    bool is_lone_copy;  /* the only member has started from a copy of its files */
 };
 void rk_host_status(struct rk_host *host, struct rk_host_status *out);
 enum { RK_HOST_PROBLEM_SIZE = 256 };

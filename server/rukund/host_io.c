@@ -168,6 +168,7 @@ enum rk_status rk_worker_open_host(struct rk_worker *worker)
         .self = self,
         .peers = peers,
         .peer_count = count,
+        .has_peers_setting = config->peers[0] != '\0',
         .group_count = (uint32_t)config->groups,
         .election_timeout_ms = (uint32_t)config->election_timeout_ms,
         .heartbeat_ms = (uint32_t)config->heartbeat_ms,

@@ -28,17 +28,20 @@ void rk_remedy_log(struct rk_log *log, const struct rk_config *config)
             "directory and restore the backup again";
         (void)snprintf(command, sizeof(command), "rukund restore BACKUP --data %s%s",
                        prefix, data);
-    } else if (config->node_count <= 1) {
-        text = "the node's data is corrupt; if the cluster has other nodes, replace this "
-               "one; otherwise run this command, which saves what is readable and lists "
-               "what is lost, then restore its backup or your own";
+    } else if (config->node_count <= 2) {
+        text =
+            "the node's data is corrupt; if the other nodes form a majority, replace this "
+            "one; otherwise run this command, which saves what is readable and lists "
+            "what is lost, then restore its backup or your own";
         (void)snprintf(command, sizeof(command),
                        "rukund recover %s%s --drop-corrupt --to rukun-recovered.backup",
                        prefix, data);
     } else {
-        text = "the node's data is corrupt, so the node cannot vote; move the data "
-               "directory away, run this command against another node, then start this "
-               "node with an empty directory";
+        text =
+            "the node's data is corrupt, so the node cannot vote; move the data "
+            "directory away, run this command against another node, then start this "
+            "node with an empty directory; if the other nodes form no majority, keep the "
+            "directory and see docs/operations/troubleshooting.md#no-majority";
         (void)snprintf(command, sizeof(command), "rukun cluster replace %s", config->name);
     }
     rk_log_event(log, RK_LOG_ERROR, text, RK_LOG_TEXT("data", config->data),

@@ -12,7 +12,7 @@ const BEHIND_MAX = 10000, CLOCK_MAX_MS = 2000;
 const behindText = node => worry(node.behind, node.behind > BEHIND_MAX);
 const clockText = node => node.clock_ms === undefined ? "–" : el("span", { class: Math.abs(node.clock_ms) > CLOCK_MAX_MS ? "bad" : null }, (node.clock_ms < 0 ? "−" : "") + span(Math.abs(node.clock_ms)));
 
-const HEALTH_TEXTS = { empty: "data lost", one_way: "reachable one way only", stopping: "stopping", disk_hung: "disk hangs", paused: "not replicating", disk_low: "disk low", disk_slow: "disk slow", link_slow: "link slow", throttled: "throttled", behind: "catching up", partitioned: "partitioned" };
+const HEALTH_TEXTS = { empty: "data lost", one_way: "reachable one way only", outdated: "lost writes, catching up", stopping: "stopping", disk_hung: "disk hangs", paused: "not replicating", disk_low: "disk low", disk_slow: "disk slow", link_slow: "link slow", throttled: "throttled", behind: "catching up", partitioned: "partitioned" };
 function stateOf(node) {
   const text = node.damaged ? "data corrupt" : HEALTH_TEXTS[node.health] ?? (node.up ? "" : "down");
   return text ? el("span", { class: "bad", title: node.problem }, text) : "up";

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import struct
+import subprocess
 import threading
 import time
 import urllib.error
@@ -13,7 +14,7 @@ import pytest
 
 from harness.authority import Authority
 from harness.ports import free_ports
-from harness.rukun_cluster import RpcError, wait_until
+from harness.rukun_cluster import RUKUND, RpcError, wait_until
 
 FLAGS = ["--groups", "1"]
 REASON = "of another cluster dials its address as member n3"
@@ -74,7 +75,7 @@ def standalone(fresh, name="alone", peer=None, flags=()):
     cluster = fresh(size=1, flags=[*FLAGS, *flags], start=False)
     (node,) = cluster
     node.name, node.peer = name, peer or node.peer
-    node.peers = f"{name}={node.peer}"
+    node.extra = ["--peers", ""]
     return cluster, node
 
 
@@ -140,6 +141,28 @@ def test_a_node_that_is_dialed_from_its_start_never_serves(fresh, dialed):
     with pytest.raises(urllib.error.HTTPError) as caught:
         urllib.request.urlopen(request, timeout=20)
     assert caught.value.code >= 500 and REASON in caught.value.read().decode()
+
+
+@pytest.mark.parametrize("how", ["--peers", "--cluster", pytest.param(
+    "restore", marks=pytest.mark.embedded("a restored cluster needs another Redis prefix"))])
+def test_a_node_that_was_set_up_on_purpose_only_reports_the_dialer(fresh, dialed, tmp_path, how):
+    own, node = standalone(fresh)
+    if how == "restore":
+        node.start()
+        own.wait_ready()
+        node.stop()
+        subprocess.run([RUKUND, "recover", node.data, "--to", tmp_path / "backup"], check=True)
+        node.wipe()
+        subprocess.run([RUKUND, "restore", tmp_path / "backup", "--data", node.data], check=True)
+    else:
+        node.extra += [how, f"alone={node.peer}" if how == "--peers" else "staging"]
+    dialed(node)
+    node.start()
+    own.wait_ready()
+    wait_until(lambda: any(REASON in finding["what"]
+                           for finding in node.get("/diagnosis")["findings"]), what="a finding")
+    assert_serves(node)
+    assert REASON in node.log_text()
 
 
 def test_one_stray_attempt_changes_nothing(fresh):

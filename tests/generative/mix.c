@@ -148,6 +148,7 @@ static bool is_drawn(const struct rk_machine *machine, const struct rk_op_info *
     case RK_OP_TOUCH:
     case RK_OP_EVICT:
     case RK_OP_BIRTH:
+    case RK_OP_FENCE_FLOOR:
     case RK_OP_MEMBERS:
     case RK_OP_MACHINE_VERSION: return false;
     default:

@@ -452,6 +452,9 @@ static void number_entry(struct workload *workload, enum rk_op op, uint64_t numb
         request.fence_floor = 1000;
         RK_SET(&request, HISTORY);
         RK_SET(&request, FENCE_FLOOR);
+    } else if (op == RK_OP_FENCE_FLOOR) {
+        request.fence_floor = number;
+        RK_SET(&request, FENCE_FLOOR);
     } else {
         request.number = number;
         RK_SET(&request, NUMBER);
@@ -527,6 +530,9 @@ void workload_open(struct workload *workload, uint32_t group, uint64_t seed)
     number_entry(workload, RK_OP_BIRTH, 4711);
     if (group == 0) members_entry(workload);
     number_entry(workload, RK_OP_MACHINE_VERSION, RK_MACHINE_VERSION);
+    if (group == 0)
+        number_entry(workload, RK_OP_FENCE_FLOOR,
+                     rk_machine_fence(workload->machine) + 1000);
 }
 
 void workload_close(struct workload *workload)

@@ -1,7 +1,7 @@
 # The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c mistakes.c lost_end.c client.c locks.c queues.c caches.c probes.c soak.c
-    permissions.c programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
+    permissions.c programs.c restores.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
     segments.c segment_faults.c situations.c scripts.c jobsets.c stalls/run.c stalls/holders.c
     overload/admin.c overload/checks.c overload/client.c overload/jobsets.c
     overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
@@ -16,11 +16,13 @@ if(RK_TESTS)
     set(overload_seeds 1-2)
     set(impaired_seeds 1-4)
     set(member_seeds 1-7)
+    set(restore_seeds 100)
     if(RK_SANITIZE OR RK_FUZZ)
         set(seeds 601-615)
         set(overload_seeds 8-8)
         set(impaired_seeds 16-16)
         set(member_seeds 21-22)
+        set(restore_seeds 12)
     else()
         add_test(NAME sim_full COMMAND sim --seeds 85-250)
         add_test(NAME sim_overload_full COMMAND sim --overload --seeds 3-7)
@@ -58,6 +60,9 @@ if(RK_TESTS)
     add_test(NAME sim_permissions COMMAND sim --permissions --seeds 1-10)
     rk_long_seeds(sim_permissions_long sim 11 20 --permissions)
     set_tests_properties(sim_permissions PROPERTIES LABELS sim TIMEOUT 900)
+    add_test(NAME sim_restores COMMAND sim --restores --seeds 1-${restore_seeds})
+    rk_long_seeds(sim_restores_long sim 1001 30 --restores)
+    set_tests_properties(sim_restores PROPERTIES LABELS sim TIMEOUT 900)
     add_test(NAME sim_stalls COMMAND sim --stalls --seeds 1-12)
     rk_long_seeds(sim_stalls_long sim 13 30 --stalls)
     set_tests_properties(sim_stalls PROPERTIES LABELS sim TIMEOUT 900)

@@ -1,5 +1,6 @@
 /* The cluster size, speeds, limits and faults that a seed picks. */
 #include "permissions.h"
+#include "restores.h"
 #include "sim.h"
 #include "stalls/stalls.h"
 
@@ -72,6 +73,10 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
     pick_cluster(sim);
     if (fixed->is_permissions) {
         sim_permissions_config(sim);
+        return;
+    }
+    if (fixed->is_restores) {
+        sim_restores_config(sim);
         return;
     }
     if (fixed->is_stalls) {

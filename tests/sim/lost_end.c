@@ -1,13 +1,15 @@
 /* A node's log loses its end while its writes exist on a bare majority.
  *
  * Some nodes are stopped, and the others keep committing. Then all crash, and the log of
- * one that committed is damaged. It starts with the outdated nodes, which it could elect.
- * It must reject its log instead, and the operator then replaces it. The seed's own faults
- * follow, and all checks of the simulator keep running on the other nodes. */
+ * one that committed is damaged. It starts with the lagging nodes, which it could elect.
+ * It must wait for the intact nodes instead, and then catch up. If a file that it needs is
+ * gone, the operator replaces it. The seed's own faults follow, and all checks of the
+ * simulator keep running. */
 #include "lost_end.h"
 
 #include "base/assert.h"
 #include "host/driver/host_internal.h"
+#include "host/node/node_internal.h"
 #include "storage/wal/wal_end.h"
 #include "storage/wal/wal_private.h"
 
@@ -109,15 +111,6 @@ static void lose_end(struct sim_node *victim, uint32_t majority, enum damage kin
     damage_file(victim, &from, kind);
 }
 
-void sim_lost_end_exit(struct sim *sim, struct sim_node *node, void *context,
-                       uint64_t number)
-{
-    (void)sim;
-    (void)context;
-    (void)number;
-    sim_node_kill(node, RK_MEMFS_CRASH_LOSE_ALL, false);
-}
-
 static void start_range(const struct sim_node *victim, uint32_t from, uint32_t to)
 {
     for (uint32_t n = from; n < to; n++)
@@ -129,19 +122,19 @@ static void restart_and_check(struct sim_node *victim, uint32_t majority, enum d
     struct sim *sim = victim->sim;
     sim_node_start(victim);
     start_range(victim, majority, sim->config.nodes);
-    if (kind == DAMAGE_RESTORED) {
-        /* Only the intact nodes can know, and they are a little late. */
-        sim_run_until(sim, sim->now_us +
-                               sim_below(sim, 500 * (uint64_t)sim->config.election_ms));
-        start_range(victim, 1, majority);
-        run_timeouts(sim, 2);
-        if (victim->host != NULL) sim_fail(sim, "%s runs on an older copy", victim->name);
-        sim_node_start(victim);
-    }
-    run_timeouts(sim, 3);
-    if (!victim->is_lost)
-        sim_fail(sim, "%s starts from a log that lost its end", victim->name);
-    if (kind != DAMAGE_RESTORED) start_range(victim, 1, majority);
+    /* Only the intact nodes can know of a restored copy, so they are just a little late. */
+    uint64_t timeout_us = 1000 * (uint64_t)sim->config.election_ms;
+    sim_run_until(sim,
+                  sim->now_us + (kind == DAMAGE_RESTORED ? sim_below(sim, timeout_us / 2)
+                                                         : 5 * timeout_us));
+    if (kind != DAMAGE_RESTORED && !victim->is_lost &&
+        !victim->host->node->self->is_outdated)
+        sim_fail(sim, "%s does not notice that its log has lost its end", victim->name);
+    start_range(victim, 1, majority);
+    write_to_all_groups(sim);
+    for (uint64_t end_us = sim->now_us + WAIT_US;
+         !victim->is_lost && victim->host->node->self->is_outdated; run_timeouts(sim, 1))
+        if (sim->now_us > end_us) sim_fail(sim, "%s does not catch up", victim->name);
 }
 
 void sim_lost_end_run(struct sim *sim)
@@ -166,18 +159,9 @@ void sim_lost_end_run(struct sim *sim)
         sim_say(sim, "%s: its log is %s", victim->name, names[kind]);
         restart_and_check(victim, majority, kind);
         victim->has_lost_end = false;
-        write_to_all_groups(sim);
         sim->counts.logs_zeroed += kind == DAMAGE_ZEROED;
         sim->counts.logs_truncated += kind == DAMAGE_TRUNCATED;
         sim->counts.logs_restored += kind == DAMAGE_RESTORED;
     }
     sim->is_operator_away = sim->has_reliable_starts = false;
-}
-
-void sim_lost_end_check(struct sim_node *node, const struct rk_raft_message *message)
-{
-    bool is_response = message->type == RK_RAFT_MSG_VOTE_RESP ||
-                       message->type == RK_RAFT_MSG_PRE_VOTE_RESP;
-    if ((is_response && !message->reject) || message->type == RK_RAFT_MSG_VOTE)
-        sim_fail(node->sim, "%s votes with a log that lost its end", node->name);
 }

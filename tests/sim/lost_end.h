@@ -7,9 +7,4 @@
 bool sim_lost_end_is_on(const struct sim *sim);
 /* Runs on a healthy cluster, before the seed's own faults. */
 void sim_lost_end_run(struct sim *sim);
-/* The event that follows the damaged node's fatal error. */
-void sim_lost_end_exit(struct sim *sim, struct sim_node *node, void *context,
-                       uint64_t number);
-/* Replaces the usual checks of a message for the damaged node. */
-void sim_lost_end_check(struct sim_node *node, const struct rk_raft_message *message);
 #endif

@@ -1,3 +1,4 @@
+#include "restores.h"
 #include "sim.h"
 #include "stalls/stalls.h"
 
@@ -43,6 +44,7 @@ static void place_print(const struct sim *sim)
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
     if (given.is_members) fprintf(stderr, " --members");
     if (given.is_permissions) fprintf(stderr, " --permissions");
+    if (given.is_restores) fprintf(stderr, " --restores");
     if (given.is_stalls) fprintf(stderr, " --stalls");
     if (given.is_overload)
         fprintf(stderr, given.is_impaired ? " --impaired" : " --overload");
@@ -148,6 +150,8 @@ static uint64_t seed_run(uint64_t seed, const struct options *options,
     running = sim;
     if (sim->config.is_stalls)
         sim_stalls_run(sim);
+    else if (sim->config.is_restores)
+        sim_restores_run(sim);
     else
         (sim->overload != NULL ? overload_run : sim_run)(sim);
     running = NULL;
@@ -188,7 +192,7 @@ __attribute__((noreturn)) static void usage(void)
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--seconds N] [--keep-going] [--expect SITUATION] "
-                    "[--without RULE] [--members] [--permissions] [--stalls] "
+                    "[--without RULE] [--members] [--permissions] [--restores] [--stalls] "
                     "[--overload | --impaired] [--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
@@ -240,6 +244,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--keep-going") == 0) return &options->goes_on;
     if (strcmp(name, "--members") == 0) return &options->fixed.is_members;
     if (strcmp(name, "--permissions") == 0) return &options->fixed.is_permissions;
+    if (strcmp(name, "--restores") == 0) return &options->fixed.is_restores;
     if (strcmp(name, "--stalls") == 0) return &options->fixed.is_stalls;
     if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;

@@ -195,8 +195,8 @@ bool sim_members_held(struct sim *sim, uint64_t number, uint32_t id, uint64_t in
                       uint64_t term)
 {
     const struct sim_number *at = &sim->members.numbers[number];
-    if (at->is_lost) return sim_shadow_has(&at->durable[id], index, term);
-    return at->slot != 0 &&
+    if (sim_shadow_has(&at->durable[id], index, term)) return true;
+    return !at->is_lost && at->slot != 0 &&
            sim_shadow_has(&sim->nodes[at->slot - 1].views[id].durable, index, term);
 }
 
@@ -416,20 +416,28 @@ void sim_members_node(struct sim_node *node)
     table_take(sim, rk_buf_slice(&host->node->table), host->node->table_version);
 }
 
-/* The disk of the node is gone, and what its number promised with it. */
-void sim_members_lose(struct sim_node *node)
+void sim_members_roll_back(struct sim_node *node)
 {
     struct sim_number *lost = &node->sim->members.numbers[node->number];
     for (uint32_t id = 0; id < SIM_GROUPS_MAX; id++) {
         struct sim_group_view *view = &node->views[id];
         free(view->seen.terms);
         free(view->given.terms);
-        if (node->number != 0)
+        if (node->number != 0 && view->durable.last >= lost->durable[id].last) {
+            free(lost->durable[id].terms);
             lost->durable[id] = view->durable;
-        else
+        } else {
             free(view->durable.terms);
+        }
         memset(view, 0, sizeof(*view));
     }
+}
+
+/* The disk of the node is gone, and what its number promised with it. */
+void sim_members_lose(struct sim_node *node)
+{
+    struct sim_number *lost = &node->sim->members.numbers[node->number];
+    sim_members_roll_back(node);
     if (node->number != 0) node->is_lost = lost->is_lost = true;
     node->number = node->table_version = 0;
 }

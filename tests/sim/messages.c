@@ -6,6 +6,7 @@
  * come twice, come after ones that were sent later, or come after their sender has long
  * gone on. And a leader may send fewer entries than it has. So messages are taken out of
  * their frames and treated like that, over restarts and partitions. */
+#include "restores.h"
 #include "sim.h"
 
 #include "base/assert.h"
@@ -72,7 +73,7 @@ static void hand_over(struct sim *sim, uint32_t from, uint32_t to, uint32_t link
     struct sim_node *node = &sim->nodes[to];
     node->heard_us[from] = sim->now_us;
     sim_node_touch(node);
-    if (sim->overload == NULL) sim_ballots_received(node, sim->nodes[from].name, frame);
+    if (sim_checks_raft(sim)) sim_ballots_received(node, sim->nodes[from].name, frame);
     rk_host_receive(node->host, sim->nodes[from].name, (enum rk_host_link)link, frame);
 }
 
@@ -183,7 +184,7 @@ void sim_messages_pass(struct sim *sim, const struct sim_conn *conn, struct rk_s
     struct sim_section section;
     struct rk_buf out;
     struct sim_node *to = &sim->nodes[conn->to];
-    bool is_left = !to->misses_tables && !to->misses_segments &&
+    bool is_left = !to->misses_tables && !to->misses_segments && sim->restores == NULL &&
                    (sim->is_healed || !sim->config.has_message_faults);
     rk_buf_init(&out);
     if (!sim_frame_open(&in, frame, &header)) sim_fail(sim, "a frame lost its header");
@@ -192,7 +193,8 @@ void sim_messages_pass(struct sim *sim, const struct sim_conn *conn, struct rk_s
         bool is_raft = section.kind == RK_SECTION_RAFT;
         if (is_raft && sim->echoes != NULL)
             echo_keep(sim, conn->from, conn->to, header, &section);
-        if (is_left || sim_script_drops(to, &section)) continue;
+        if (is_left || sim_script_drops(to, &section) || sim_restores_drops(to, &section))
+            continue;
         if (is_raft)
             treat(sim, &place, header, &section, &out);
         else

@@ -1,6 +1,5 @@
 /* What must hold inside the nodes, checked after every turn and on every frame. A run
  * with --overload skips these checks, which would take most of its time. */
-#include "lost_end.h"
 #include "sim.h"
 
 #include "base/assert.h"
@@ -74,7 +73,7 @@ bool sim_shadow_has(const struct sim_shadow *shadow, uint64_t index, uint64_t te
 
 void sim_check_given(struct sim_node *node)
 {
-    if (node->sim->overload != NULL) return;
+    if (!sim_checks_raft(node->sim)) return;
     for (uint32_t id = 0; node->host->loop.is_running && id <= node->host->loop.group_count;
          id++)
         (void)shadow_take(&node->views[id].given, node->host->shard->groups[id]->log);
@@ -82,13 +81,13 @@ void sim_check_given(struct sim_node *node)
 
 void sim_check_stored(struct sim_node *node)
 {
-    if (node->sim->overload != NULL) return;
+    if (!sim_checks_raft(node->sim)) return;
     for (uint32_t id = 0; node->host->loop.is_running && id <= node->host->loop.group_count;
          id++)
         shadow_copy(&node->views[id].durable, &node->views[id].given);
 }
 
-static void opened_group(struct sim_node *node, uint32_t id)
+static void opened_group(struct sim_node *node, uint32_t id, bool is_rolled_back)
 {
     struct sim_group_view *view = &node->views[id];
     const struct rk_group *group = node->host->shard->groups[id];
@@ -103,7 +102,8 @@ static void opened_group(struct sim_node *node, uint32_t id)
                    ", after the restart %" PRIu64 " in %" PRIu64,
                    node->name, id, view->voted_for, view->voted_term, hard->vote,
                    hard->term);
-    if (!shadow_fits(&view->durable, group->log) && !shadow_fits(&view->given, group->log))
+    if (!is_rolled_back && !shadow_fits(&view->durable, group->log) &&
+        !shadow_fits(&view->given, group->log))
         sim_fail(node->sim,
                  "%s group %u recovered a log up to %" PRIu64 ", durable was %" PRIu64
                  ", under way %" PRIu64,
@@ -123,7 +123,7 @@ static void opened_group(struct sim_node *node, uint32_t id)
 
 void sim_check_opened(struct sim_node *node)
 {
-    if (node->sim->overload != NULL) return;
+    if (!sim_checks_raft(node->sim)) return;
     if (!node->host->loop.is_running) {
         for (uint32_t id = 0; id < SIM_GROUPS_MAX; id++)
             if (node->views[id].durable.last != 0 || node->views[id].voted_term != 0)
@@ -131,8 +131,13 @@ void sim_check_opened(struct sim_node *node)
         return;
     }
     sim_members_node(node);
+    /* A flipped bit in the last batch also shortens the log. */
+    bool is_rolled_back =
+        node->has_lost_end || (node->is_flipped && node->host->node->self->is_outdated);
+    if (is_rolled_back) sim_members_roll_back(node);
+    node->has_lost_end = false;
     for (uint32_t id = 0; id <= node->host->loop.group_count; id++)
-        opened_group(node, id);
+        opened_group(node, id, is_rolled_back);
 }
 
 /* --- frames -------------------------------------------------------------------------- */
@@ -247,10 +252,7 @@ static void raft_section(struct sim_node *node, const struct sim_section *sectio
     uint32_t id;
     if (!sim_section_message(sim, section, &id, &message))
         sim_fail(sim, "%s sends a message that can not be read", node->name);
-    if (node->has_lost_end)
-        sim_lost_end_check(node, &message);
-    else
-        message_seen(node, id, &message);
+    message_seen(node, id, &message);
     rk_arena_reset(&sim->arena);
 }
 
@@ -259,7 +261,7 @@ void sim_check_frame(struct sim_node *from, struct rk_slice frame)
     struct rk_reader in;
     struct rk_slice header;
     struct sim_section section;
-    if (from->sim->overload != NULL) return;
+    if (!sim_checks_raft(from->sim)) return;
     sim_members_node(from);
     (void)sim_frame_open(&in, frame, &header);
     while (sim_frame_next(&in, &section))

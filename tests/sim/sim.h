@@ -94,6 +94,7 @@ struct sim_config {
     struct sim_backlog_config backlog;
     bool is_members;     /* on the command line; see mistakes.c */
     bool is_permissions; /* on the command line; see permissions.c */
+    bool is_restores;    /* on the command line; see restores.c */
     bool is_stalls;      /* on the command line; see stalls/stalls.h */
     bool is_overload;    /* on the command line; see overload/overload.h */
     bool is_impaired;    /* likewise */
@@ -183,7 +184,7 @@ struct sim_node {
     bool is_lost;          /* the number that it had is gone with its disk */
     bool is_joiner;        /* started with the members of now as its peers */
     bool is_flipped;       /* its data may be refused by our doing */
-    bool has_lost_end;     /* its log is damaged; see lost_end.c */
+    bool has_lost_end;     /* its log is shorter at the next start; see lost_end.c */
     bool may_fail;         /* its disk fails by our doing */
     bool has_fallen;       /* fatal was reported */
     bool has_broker_calls; /* that the host has not flushed yet */
@@ -256,7 +257,8 @@ struct sim_number { /* that the cluster gave to a node */
     uint32_t slot;  /* and 1; 0: not yet seen */
     uint64_t disk;  /* 0: none came yet */
     bool is_lost;
-    struct sim_shadow durable[SIM_GROUPS_MAX]; /* what it held when it was lost */
+    struct sim_shadow
+        durable[SIM_GROUPS_MAX]; /* what it held when it was lost or rolled back */
 };
 
 struct sim_row {
@@ -347,6 +349,7 @@ struct sim {
     struct sim_backlog *backlog;   /* likewise */
     struct sim_soak *soak;         /* NULL: none */
     struct sim_overload *overload; /* likewise */
+    struct sim_restores *restores; /* likewise */
     bool is_control; /* this run measures `control`; see overload/impaired.c */
     struct harm control;
     struct sim_counts counts;
@@ -372,6 +375,11 @@ static inline uint64_t sim_between(struct sim *sim, uint64_t low, uint64_t high)
 static inline bool sim_chance(struct sim *sim, uint64_t percent)
 {
     return rk_random_below(&sim->random, 100) < percent;
+}
+/* Whether the checks of raft_check.c and ballots.c run. */
+static inline bool sim_checks_raft(const struct sim *sim)
+{
+    return sim->overload == NULL && !sim->config.is_restores;
 }
 void *sim_alloc(size_t count, size_t size); /* zeroed, never NULL */
 void sim_trace(struct sim *sim, uint64_t value);
@@ -506,6 +514,8 @@ bool sim_members_heard(struct sim_node *node, uint32_t id, uint64_t limit_us);
 void sim_members_view(struct sim_node *node, uint32_t id, enum rk_raft_role role);
 void sim_members_node(struct sim_node *node);
 void sim_members_lose(struct sim_node *node);
+/* The node keeps its number, but has forgotten the end of its log. */
+void sim_members_roll_back(struct sim_node *node);
 void sim_members_free(struct sim *sim);
 const struct sim_row *sim_members_row(const struct sim *sim, uint32_t slot);
 bool sim_members_has(struct sim *sim, const struct sim_node *node);

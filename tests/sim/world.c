@@ -1,4 +1,4 @@
-#include "lost_end.h"
+#include "restores.h"
 #include "sim.h"
 
 #include "base/alloc.h"
@@ -194,10 +194,8 @@ void sim_node_fall(struct sim_node *node, enum rk_status status, const char *tex
 static void on_fatal(void *context, enum rk_status status, const char *text)
 {
     struct sim_node *node = context;
-    if (node->has_lost_end && status == RK_ECORRUPT) {
-        node->has_fallen = true;
-        sim_after(node->sim, 0, node, sim_lost_end_exit, NULL, 0);
-    }
+    if (node->sim->restores != NULL && status == RK_ELOST)
+        sim_restores_diverged(node, text);
     sim_node_fall(node, status, text);
 }
 
@@ -253,7 +251,8 @@ static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_
     sim_broker_flush(node);
     node->is_turn_open = false;
     if (node->has_fallen) return;
-    if (sim->overload == NULL && !node->has_lost_end) {
+    if (sim->restores != NULL) sim_restores_flushed(node);
+    if (sim_checks_raft(sim)) {
         sim_check_flushed(node);
         sim_situations_flushed(node);
         sim_streams_look(node);
@@ -438,7 +437,7 @@ static void start(struct sim_node *node)
     sim_broker_open(node);
     sim_say(sim, "%s starts", node->name);
     sim_trace(sim, node->life);
-    if (!node->has_lost_end) sim_check_opened(node);
+    sim_check_opened(node);
     sim_segments_opened(node);
     sim_net_started(node);
     sim_net_follow(node);

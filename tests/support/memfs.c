@@ -85,6 +85,7 @@ static enum rk_status inode_create(struct rk_memfs *memfs, const char *path, boo
     struct inode *inode = rk_calloc(1, sizeof(*inode));
     if (inode == NULL) return RK_ENOMEM;
     inode->references = 1;
+    inode->number = ++memfs->inode_count;
     inode->is_dir = is_dir;
     enum rk_status status = rk_memfs_step_add(memfs, path, inode, false);
     rk_memfs_inode_release(inode);
@@ -215,6 +216,14 @@ static enum rk_status memfs_size(struct rk_file *file, uint64_t *out)
     const struct inode *inode = inode_of(file);
     if (inode == NULL) return RK_EIO;
     *out = inode->size;
+    return RK_OK;
+}
+
+static enum rk_status memfs_identify(struct rk_file *file, struct rk_fs_identity *out)
+{
+    const struct inode *inode = inode_of(file);
+    if (inode == NULL) return RK_EIO;
+    *out = (struct rk_fs_identity){.inode = inode->number};
     return RK_OK;
 }
 
@@ -357,6 +366,7 @@ struct rk_memfs *rk_memfs_new(uint64_t seed)
         .datasync = memfs_datasync,
         .write_back = memfs_write_back,
         .size = memfs_size,
+        .identify = memfs_identify,
         .truncate = memfs_truncate,
         .sync_dir = memfs_sync_dir,
         .rename = memfs_rename,
@@ -547,6 +557,7 @@ struct rk_memfs *rk_memfs_clone(const struct rk_memfs *memfs)
     for (uint32_t i = 0; i < memfs->step_count; i++)
         clone_end(memfs->steps[i].inode);
     clone->capacity = memfs->capacity;
+    clone->inode_count = memfs->inode_count;
     if (status == RK_OK) return clone;
     rk_memfs_free(clone);
     return NULL;

@@ -155,6 +155,7 @@ struct inode *rk_memfs_inode_clone(const struct inode *from)
     struct inode *inode = rk_calloc(1, sizeof(*inode));
     if (inode == NULL) return NULL;
     inode->references = 1;
+    inode->number = from->number;
     inode->is_dir = from->is_dir;
     if (rk_memfs_inode_reserve(inode, from->capacity) != RK_OK) goto fail;
     if (from->saved_count > 0) {

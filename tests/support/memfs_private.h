@@ -16,6 +16,7 @@ struct saved {
 
 struct inode {
     uint32_t references; /* names, durable names, pending steps and open files */
+    uint64_t number;     /* a clone keeps it, as a volume snapshot does */
     bool is_dir;
     bool is_locked;
     uint8_t *data;
@@ -53,6 +54,7 @@ struct step {
 struct rk_memfs {
     struct rk_fs fs;
     struct rk_random random;
+    uint64_t inode_count;
     struct names names;   /* as seen now */
     struct names durable; /* as after a crash */
     struct step *steps;

@@ -686,8 +686,8 @@ type ClusterNode struct {
 	KnowsVersion int64 `msgpack:"knows_version,omitempty"`
 	// Clock offset from the responding node, in milliseconds.
 	ClockMs int64 `msgpack:"clock_ms"`
-	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
-	// `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
+	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `outdated`, `stopping`, `disk_hung`, `paused`,
+	// `disk_low`, `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
 	Health string `msgpack:"health,omitempty"`
 	// True while the node is set aside and not ready. `health` has the reason.
 	Impaired bool `msgpack:"impaired,omitempty"`

@@ -56,6 +56,14 @@ static enum rk_status apply_birth(struct rk_machine *machine, struct rk_apply *a
     return rk_locks_settle(machine, apply); /* grants may have been held back before it */
 }
 
+static enum rk_status apply_fence_floor(struct rk_machine *machine, struct rk_apply *apply)
+{
+    if (machine->fence < apply->request->fence_floor)
+        machine->fence = apply->request->fence_floor;
+    apply->reply->ok = true;
+    return RK_OK;
+}
+
 /* Behaviour and defaults switch only here, at the same entry on every node. */
 static enum rk_status apply_version(struct rk_machine *machine, struct rk_apply *apply)
 {
@@ -78,6 +86,7 @@ static const struct rk_op_handler machine_handlers[] = {
     {RK_OP_DUE, rk_timers_apply_due, NULL},
     {RK_OP_ELAPSED, rk_timers_apply_elapsed, NULL},
     {RK_OP_BIRTH, apply_birth, NULL},
+    {RK_OP_FENCE_FLOOR, apply_fence_floor, NULL},
     {RK_OP_MACHINE_VERSION, apply_version, NULL},
     {RK_OP_CALENDAR, rk_calendar_apply, NULL},
     {RK_OP_CALL_CANCEL, rk_dedup_cancel, NULL},

@@ -30,6 +30,13 @@ struct rk_file {
     struct rk_fs *fs;
 };
 
+/* What distinguishes a file from a copy of it. Times are in nanoseconds since 1970. */
+struct rk_fs_identity {
+    uint64_t inode;
+    uint64_t created_ns; /* 0 if the file system does not record it */
+    uint64_t modified_ns;
+};
+
 struct rk_fs_space {
     uint64_t total_bytes;
     uint64_t free_bytes; /* for this process, without what is kept for root */
@@ -59,6 +66,7 @@ struct rk_fs {
      * Does nothing where the system cannot. RK_EIO, RK_EFULL: some of the file is lost. */
     enum rk_status (*write_back)(struct rk_file *file, uint64_t offset, uint64_t size);
     enum rk_status (*size)(struct rk_file *file, uint64_t *out);
+    enum rk_status (*identify)(struct rk_file *file, struct rk_fs_identity *out);
     enum rk_status (*truncate)(struct rk_file *file, uint64_t size);
     enum rk_status (*sync_dir)(struct rk_fs *fs, const char *path);
     enum rk_status (*rename)(struct rk_fs *fs, const char *from, const char *to);

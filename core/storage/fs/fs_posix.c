@@ -143,6 +143,27 @@ static enum rk_status os_size(struct rk_file *file, uint64_t *out)
     return RK_OK;
 }
 
+static uint64_t nanoseconds_of(int64_t seconds, int64_t nanoseconds)
+{
+    return (uint64_t)seconds * 1000000000 + (uint64_t)nanoseconds;
+}
+
+static enum rk_status os_identify(struct rk_file *file, struct rk_fs_identity *out)
+{
+    struct stat info;
+    if (fstat(descriptor_of(file), &info) != 0) return status_of_errno(errno);
+    *out = (struct rk_fs_identity){
+        .inode = info.st_ino,
+        .modified_ns = nanoseconds_of(info.st_mtim.tv_sec, info.st_mtim.tv_nsec)};
+#ifdef STATX_BTIME
+    struct statx more;
+    if (statx(descriptor_of(file), "", AT_EMPTY_PATH, STATX_BTIME, &more) == 0 &&
+        (more.stx_mask & STATX_BTIME) != 0)
+        out->created_ns = nanoseconds_of(more.stx_btime.tv_sec, more.stx_btime.tv_nsec);
+#endif
+    return RK_OK;
+}
+
 static enum rk_status os_truncate(struct rk_file *file, uint64_t size)
 {
     int result;
@@ -240,6 +261,7 @@ struct rk_fs *rk_fs_posix(void)
         .datasync = os_datasync,
         .write_back = os_write_back,
         .size = os_size,
+        .identify = os_identify,
         .truncate = os_truncate,
         .sync_dir = os_sync_dir,
         .rename = os_rename,

@@ -130,7 +130,10 @@ void rk_wal_end_write(struct rk_wal *wal)
             wal->fs->open(wal->fs, &wal->end_file, path, RK_FS_WRITE | RK_FS_CREATE) !=
                 RK_OK)
             return;
+        (void)wal->fs->identify(wal->end_file, &wal->end_identity);
     }
+    wal->end.inode = wal->end_identity.inode;
+    wal->end.created_ns = wal->end_identity.created_ns;
     rk_wal_end_encode(bytes, wal->id, &wal->end);
     (void)wal->fs->pwrite(wal->end_file, 0, bytes, sizeof(bytes));
 }
@@ -147,7 +150,8 @@ static enum rk_status write_batch(struct rk_wal *wal, struct rk_wal_batch *batch
     rk_wal_place_runs(batch, segment, wal->offset);
     status = put(wal, &batch->buf, batch->record_count, error);
     if (status != RK_OK) return status;
-    wal->end = (struct rk_wal_end){segment->sequence, wal->durable, batch->peers};
+    wal->end = (struct rk_wal_end){
+        .segment = segment->sequence, .batch = wal->durable, .peers = batch->peers};
     rk_wal_end_write(wal);
     wal->needs_note = true;
     wal->stats.batches++;

@@ -169,6 +169,8 @@ struct rk_wal_options {
     uint64_t segment_later; /* likewise, not below segment_first */
     uint64_t cache_bytes;   /* of each entry log, see entry_log.h */
     bool notes_newest;      /* records the end of the log; see wal_format.h */
+    /* Opens a log that has lost its end, if peers can supply it or the files are a copy. */
+    bool accepts_lost_end;
 };
 void rk_wal_options_init(struct rk_wal_options *options); /* defaults; id 0: must be set */
 
@@ -192,6 +194,10 @@ struct rk_wal_recovered {
     uint64_t dropped_bytes; /* of a torn tail */
     uint64_t last_sequence;
     struct rk_wal_peers peers; /* as of some recent batch; may be empty */
+    /* These need accepts_lost_end. */
+    bool is_copy;                 /* the files are not the ones that the node wrote */
+    bool is_outdated;             /* see rk_wal_mark_outdated */
+    struct rk_storage_error loss; /* how the lost end was noticed; "": none is lost */
 };
 void rk_wal_recovered_fini(struct rk_wal_recovered *recovered);
 

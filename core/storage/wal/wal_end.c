@@ -30,3 +30,24 @@ enum rk_status rk_wal_mark_outdated(struct rk_fs *fs, const char *dir)
     fs->close(file);
     return fs->sync_dir(fs, dir);
 }
+
+enum rk_status rk_wal_unmark_outdated(struct rk_fs *fs, const char *dir)
+{
+    char path[RK_FS_PATH_MAX];
+    enum rk_status status = rk_fs_join(path, dir, RK_WAL_OUTDATED);
+    if (status == RK_OK) status = fs->unlink(fs, path);
+    return status == RK_ENOENT ? RK_OK : status;
+}
+
+bool rk_wal_end_is_copy(struct rk_fs *fs, const char *dir, const struct rk_wal_end *end)
+{
+    struct rk_file *file = NULL;
+    struct rk_fs_identity now;
+    if (open_in(&file, fs, dir, RK_WAL_NEWEST, 0) != RK_OK) return false;
+    enum rk_status status = fs->identify(file, &now);
+    fs->close(file);
+    if (status != RK_OK || end->segment == 0) return false;
+    /* Older releases recorded no identity, but archives keep the modification time. */
+    if (end->inode == 0) return now.created_ns > now.modified_ns;
+    return now.inode != end->inode || now.created_ns != end->created_ns;
+}

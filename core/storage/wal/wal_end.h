@@ -7,10 +7,17 @@
 
 #include "storage/fs/fs.h"
 
+struct rk_wal_end;
+
 /* Syncs the file "newest", and with has_new_name the directory too. */
 RK_MUST_CHECK enum rk_status rk_wal_end_sync(struct rk_fs *fs, const char *dir,
                                              bool has_new_name);
-/* Durably marks the log as shorter than a peer knows it to have been. rk_wal_open then
- * fails with RK_ECORRUPT. */
+/* Durably marks the log as shorter than it has been. rk_wal_open then treats its end as
+ * lost, until the mark is removed. */
 RK_MUST_CHECK enum rk_status rk_wal_mark_outdated(struct rk_fs *fs, const char *dir);
+/* The removal is not synced, because a node with the mark only catches up again. */
+RK_MUST_CHECK enum rk_status rk_wal_unmark_outdated(struct rk_fs *fs, const char *dir);
+/* Whether "newest", from which `end` was read, is a copy of the file that the node wrote.
+ */
+bool rk_wal_end_is_copy(struct rk_fs *fs, const char *dir, const struct rk_wal_end *end);
 #endif

@@ -43,11 +43,14 @@ enum rk_status rk_wal_segment_head_decode(struct rk_wal_segment_head *out,
     return RK_OK;
 }
 
-/* "newest" has the layout of a segment header. The peers are in the header's unused bytes,
- * which its CRC covers and older versions ignore. */
-enum { PEERS_AT = 40, PEER_SIZE = 16 };
-_Static_assert(PEERS_AT + RK_WAL_PEERS_MAX * PEER_SIZE <= RK_WAL_SEGMENT_HEAD,
-               "the file must fit in one sector");
+/* "newest" has the layout of a segment header. The other fields are in the header's unused
+ * bytes, which its CRC covers and older versions ignore. */
+enum {
+    PEERS_AT = 40,
+    PEER_SIZE = 16,
+    IDENTITY_AT = PEERS_AT + RK_WAL_PEERS_MAX * PEER_SIZE
+};
+_Static_assert(IDENTITY_AT + 16 <= RK_WAL_SEGMENT_HEAD, "the file must fit in one sector");
 
 void rk_wal_end_encode(uint8_t out[RK_WAL_SEGMENT_HEAD], uint64_t id,
                        const struct rk_wal_end *end)
@@ -56,7 +59,8 @@ void rk_wal_end_encode(uint8_t out[RK_WAL_SEGMENT_HEAD], uint64_t id,
     RK_ASSERT(peers->count <= RK_WAL_PEERS_MAX);
     rk_wal_segment_head_encode(out,
                                &(struct rk_wal_segment_head){id, end->segment, end->batch});
-    if (peers->count == 0) return;
+    rk_put_u64(out + IDENTITY_AT, end->inode);
+    rk_put_u64(out + IDENTITY_AT + 8, end->created_ns);
     for (size_t i = 0; i < peers->count; i++) {
         rk_put_u64(out + PEERS_AT + i * PEER_SIZE, peers->peers[i].number);
         rk_put_u64(out + PEERS_AT + i * PEER_SIZE + 8, peers->peers[i].batch);
@@ -71,7 +75,10 @@ struct rk_wal_end rk_wal_end_decode(struct rk_slice bytes, uint64_t id)
     if (bytes.size != RK_WAL_SEGMENT_HEAD ||
         rk_wal_segment_head_decode(&head, &version, bytes.data) != RK_OK || head.id != id)
         return (struct rk_wal_end){0};
-    struct rk_wal_end end = {.segment = head.sequence, .batch = head.first_batch};
+    struct rk_wal_end end = {.segment = head.sequence,
+                             .batch = head.first_batch,
+                             .inode = rk_take_u64(bytes.data + IDENTITY_AT),
+                             .created_ns = rk_take_u64(bytes.data + IDENTITY_AT + 8)};
     for (const uint8_t *at = bytes.data + PEERS_AT;
          end.peers.count < RK_WAL_PEERS_MAX && rk_take_u64(at) != 0; at += PEER_SIZE)
         end.peers.peers[end.peers.count++] =

@@ -50,15 +50,19 @@ struct rk_wal_segment_head {
  * after any crash it is at most behind the log, and never causes a false alarm.
  *
  * An older copy of the whole directory is consistent in itself, so only another node can
- * notice it. For that, the file also stores how far the logs of the peers have reached. */
+ * notice it. For that, the file also stores how far the logs of the peers have reached.
+ *
+ * A backup tool reads this file after the segments, so its copy can be ahead of theirs. The
+ * file therefore records its own identity, which a copy does not share. */
 #define RK_WAL_NEWEST "newest"
-/* An empty file: a peer has reported that this log was longer. */
+/* An empty file: the log has been longer, and the node has not caught up since. */
 #define RK_WAL_OUTDATED "outdated"
 
 /* The content of "newest": the numbers of a segment, and of a durable batch in it. */
 struct rk_wal_end {
     uint64_t segment, batch;
     struct rk_wal_peers peers;
+    uint64_t inode, created_ns; /* of the file itself; 0 from older writers */
 };
 
 enum { RK_WAL_FLAG_OPENING = 1 }; /* the batch states all groups, nothing new */

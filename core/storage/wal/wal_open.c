@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "storage/wal/entry_log_private.h"
+#include "storage/wal/wal_end.h"
 #include "storage/wal/wal_private.h"
 #include "storage/wal/wal_scan.h"
 
@@ -396,8 +397,9 @@ static enum rk_status take_segment(struct recovery *recovery, uint32_t at)
         wal->oldest = wal->oldest_noted = head.oldest;
         wal->needs_note = head.count > 0;
         if (head.count > 0)
-            wal->end =
-                (struct rk_wal_end){segment->sequence, head.sequence, scan->end.peers};
+            wal->end = (struct rk_wal_end){.segment = segment->sequence,
+                                           .batch = head.sequence,
+                                           .peers = scan->end.peers};
         recovery->out->batch_count++;
     }
     wal->next = cursor.next;
@@ -474,12 +476,32 @@ static enum rk_status report(struct recovery *recovery)
     return rk_buf_check(&out->node);
 }
 
+/* A node with peers can get a lost end back. Without peers, only a copy may lack it: the
+ * original would repeat values that it has acknowledged. */
+static enum rk_status find_log(struct recovery *recovery)
+{
+    struct rk_wal_scan *scan = recovery->scan;
+    struct rk_wal_recovered *out = recovery->out;
+    bool has_peers = scan->end.peers.count > 0 || scan->has_outdated;
+    if (recovery->wal->options.accepts_lost_end) {
+        out->is_copy = rk_wal_end_is_copy(scan->fs, scan->dir, &scan->end);
+        scan->accepts_lost_end = has_peers || out->is_copy;
+        scan->accepts_truncation = has_peers;
+    }
+    enum rk_status status = rk_wal_scan_chain(scan, recovery->error);
+    if (status != RK_OK) return status;
+    out->loss = scan->loss;
+    out->is_outdated = has_peers && scan->loss.message[0] != '\0';
+    /* Recovery overwrites the evidence. */
+    return out->is_outdated ? rk_wal_mark_outdated(scan->fs, scan->dir) : RK_OK;
+}
+
 static enum rk_status recover(struct recovery *recovery)
 {
     struct rk_wal_scan *scan = recovery->scan;
     struct rk_wal *wal = recovery->wal;
     wal->id = scan->id;
-    enum rk_status status = rk_wal_scan_chain(scan, recovery->error);
+    enum rk_status status = find_log(recovery);
     if (status != RK_OK) return status;
     for (uint32_t i = scan->from; status == RK_OK && i <= scan->to; i++)
         status = take_segment(recovery, i);
@@ -489,7 +511,7 @@ static enum rk_status recover(struct recovery *recovery)
     if (status != RK_OK) return status;
     wal->durable = wal->next - 1;
     /* The node may acknowledge what it has recovered without another write. */
-    if (wal->end.batch > scan->end.batch) rk_wal_end_write(wal);
+    if (wal->end.batch != scan->end.batch || recovery->out->is_copy) rk_wal_end_write(wal);
     rk_wal_recycle(wal);
     rk_wal_find_oldest(wal);
     return report(recovery);

@@ -45,7 +45,8 @@ struct rk_wal {
     uint64_t oldest;       /* sequence of the oldest segment that is needed */
     uint64_t oldest_noted; /* as a durable batch says: older files may be used again */
     struct rk_wal_end end; /* the last batch with records; recovery may drop a later one */
-    struct rk_file *end_file; /* "newest"; NULL: not open */
+    struct rk_file *end_file;           /* "newest"; NULL: not open */
+    struct rk_fs_identity end_identity; /* of that file */
     uint64_t live_bytes;
     uint64_t last_written;
     bool needs_note; /* the last batch is not yet vouched for by a later one */

@@ -258,9 +258,17 @@ static bool has_later_batch(const struct rk_wal_cursor *end)
     return false;
 }
 
+/* For the finding that the log has been longer, which is in scan->loss. */
+static enum rk_status judge_loss(const struct rk_wal_scan *scan, bool is_accepted,
+                                 struct rk_storage_error *error)
+{
+    return is_accepted ? RK_OK
+                       : rk_storage_fail(error, RK_ECORRUPT, "%s", scan->loss.message);
+}
+
 /* The last `oldest` that the file's batches give; 0 without a whole batch at its start.
  * RK_ECORRUPT: the file is truncated, or ends before `batch`. */
-static enum rk_status last_oldest(const struct rk_wal_scan *scan,
+static enum rk_status last_oldest(struct rk_wal_scan *scan,
                                   const struct rk_wal_scan_file *file, struct rk_buf *buf,
                                   uint64_t batch, uint64_t *out,
                                   struct rk_storage_error *error)
@@ -282,16 +290,19 @@ static enum rk_status last_oldest(const struct rk_wal_scan *scan,
         rk_wal_batch_head_parse(&head, rest(&cursor, cursor.offset), cursor.salt))
         allocated = head.allocated;
     if (allocated == 0) allocated = implied_size(&cursor, file->head.first_batch);
-    if (buf->size < allocated)
-        return rk_storage_fail(
-            error, RK_ECORRUPT,
+    if (buf->size < allocated) {
+        (void)rk_storage_fail(
+            &scan->loss, RK_ECORRUPT,
             "%s: offset %zu: the file is truncated; it had at least %" PRIu64 " bytes",
             file->path, buf->size, allocated);
+        return judge_loss(scan, scan->accepts_truncation, error);
+    }
     if (*out == 0 || cursor.next > batch || has_later_batch(&cursor)) return RK_OK;
-    return rk_storage_fail(error, RK_ECORRUPT,
-                           "%s: offset %" PRIu64
-                           ": the end of the log is missing; it had reached batch %" PRIu64,
-                           file->path, cursor.offset, batch);
+    (void)rk_storage_fail(&scan->loss, RK_ECORRUPT,
+                          "%s: offset %" PRIu64
+                          ": the end of the log is missing; it had reached batch %" PRIu64,
+                          file->path, cursor.offset, batch);
+    return judge_loss(scan, scan->accepts_lost_end, error);
 }
 
 /* One that was in use once and has no sound head now; NULL: none. */
@@ -371,12 +382,15 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
     uint32_t to = scan->count;
     uint32_t heads = 0;
     const struct rk_wal_end end = scan->end;
-    if (scan->has_outdated && !RK_MUTANT(outdated_log_starts))
-        return rk_storage_fail(error, RK_ECORRUPT,
-                               "%s/" RK_WAL_OUTDATED
-                               ": the end of the log is missing; another node has "
-                               "reported that it was longer",
-                               scan->dir);
+    if (scan->has_outdated) {
+        (void)rk_storage_fail(
+            &scan->loss, RK_ECORRUPT,
+            "%s/" RK_WAL_OUTDATED
+            ": the end of the log is missing, and the node has not caught "
+            "up since",
+            scan->dir);
+        if (!scan->accepts_lost_end) return judge_loss(scan, false, error);
+    }
     /* Only the newest can be torn at its very start: it is then no part of the log yet. */
     while (to > 0 && scan->files[to - 1].has_head && oldest == 0 && heads < 2) {
         const struct rk_wal_scan_file *file = &scan->files[--to];
@@ -410,8 +424,8 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
         from--;
     }
     if (end.segment > newest->head.sequence) {
-        status = newest_lost(scan, to, end.segment, error);
-        goto out;
+        (void)newest_lost(scan, to, end.segment, &scan->loss);
+        status = judge_loss(scan, scan->accepts_lost_end, error);
     }
     if (end.segment == 0) status = check_stubs(scan, error);
     if (status != RK_OK) goto out;

@@ -27,6 +27,10 @@ struct rk_wal_scan {
     bool has_log;                          /* from and to are valid */
     uint64_t id;
     struct rk_wal_end end; /* from "newest" */
+    /* Set these before rk_wal_scan_chain, which then notes such a loss instead of failing.
+     */
+    bool accepts_lost_end, accepts_truncation;
+    struct rk_storage_error loss; /* "": none */
 };
 
 /* Batches of a segment in order. */

@@ -3,7 +3,7 @@
 #include "host/driver/host_internal.h"
 #include "host/node/misplaced.h"
 
-void rk_host_claim_dial(struct rk_host *host, const char *from, const char *to,
+void rk_host_claim_dial(struct rk_host *host, struct rk_host_dialer from, const char *to,
                         struct rk_slice cluster)
 {
     struct rk_cluster_id id;
@@ -15,7 +15,8 @@ void rk_host_claim_dial(struct rk_host *host, const char *from, const char *to,
         rk_node_claimed(host->node, from, to, cluster.size == 0 ? NULL : &id);
 }
 
-void rk_host_claim_frame(struct rk_host *host, const char *from, struct rk_slice frame)
+void rk_host_claim_frame(struct rk_host *host, struct rk_host_dialer from,
+                         struct rk_slice frame)
 {
     rk_node_claim_frame(host->node, from, frame);
 }

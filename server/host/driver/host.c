@@ -138,8 +138,7 @@ static enum rk_status groups_recover(struct rk_host *host, struct rk_wal_recover
         if (status != RK_OK) return status;
     }
     enum rk_status status = rk_node_begin(host->node, false);
-    if (status == RK_OK) rk_witness_start(host->node, found);
-    return status;
+    return status == RK_OK ? rk_witness_start(host->node, found, why) : status;
 }
 
 /* Consumes and purges free space only through a snapshot. On a full disk, the node makes
@@ -173,6 +172,7 @@ static enum rk_status recover(struct rk_host *host, const struct rk_host_options
     struct rk_wal_options wal_options;
     rk_wal_options_init(&wal_options);
     wal_options.notes_newest = options->notes_newest;
+    wal_options.accepts_lost_end = true;
     if (options->segment_bytes != 0)
         wal_options.segment_first = wal_options.segment_later = options->segment_bytes;
     do

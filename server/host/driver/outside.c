@@ -49,6 +49,12 @@ static void leader_changed(void *context, struct rk_group *group)
     rk_node_leader_changed(host->node, group);
 }
 
+static void outdated(void *context)
+{
+    const struct rk_host *host = context;
+    rk_witness_outdated(host->node, "a leader counts on entries beyond its end");
+}
+
 static void members_changed(void *context)
 {
     const struct rk_host *host = context;
@@ -148,6 +154,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .confirmed = confirmed,
     .serves = serves,
     .leader_changed = leader_changed,
+    .outdated = outdated,
     .members_changed = members_changed,
     .ran = ran,
     .pass_on = pass_on,

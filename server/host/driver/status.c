@@ -99,15 +99,16 @@ static const char *state_text(struct rk_host *host)
 {
     const char *damage = rk_files_damage(host->files);
     const char *refusal = rk_node_refusal(host->node);
+    char remedy[RK_HOST_WHY_SIZE] = "";
+    if (damage[0] != '\0') rk_files_damage_remedy(remedy, host->files);
     if (rk_node_is_stopping(host->node)) return "stopping";
     if (rk_node_is_removed(host->node)) return "removed";
     if (rk_node_misplaced(host->node) != NULL)
         snprintf(host->state_text, sizeof(host->state_text), "misplaced: the node %s",
                  rk_node_misplaced(host->node));
     else if (damage[0] != '\0')
-        snprintf(host->state_text, sizeof(host->state_text),
-                 "damaged: %s; replace it with: rukun cluster replace %s", damage,
-                 host->loop.name);
+        snprintf(host->state_text, sizeof(host->state_text), "damaged: %s; %.128s", damage,
+                 remedy);
     else if (host->loop.is_running)
         return "running";
     else if (refusal[0] == '\0')
@@ -137,6 +138,8 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     const struct rk_node_identity identity = rk_node_identity(host->node);
     snprintf(host->cluster_text, sizeof(host->cluster_text), "%016" PRIx64 "%016" PRIx64,
              identity.cluster.high, identity.cluster.low);
+    out->dialed = rk_node_dialed(host->node);
+    out->is_lone_copy = rk_witness_is_lone_copy(host->node);
     out->restored_at = identity.restored_at;
     out->cluster = host->cluster_text;
     out->history = rk_host_history(host);

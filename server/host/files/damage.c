@@ -52,23 +52,31 @@ bool rk_files_verify_begin(struct rk_files *files)
     return true;
 }
 
+void rk_files_damage_remedy(char out[RK_HOST_WHY_SIZE], const struct rk_files *files)
+{
+    if (rk_node_member_count(files->node) > 1)
+        rk_node_replacement_print(out, files->node, rk_node_self(files->node));
+    else
+        (void)snprintf(out, RK_HOST_WHY_SIZE,
+                       "repair the disk, then save a backup before you restart %s",
+                       files->loop->name);
+}
+
 /* From now on this node neither votes nor leads; why names file and offset. */
 static void damaged(struct rk_files *files, const char *why)
 {
     struct rk_loop *loop = files->loop;
-    bool is_alone = rk_node_member_count(files->node) == 1;
     if (rk_files_is_damaged(files)) return;
     (void)snprintf(files->damage, sizeof(files->damage), "%.*s",
                    (int)sizeof(files->damage) - 1, why);
     loop->metrics.damaged = 1;
     rk_node_self(files->node)->is_damaged = true;
+    char remedy[RK_HOST_WHY_SIZE];
+    rk_files_damage_remedy(remedy, files);
     rk_loop_log(loop, RK_LOG_ERROR,
                 "data on disk is corrupt, and rewriting it failed: %s; this node no longer "
-                "votes or leads; %s%s",
-                why,
-                is_alone ? "repair the disk, then save a backup before you restart "
-                         : "replace it with: rukun cluster replace ",
-                loop->name);
+                "votes or leads; %s",
+                why, remedy);
     for (uint32_t id = 0; id <= loop->group_count; id++)
         rk_raft_forbid_votes(rk_group_mutable_raft(files->groups[id].of));
     /* At once, so that nobody hands a leadership back. */

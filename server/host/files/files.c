@@ -123,6 +123,7 @@ static enum rk_status mark_read(struct rk_files_group *group,
     struct rk_reader in;
     rk_reader_init(&in, rk_buf_slice(&found->mark_conf));
     if (rk_raft_conf_state_decode(&group->mark_conf, &in) != RK_OK) return RK_ECORRUPT;
+    rk_terms_decode(&group->terms, &in);
     group->mark_index = found->mark_index;
     group->mark_term = found->mark_term;
     return RK_OK;

@@ -94,5 +94,7 @@ bool rk_files_backup_has_snapshots(const struct rk_files *files);
 void rk_files_backup_end(struct rk_files *files);
 /* What of the data failed a checksum; "": nothing. */
 const char *rk_files_damage(const struct rk_files *files);
+/* What the operator can do about that damage. */
+void rk_files_damage_remedy(char out[RK_HOST_WHY_SIZE], const struct rk_files *files);
 const char *rk_files_lost_segment(struct rk_files *files); /* see rk_host_status */
 #endif

@@ -9,6 +9,7 @@
 
 #include "host/backlog/backlog.h"
 #include "host/files/files.h"
+#include "host/files/terms.h"
 #include "host/restore.h"
 #include "host/files/segments.h"
 #include "storage/backup/backup.h"
@@ -263,6 +264,7 @@ struct rk_files_group {
     uint32_t id;
     uint64_t mark_index, mark_term; /* newest snapshot that is durable */
     struct rk_raft_conf_state mark_conf;
+    struct rk_terms terms;                 /* up to the mark */
     uint64_t marked_bytes, marked_entries; /* of what was applied: before the mark */
     uint64_t mark_file_size;               /* of the snapshot at the mark */
     uint64_t mark_state_bytes;             /* logical size of the state at the mark */

@@ -153,6 +153,30 @@ static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
     receive_fail(group, RK_ENOMEM, "out of memory for incoming data");
 }
 
+/* Raft's snapshot message is followed by the sender's terms. */
+static void terms_of(struct rk_terms *out, struct rk_loop *loop, struct rk_slice message)
+{
+    struct rk_raft_message ignored;
+    struct rk_reader in;
+    rk_reader_init(&in, message);
+    if (rk_raft_message_decode(&ignored, &loop->arena, &in) != RK_OK)
+        rk_reader_init(&in, RK_SLICE_EMPTY);
+    rk_terms_decode(out, &in);
+}
+
+static bool contradicts_log(const struct rk_files_group *group, struct rk_slice message)
+{
+    struct rk_terms terms;
+    struct rk_raft_status raft;
+    terms_of(&terms, group->loop, message);
+    rk_raft_status(rk_group_raft(group->of), &raft);
+    /* Entries that are not durable yet may still replace others in the entry log. */
+    uint64_t commit = raft.hard_state.commit;
+    return rk_raft_taken_snapshot(rk_group_raft(group->of)) == 0 &&
+           rk_terms_contradict(&terms, rk_group_log(group->of),
+                               commit < raft.durable_index ? commit : raft.durable_index);
+}
+
 void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
                             struct rk_slice body, bool is_requested)
 {
@@ -167,6 +191,10 @@ void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
     bool is_same = receive->state != RK_RECEIVE_NONE && receive->from == from &&
                    receive->is_requested == is_requested &&
                    receive->id.index == chunk.id.index && receive->id.term == chunk.id.term;
+    if (!is_same && !is_requested && contradicts_log(group, chunk.message)) {
+        rk_group_diverged(group->of);
+        return;
+    }
     if (chunk.id.index <= rk_machine_index(rk_group_machine(group->of))) {
         ack(group, from, chunk.id, chunk.size, RK_ACK_DONE);
         return;
@@ -270,6 +298,7 @@ static void step(struct rk_files_group *group)
          message.snapshot->index != receive->id.index))
         status = RK_EPROTO;
     if (status == RK_OK) status = rk_raft_step(rk_group_mutable_raft(group->of), &message);
+    if (status == RK_ELOST) rk_group_diverged(group->of);
     if (status != RK_OK) {
         receive_fail(group, status, "Raft rejected the snapshot");
         return;
@@ -292,6 +321,11 @@ static enum rk_status swapped(struct rk_files_group *group, struct rk_machine *f
         rk_backlog_attach(loop->backlog, group->id, rk_group_machine(group->of));
     rk_buf_reset(&loop->scratch);
     rk_raft_conf_state_encode(&loop->scratch, &snapshot->conf);
+    if (receive->is_requested)
+        rk_terms_extend(&group->terms, rk_group_log(group->of), snapshot->index);
+    else
+        terms_of(&group->terms, loop, rk_buf_slice(&receive->message));
+    rk_terms_encode(&loop->scratch, &group->terms);
     if (status == RK_OK) status = rk_buf_check(&loop->scratch);
     if (status != RK_OK) return status;
     struct rk_slice conf = rk_buf_slice(&loop->scratch);

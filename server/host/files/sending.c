@@ -108,6 +108,7 @@ void rk_files_snapshot_send(struct rk_files *files, struct rk_group *of,
     send_end(group, send, false);
     rk_buf_init(&send->message);
     rk_raft_message_encode(&send->message, message);
+    if (!RK_MUTANT(snapshot_without_terms)) rk_terms_encode(&send->message, &group->terms);
     send_begin(group, to, message->snapshot, false);
 }
 

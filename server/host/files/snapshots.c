@@ -189,6 +189,8 @@ static void mark(struct rk_files *files)
     rk_files_rewritten(group, RK_OK, "");
     rk_buf_reset(&loop->scratch);
     rk_raft_conf_state_encode(&loop->scratch, &taking->conf);
+    rk_terms_extend(&group->terms, rk_group_log(group->of), taking->id.index);
+    rk_terms_encode(&loop->scratch, &group->terms);
     enum rk_status status = rk_buf_check(&loop->scratch);
     bool is_new = taking->id.index > group->mark_index; /* else the file was rewritten */
     if (status == RK_OK && is_new)

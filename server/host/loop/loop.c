@@ -1,7 +1,5 @@
 #include "host/loop/loop.h"
 
-#include "storage/wal/wal_end.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -59,21 +57,16 @@ void rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *form
     loop->io.fatal(loop->io.context, status, text);
 }
 
-void rk_loop_outdated(struct rk_loop *loop, const char *format, ...)
+void rk_loop_diverged(struct rk_loop *loop, const char *format, ...)
 {
-    char evidence[256];
+    char evidence[192];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(evidence, sizeof(evidence), format, arguments);
     va_end(arguments);
-    enum rk_status status = rk_wal_mark_outdated(loop->fs, loop->wal_dir);
-    if (status != RK_OK)
-        rk_loop_log(loop, RK_LOG_ERROR,
-                    "cannot mark %s as outdated: %s; do not start the node from it again",
-                    loop->wal_dir, rk_storage_reason(status));
     rk_loop_fatal(
-        loop, RK_ECORRUPT,
-        "the log has lost writes that this node acknowledged, as in an older copy of the "
-        "data directory: %s; replace the node with: rukun cluster replace %s",
-        evidence, loop->name);
+        loop, RK_ELOST,
+        "%s; this node's data directory may hold the only copy of some writes: "
+        "keep it, and see docs/operations/volume-snapshots.md#a-node-has-diverged",
+        evidence);
 }

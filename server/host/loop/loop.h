@@ -100,9 +100,9 @@ rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *for
 /* The node can not go on. Only the first reason is said. */
 __attribute__((format(printf, 3, 4))) void
 rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *format, ...);
-/* Another node knows that the log has been longer; the text says how. This is fatal, and
- * the log is marked as corrupt first, because that node may be gone after a restart. */
-__attribute__((format(printf, 2, 3))) void rk_loop_outdated(struct rk_loop *loop,
+/* Other nodes have continued from older copies of their data, as the text says. This is
+ * fatal, because following them would overwrite this node's data. */
+__attribute__((format(printf, 2, 3))) void rk_loop_diverged(struct rk_loop *loop,
                                                             const char *format, ...);
 
 /* A leader steps down unless a majority responds within two thirds of the election timeout.

@@ -329,6 +329,8 @@ static void probe_receive(struct rk_node *node, struct rk_member *from, uint64_t
     }
     if (RK_MUTANT(empty_disk_votes) && from->number != 0) disk_rebind(node, from, disk);
     if (from->disk != 0 && from->disk != disk) from->health.empty_ms = rk_loop_now(loop);
+    char remedy[RK_HOST_WHY_SIZE];
+    rk_node_replacement_print(remedy, node, from);
     if (!names_agree(wish, node->cluster_name))
         snprintf(text, sizeof(text),
                  "the cluster is named %s, not %s; check the cluster setting",
@@ -337,23 +339,23 @@ static void probe_receive(struct rk_node *node, struct rk_member *from, uint64_t
         snprintf(text, sizeof(text),
                  "node %s is not a member; add it with: rukun cluster add %s", from->name,
                  from->name);
+    else if (backup != first_backup(node, from) && backup == 0)
+        snprintf(text, sizeof(text),
+                 "node %s no longer has the backup that the cluster was bootstrapped "
+                 "from; %.112s",
+                 from->name, remedy);
     else if (backup != first_backup(node, from))
-        snprintf(
-            text, sizeof(text),
-            backup == 0
-                ? "node %s no longer has the backup that the cluster was bootstrapped "
-                  "from; replace it with: rukun cluster replace %s"
-                : "node %s has a backup to restore, but the cluster exists; empty its data "
-                  "directory (if it was a member, also run: rukun cluster replace %s)",
-            from->name, from->name);
+        snprintf(text, sizeof(text),
+                 "node %s has a backup to restore, but the cluster exists; empty its data "
+                 "directory (for a member, also run rukun cluster replace %s)",
+                 from->name, from->name);
     else if (from->disk == 0)
         snprintf(text, sizeof(text),
                  "node %s was replaced; start it with an empty data directory", from->name);
     else if (from->disk != disk)
         snprintf(text, sizeof(text),
-                 "node %s joined with a different data directory; replace it with: rukun "
-                 "cluster replace %s",
-                 from->name, from->name);
+                 "node %s joined with a different data directory; %.112s", from->name,
+                 remedy);
     else {
         adopt_offer(node, from);
         return;
@@ -491,6 +493,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     from->is_told = true;
     from->table_version = table_version;
     rk_node_flags_receive(node, from, flags);
+    if (loop->is_dead) return;
     rk_usage_decode(&from->condition.usage, &in, false);
     rk_placement_receive(node, from, &in);
     rk_node_lags_receive(node, &in);
@@ -499,7 +502,6 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     rk_usage_decode(&from->condition.usage, &in, true);
     rk_latency_receive(node, from, &in);
     rk_witness_receive(node, from, &in);
-    if (loop->is_dead) return;
     rk_permissions_receive(node, from, &in);
     rk_demand_receive(from, &in);
     rk_permissions_receive_expiry(node, from, &in);

@@ -121,13 +121,14 @@ void rk_node_send(struct rk_node *node, struct rk_group *group,
         node->outside.snapshot_send(node->outside.context, group, to, message);
         return;
     }
+    rk_witness_sending(node, message);
     enum rk_host_link link = link_of(message);
     uint64_t committed = rk_raft_committed(rk_group_raft(group));
     struct rk_buf *out = section_begin(node, to, link, RK_SECTION_RAFT,
                                        rk_node_pace_message(node, to, message, committed));
     rk_buf_varint(out, rk_group_id(group));
     rk_raft_message_encode(out, message);
-    rk_witness_batch_encode(node, to, out);
+    rk_witness_position_encode(node, to, out);
     rk_node_section_end(node, to, link);
 }
 
@@ -228,13 +229,13 @@ static void raft_section(struct rk_node *node, struct rk_member *from, struct rk
     struct rk_reader in;
     rk_reader_init(&in, body);
     uint64_t id = rk_read_varint(&in);
-    if (in.is_failed || id > loop->group_count) {
+    if (in.is_failed || id > loop->group_count || from->witness.is_left_behind) {
         loop->metrics.frames_dropped++;
         return;
     }
     struct rk_group *group = node->groups[id].of;
     uint64_t committed = rk_raft_committed(rk_group_raft(group));
-    if (rk_group_receive(group, from->number, &in)) rk_witness_batch_receive(from, &in);
+    if (rk_group_receive(group, from->number, &in)) rk_witness_position_receive(from, &in);
     if (rk_group_is_leader(group) && rk_raft_committed(rk_group_raft(group)) > committed)
         rk_node_pace_needed(node, from);
 }

@@ -20,6 +20,8 @@ static const struct {
     [RK_HEALTH_ONE_WAY] = {"one_way", "is reachable in one direction only",
                            "check its peer address and the firewalls", false},
     [RK_HEALTH_CORRUPT] = {"corrupt", "has corrupt data", "run", true},
+    [RK_HEALTH_OUTDATED] = {"outdated", "has lost writes and has not caught up yet",
+                            "start all other voters", false},
     [RK_HEALTH_STOPPING] = {"stopping", "is stopping", "start it again", false},
     [RK_HEALTH_DISK_HUNG] = {"disk_hung", "cannot write because its disk hangs",
                              "check its disk", false},
@@ -181,7 +183,7 @@ bool rk_health_is_acking(const struct rk_node_group *group, const struct rk_memb
 {
     return rk_health_are_linked(group->node, group->node->self, member) &&
            !rk_member_is_impaired(member) && !member->condition.is_disk_hung &&
-           !member->health.is_stopping && keeps_up(group, member);
+           !member->health.is_stopping && !member->is_outdated && keeps_up(group, member);
 }
 
 static bool lags(const struct rk_node *node, const struct rk_member *member)
@@ -311,6 +313,7 @@ enum rk_health rk_health_of(const struct rk_node *node, const struct rk_member *
     if (!rk_health_are_linked(node, node->self, member))
         return is_still_heard(node, member) ? RK_HEALTH_ONE_WAY : RK_HEALTH_DOWN;
     if (member->is_damaged) return RK_HEALTH_CORRUPT;
+    if (member->is_outdated) return RK_HEALTH_OUTDATED;
     if (member->health.is_stopping) return RK_HEALTH_STOPPING;
     if (member->condition.is_disk_hung) return RK_HEALTH_DISK_HUNG;
     if (member->condition.is_paused) return RK_HEALTH_PAUSED;
@@ -323,6 +326,32 @@ enum rk_health rk_health_of(const struct rk_node *node, const struct rk_member *
         return RK_HEALTH_BEHIND;
     if (unlinked_from(node, member) != NULL) return RK_HEALTH_PARTITIONED;
     return distant_from(node, member) != NULL ? RK_HEALTH_LINK_SLOW : RK_HEALTH_OK;
+}
+
+/* A voter that is down counts, because the operator can start it. */
+static bool has_replacing_majority(const struct rk_node *node,
+                                   const struct rk_member *member)
+{
+    const struct rk_raft_members *voters = &rk_group_conf(node->groups[0].of)->voters;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        const struct rk_member *other = rk_node_member_by_number(node, voters->ids[i]);
+        count += other != NULL && other != member && !is_empty(node, other) &&
+                 !other->is_damaged && !other->is_outdated;
+    }
+    return count > voters->count / 2 || voters->count == 0;
+}
+
+void rk_node_replacement_print(char out[RK_HOST_WHY_SIZE], const struct rk_node *node,
+                               const struct rk_member *member)
+{
+    if (has_replacing_majority(node, member))
+        (void)snprintf(out, RK_HOST_WHY_SIZE, "replace it with: rukun cluster replace %s",
+                       member->name);
+    else
+        (void)snprintf(out, RK_HOST_WHY_SIZE,
+                       "no majority is left to replace it; see "
+                       "docs/operations/troubleshooting.md#no-majority");
 }
 
 const char *rk_health_name(enum rk_health health)

@@ -98,6 +98,7 @@ struct rk_member {
     uint8_t wish;           /* enum rk_member_wish */
     bool is_told;           /* it told its addresses itself */
     bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
+    bool is_outdated;       /* see witness.h */
     bool is_tls_unusable;   /* see rk_host_set_tls_unusable */
     bool supports_pause;
     bool declines_snapshots; /* see snapshot_demand.h */

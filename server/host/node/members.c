@@ -76,10 +76,12 @@ static void renumber(struct rk_node *node, struct rk_member *member, uint64_t nu
     member->wall_lead_ms = 0;
     member->probe_ms = 0;
     member->is_damaged = false;
+    if (member != node->self) member->is_outdated = false;
     member->lag_until_ms = 0;
     member->health = (struct rk_member_health){0};
-    /* has_confirmed stays: a name with two leaving rows gets its former number back. */
-    member->witness.batch = member->witness.sent_batch = 0;
+    /* has_reported stays: a name with two leaving rows gets its former number back. */
+    member->witness =
+        (struct rk_member_witness){.has_reported = member->witness.has_reported};
     member->latency = (struct rk_member_latency){0};
     if (member != node->self) member->placement = (struct rk_placement_report){0};
     memset(member->condition.usage.levels, 0, sizeof(member->condition.usage.levels));
@@ -176,6 +178,7 @@ enum rk_status rk_node_members_of_options(struct rk_node *node,
     struct rk_loop *loop = node->loop;
     enum rk_status status;
     node->bootstrap_wait_ms = options->bootstrap_wait_ms;
+    node->has_peers_setting = options->has_peers_setting;
     if (!rk_node_text_take(node->cluster_wish, sizeof(node->cluster_wish),
                            text_of(options->cluster)))
         return RK_EINVAL;

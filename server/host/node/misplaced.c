@@ -31,7 +31,7 @@ void rk_node_claims_check(struct rk_node *node)
     const struct rk_loop *loop = node->loop;
     if (claims->count == 0) return;
     if (rk_loop_now(loop) - claims->last_ms >= EXPIRY_MS || !is_alone(node)) {
-        if (claims->verdict[0] != '\0')
+        if (rk_node_misplaced(node) != NULL)
             rk_loop_log(
                 loop, RK_LOG_WARN,
                 "the other cluster no longer dials this node, which serves requests again");
@@ -47,15 +47,23 @@ void rk_node_claims_check(struct rk_node *node)
                    "is a cluster of one, but node %s of another cluster dials its address "
                    "as member %s",
                    claims->from, claims->to);
+    if (claims->is_only_reported) {
+        rk_loop_log(loop, RK_LOG_WARN,
+                    "this node keeps serving, although it %s; stop that node, or remove "
+                    "member %s from its cluster",
+                    claims->verdict, claims->to);
+        return;
+    }
     rk_loop_log(
         loop, RK_LOG_ERROR,
         "this node rejects all requests: it %s; to join that cluster, start it with "
         "--name %s, --peers and an empty data directory, and run: rukun cluster "
-        "replace %s; to keep it apart, change its addresses or remove that member",
+        "replace %s; to keep it apart, set --peers to this node alone, or change its "
+        "addresses",
         claims->verdict, claims->to, claims->to);
 }
 
-void rk_node_claimed(struct rk_node *node, const char *from, const char *to,
+void rk_node_claimed(struct rk_node *node, struct rk_host_dialer from, const char *to,
                      const struct rk_cluster_id *cluster)
 {
     struct rk_claims *claims = &node->claims;
@@ -67,19 +75,29 @@ void rk_node_claimed(struct rk_node *node, const char *from, const char *to,
         claims->first_ms = now;
         claims->began_before_bootstrap = !loop->is_running;
     }
+    if (claims->verdict[0] == '\0')
+        claims->is_only_reported = node->beginning.digest != 0 || node->has_peers_setting ||
+                                   from.has_other_cluster_name;
     if (claims->count == 0 || now - claims->counted_ms >= APART_MS) {
         claims->counted_ms = now;
         if (claims->count < CLAIMS_MIN) claims->count++;
     }
     claims->last_ms = now;
-    (void)snprintf(claims->from, sizeof(claims->from), "%s", from);
+    (void)snprintf(claims->from, sizeof(claims->from), "%s", from.name);
     (void)snprintf(claims->to, sizeof(claims->to), "%s", to);
     rk_node_claims_check(node);
 }
 
 const char *rk_node_misplaced(const struct rk_node *node)
 {
-    return node->claims.verdict[0] != '\0' ? node->claims.verdict : NULL;
+    const struct rk_claims *claims = &node->claims;
+    return claims->verdict[0] != '\0' && !claims->is_only_reported ? claims->verdict : NULL;
+}
+
+const char *rk_node_dialed(const struct rk_node *node)
+{
+    const struct rk_claims *claims = &node->claims;
+    return claims->verdict[0] != '\0' && claims->is_only_reported ? claims->verdict : NULL;
 }
 
 void rk_node_claim_encode(const struct rk_node *node, const char *to, struct rk_buf *out)
@@ -91,7 +109,8 @@ void rk_node_claim_encode(const struct rk_node *node, const char *to, struct rk_
     rk_buf_u64(out, is_member ? node->cluster.low : 0);
 }
 
-void rk_node_claim_frame(struct rk_node *node, const char *from, struct rk_slice frame)
+void rk_node_claim_frame(struct rk_node *node, struct rk_host_dialer from,
+                         struct rk_slice frame)
 {
     struct rk_cluster_id cluster;
     if (is_alone(node) && rk_node_frame_is_for_member(&cluster, frame))

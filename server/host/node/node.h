@@ -162,6 +162,9 @@ struct rk_buf *rk_node_section(struct rk_node *node, struct rk_member *member,
                                enum rk_host_link link, enum rk_section kind);
 void rk_node_section_end(struct rk_node *node, struct rk_member *member,
                          enum rk_host_link link);
+/* How to replace the member, or what to do if too few other nodes have valid data. */
+void rk_node_replacement_print(char out[RK_HOST_WHY_SIZE], const struct rk_node *node,
+                               const struct rk_member *member);
 /* All others hear at once how this one is. */
 void rk_node_tell(struct rk_node *node);
 

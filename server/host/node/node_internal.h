@@ -91,6 +91,7 @@ struct rk_node {
     bool is_caught_up;   /* see readiness.c */
     uint64_t applied_ms; /* boot time at which the backlog was applied; 0: not yet */
     uint32_t bootstrap_wait_ms;
+    bool has_peers_setting;
     bool has_sighted_cluster;   /* see sighting.c: this node must not bootstrap */
     uint64_t sighting_until_ms; /* boot time until which that cluster counts as running */
     uint64_t sighting_warn_ms;  /* boot time before which no other sighting is logged */
@@ -139,6 +140,10 @@ enum rk_status rk_node_identity_write(struct rk_node *node); /* into the next ba
 uint64_t rk_node_time_floor(const struct rk_node *node);
 /* Microseconds since 1970, the scale of cache versions in Redis; 0 before 2020. */
 uint64_t rk_node_index_floor(const struct rk_node *node);
+
+/* fence_floor.c */
+/* The group must have RK_COPIES_VERSION, or an earlier proposal must raise it to that. */
+void rk_node_fence_floor_propose(struct rk_node_group *group);
 
 /* birth.c */
 void rk_node_birth_beat(struct rk_node *node);

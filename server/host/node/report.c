@@ -13,6 +13,8 @@ enum {
     IMPAIRMENT_MASK = 15,
     FLAG_TLS_UNUSABLE = 2048,
     FLAG_DECLINES_SNAPSHOTS = 4096,
+    FLAG_OUTDATED = 8192,
+    FLAG_LEFT_BEHIND = 16384, /* describes the receiver */
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -41,6 +43,8 @@ uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
            (own->is_slow ? FLAG_SLOW : 0) |
            (node->self->is_tls_unusable ? FLAG_TLS_UNUSABLE : 0) |
            (node->self->declines_snapshots ? FLAG_DECLINES_SNAPSHOTS : 0) |
+           (node->self->is_outdated ? FLAG_OUTDATED : 0) |
+           (to->witness.is_left_behind ? FLAG_LEFT_BEHIND : 0) |
            (uint64_t)own->impairment << IMPAIRMENT_SHIFT;
 }
 
@@ -49,6 +53,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     struct rk_condition *condition = &from->condition;
     uint64_t symptom = flags >> IMPAIRMENT_SHIFT & IMPAIRMENT_MASK;
     from->is_damaged = (flags & FLAG_DAMAGED) != 0;
+    from->is_outdated = (flags & FLAG_OUTDATED) != 0;
     from->is_tls_unusable = (flags & FLAG_TLS_UNUSABLE) != 0;
     from->declines_snapshots = (flags & FLAG_DECLINES_SNAPSHOTS) != 0;
     from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
@@ -60,6 +65,11 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
         symptom < RK_SYMPTOM_LAG ? (enum rk_symptom)symptom : RK_SYMPTOM_LAG;
     rk_member_report_hearing(node, from, (flags & FLAG_UNHEARD) == 0);
     rk_node_judge_members(node);
+    if ((flags & FLAG_LEFT_BEHIND) != 0)
+        rk_loop_diverged(node->loop,
+                         "node %s has continued from an older copy of its data directory "
+                         "while this node was away",
+                         from->name);
 }
 
 _Static_assert(RK_FIGURE_COUNT == RK_FIGURE_DISK_SIZE + 3,

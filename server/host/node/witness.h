@@ -1,8 +1,13 @@
 /* witness.h - detects that this node runs on an older copy of its data directory.
  *
- * Each node tells its peers the number of its last durable log batch. The peers store that
- * number and report it back. A node whose log ended below it at the start has lost writes
- * or votes that others may rely on, so it exits and does not start again. */
+ * Each node tells its peers its position, which grows with every durable log batch. The
+ * peers store the position and report it back. A node whose log ended below it at the start
+ * is outdated: it has lost writes or votes that others may rely on. Raft does not count
+ * such a node until it has caught up (raft/outdated.c).
+ *
+ * A report is too late if the node has already voted, because the new leader may lack what
+ * the reporting peer has committed. That peer is left behind, and exits to keep its data.
+ */
 #ifndef RK_HOST_NODE_WITNESS_H
 #define RK_HOST_NODE_WITNESS_H
 
@@ -11,32 +16,52 @@
 struct rk_node;
 struct rk_member;
 
-/* This node's log. */
+/* This node's log. A position is a batch number plus an offset. */
 struct rk_witness {
-    uint64_t start_batch; /* the last batch at the start of the process */
-    uint64_t batch;       /* the last durable batch */
-    bool is_waiting;      /* for the reports of the peers; the node does not vote */
+    uint64_t start_position; /* at the start of the process, or after catching up */
+    uint64_t position;       /* of the last durable batch */
+    uint64_t batch;          /* the number of that batch */
+    uint64_t offset;         /* for the batch that is being filled */
+    uint64_t writing_offset; /* for the batch that is being written */
+    uint64_t floor;          /* while outdated: the position must get above this */
+    /* The positions between these two were skipped when the node voted without all reports.
+     * A peer can know one of them only from a lost copy of the log. Both 0: no such gap. */
+    uint64_t gap_from, gap_to;
+    uint64_t wait_from_ms; /* boot time at which the wait for reports began; 0: not yet */
+    bool is_waiting;       /* for the reports of the peers; the node does not vote */
+    bool has_voted;        /* since the start, as an intact node */
+    bool has_advanced;     /* the offset is large enough for `floor` */
+    bool is_from_copy;     /* see rk_wal_recovered.is_copy */
 };
 
 struct rk_member_witness {
-    uint64_t batch;      /* the highest batch of its log that it has reported */
-    uint64_t sent_batch; /* the last batch of this node's log that it was sent */
-    bool
-        has_confirmed; /* since the start, it has reported nothing beyond this node's log */
+    uint64_t position;      /* the highest one that it has reported for its log */
+    uint64_t sent_position; /* the last position of this node that it was sent */
+    bool has_reported;      /* since the start, what it knows of this node's log */
+    bool is_left_behind;    /* its report came too late */
 };
 
-/* The node has restarted from this log, and its groups are open. */
-void rk_witness_start(struct rk_node *node, const struct rk_wal_recovered *found);
+/* The node has restarted from this log, and its groups are open. RK_ECORRUPT: the log has
+ * lost its end, and the cluster has no other node that could supply it. */
+RK_MUST_CHECK enum rk_status rk_witness_start(struct rk_node *node,
+                                              const struct rk_wal_recovered *found,
+                                              struct rk_storage_error *why);
 void rk_witness_beat(struct rk_node *node);
+/* Another node knows that the log has been longer. `evidence` says how. */
+void rk_witness_outdated(struct rk_node *node, const char *evidence);
+/* Call it for each Raft message that the node sends. */
+void rk_witness_sending(struct rk_node *node, const struct rk_raft_message *message);
 /* The batch goes to the disk, and takes the positions of the peers along. */
-void rk_witness_writing(const struct rk_node *node, struct rk_wal_batch *batch);
+void rk_witness_writing(struct rk_node *node, struct rk_wal_batch *batch);
 void rk_witness_written(struct rk_node *node, const struct rk_wal_batch *batch);
+/* Whether the node is the only member, and has started from a copy of its files. */
+bool rk_witness_is_lone_copy(const struct rk_node *node);
 
 /* The optional field that follows a Raft message. */
-void rk_witness_batch_encode(const struct rk_node *node, struct rk_member *to,
-                             struct rk_buf *out);
-void rk_witness_batch_receive(struct rk_member *from, struct rk_reader *in);
-/* The fields of the node status section. Receiving them may be fatal. */
+void rk_witness_position_encode(const struct rk_node *node, struct rk_member *to,
+                                struct rk_buf *out);
+void rk_witness_position_receive(struct rk_member *from, struct rk_reader *in);
+/* The fields of the node status section. */
 void rk_witness_encode(const struct rk_node *node, const struct rk_member *to,
                        struct rk_buf *out);
 void rk_witness_receive(struct rk_node *node, struct rk_member *from, struct rk_reader *in);

@@ -538,6 +538,13 @@ static bool is_disk_behind(const struct rk_shard *shard)
     return bytes > WINDOW_MIN && bytes > shard->memory_bytes / UNWRITTEN_DIVISOR;
 }
 
+void rk_group_diverged(const struct rk_group *group)
+{
+    rk_loop_diverged(group->loop,
+                     "group %u: the leader lacks committed entries that this node has",
+                     group->id);
+}
+
 bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *in)
 {
     struct rk_loop *loop = group->loop;
@@ -561,16 +568,11 @@ bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *i
     status = rk_raft_step(rk_group_mutable_raft(group), &message);
     if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += size;
     rk_group_given(group, size);
-    if (status == RK_ECORRUPT)
-        rk_loop_outdated(loop, "the leader of group %u counts on entries beyond its end",
-                         group->id);
-    else if (status == RK_ELOST)
-        rk_loop_fatal(
-            loop, status,
-            "group %u: the leader lacks committed entries that this node has, so other "
-            "nodes have lost data; this node's data directory may hold the only copy: "
-            "keep it, and save it with rukund recover",
-            group->id);
+    if (status == RK_ECORRUPT) {
+        rk_raft_mark_outdated(group->raft);
+        group->shard->outside.outdated(group->shard->outside.context);
+    } else if (status == RK_ELOST)
+        rk_group_diverged(group);
     else if (status == RK_EPROTO || status == RK_EINVAL || status == RK_ENOENT)
         loop->metrics.frames_dropped++;
     return true;

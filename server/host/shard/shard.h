@@ -57,6 +57,7 @@ struct rk_shard_outside {
     void (*serves)(void *context,
                    struct rk_group *group); /* leads; its state is complete */
     void (*leader_changed)(void *context, struct rk_group *group);
+    void (*outdated)(void *context); /* its leader counts on entries that the log lacks */
     void (*members_changed)(void *context); /* group 0 has applied another member table */
     /* A group that is watched had its part of the turn; true: what others do for it finds
      * more to do. */
@@ -263,6 +264,8 @@ void rk_group_take(struct rk_group *group, uint64_t number,
                    const struct rk_request *request, uint64_t deadline_ms);
 /* Reads a Raft message and steps it. False: it was dropped, and `in` is unusable. */
 bool rk_group_receive(struct rk_group *group, uint64_t from, struct rk_reader *in);
+/* The leader's log contradicts committed entries of this node. This is fatal. */
+void rk_group_diverged(const struct rk_group *group);
 /* A leader's own request, to be proposed with the next ones. */
 void rk_group_own(struct rk_group *group, const struct rk_buf *request);
 /* Proposes the cache keys that another member has read. False: the batch is malformed. */

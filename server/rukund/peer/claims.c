@@ -13,6 +13,11 @@ static bool is_trusted(const struct peer_in *in)
     return rk_identity_may_be_node(in->identity, in->name);
 }
 
+static struct rk_host_dialer dialer_of(const struct peer_in *in)
+{
+    return (struct rk_host_dialer){in->name, in->has_other_cluster_name};
+}
+
 void rk_peer_claim_dial(const struct peer_in *in, struct rk_slice to,
                         struct rk_slice cluster)
 {
@@ -23,12 +28,12 @@ void rk_peer_claim_dial(const struct peer_in *in, struct rk_slice to,
     if (!rk_node_name_is_valid(name) || !rk_node_name_is_valid(in->name) || !is_trusted(in))
         return;
     rk_reactor_touch(services->reactor);
-    rk_host_claim_dial(services->host, in->name, name, cluster);
+    rk_host_claim_dial(services->host, dialer_of(in), name, cluster);
 }
 
 void rk_peer_claim_frame(const struct peer_in *in, struct rk_slice frame)
 {
     /* The hello has already matched a certificate against the name. */
     if (in->identity.kind == RK_IDENTITY_CERTIFIED || is_trusted(in))
-        rk_host_claim_frame(in->peers->services->host, in->name, frame);
+        rk_host_claim_frame(in->peers->services->host, dialer_of(in), frame);
 }

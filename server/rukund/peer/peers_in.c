@@ -57,6 +57,8 @@ static void greet(struct peer_in *in, struct rk_slice payload)
     struct rk_slice engine =
         rk_reader_left(&reader) > 0 ? rk_read_blob(&reader) : own_engine;
     struct rk_slice own_cluster = rk_slice_of_string(config->cluster);
+    in->has_other_cluster_name =
+        own_cluster.size > 0 && !rk_slice_is_equal(cluster, own_cluster);
     if (name.size <= RK_NODE_NAME_MAX) {
         if (name.size > 0) memcpy(in->name, name.data, name.size);
         in->name[name.size] = '\0';

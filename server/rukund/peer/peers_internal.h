@@ -54,7 +54,8 @@ struct peer_in {
     struct rk_list link_in;      /* in peers->incoming */
     struct rk_identity identity; /* from the gate */
     bool is_greeted;
-    bool is_refused; /* closes once the refusal has left */
+    bool is_refused;             /* closes once the refusal has left */
+    bool has_other_cluster_name; /* see struct rk_host_dialer */
     enum rk_host_link link;
     char name[RK_NODE_NAME_MAX + 1];
 };

@@ -362,6 +362,8 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
     print_connectivity(out, services->documents, &status);
     if (services->config->open_metrics && !rk_access_is_open(services->access))
         bool_field(out, "public_metrics", true);
+    if (status.is_lone_copy) bool_field(out, "started_from_copy", true);
+    if (status.dialed != NULL) text_field(out, "dialed_by_other_cluster", status.dialed);
     print_times(out, services);
     struct rk_store_memory store = rk_engine_store_memory(engine);
     if (store.is_full) bool_field(out, "redis_full", true);

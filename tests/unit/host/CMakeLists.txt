@@ -4,7 +4,7 @@ target_link_libraries(rk_host_tools PRIVATE rk_flags PUBLIC rk_host rk_memfs Pkg
 add_library(rk_host_cluster STATIC cluster.c)
 target_link_libraries(rk_host_cluster PRIVATE rk_flags PUBLIC rk_host_tools)
 
-foreach(test backlog backup_stalls birth calls crowds frames waits members member_order majority strangers faults restore snapshots soak versions pressure
+foreach(test backlog backup_stalls birth calls copies crowds frames waits members member_order majority strangers faults restore snapshots soak versions pressure
              damage keeper fills feed pace placement read_index readiness steps guarantees abandoned isolation timers)
     rk_test(test_host_${test} SOURCES test_${test}.c DEPENDS rk_host_cluster)
 endforeach()

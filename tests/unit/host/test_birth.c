@@ -193,7 +193,10 @@ static void test_no_bootstrap_beside_a_cluster_that_grew(void **state)
         for (uint32_t i = 0; i < sizes[k][0]; i++) {
             rk_host_status(cluster->nodes[i].host, &status);
             assert_int_equal(status.number, 0);
-            assert_non_null(strstr(status.state, "replace it with: rukun cluster replace"));
+            assert_non_null(
+                strstr(status.state, 2 * sizes[k][0] < sizes[k][1]
+                                         ? "replace it with: rukun cluster replace"
+                                         : "no majority is left to replace it"));
         }
         cluster_free(cluster);
     }

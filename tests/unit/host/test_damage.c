@@ -57,9 +57,12 @@ static void spoil(struct cluster *cluster, uint32_t node)
 static bool is_damaged(struct cluster *cluster, uint32_t node)
 {
     struct rk_host_status status = cluster_status(cluster, node);
+    const char *remedy = cluster->count == 1   ? "save a backup"
+                         : cluster->count == 2 ? "no majority is left to replace it"
+                                               : "rukun cluster replace n";
     bool has_text = strstr(status.state, "damaged: data/snap/00001-") == status.state &&
                     strstr(status.state, "offset ") != NULL &&
-                    strstr(status.state, "rukun cluster replace n") != NULL;
+                    strstr(status.state, remedy) != NULL;
     assert_int_equal(status.is_damaged, has_text);
     assert_int_equal(rk_host_metrics(cluster->nodes[node].host)->damaged, has_text);
     return has_text;

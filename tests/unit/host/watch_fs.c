@@ -116,6 +116,13 @@ static enum rk_status on_size(struct rk_file *file, uint64_t *out)
     return inner->fs->size(inner, out);
 }
 
+static enum rk_status on_identify(struct rk_file *file, struct rk_fs_identity *out)
+{
+    struct rk_file *inner = file_of(file)->inner;
+    file_note(file, "identify");
+    return inner->fs->identify(inner, out);
+}
+
 static enum rk_status on_truncate(struct rk_file *file, uint64_t size)
 {
     struct rk_file *inner = file_of(file)->inner;
@@ -176,6 +183,7 @@ void watch_fs_init(struct watch_fs *watch, struct rk_fs *inner)
         .datasync = on_datasync,
         .write_back = on_write_back,
         .size = on_size,
+        .identify = on_identify,
         .truncate = on_truncate,
         .sync_dir = on_sync_dir,
         .rename = on_rename,

@@ -140,7 +140,7 @@ static void test_the_positions_of_peers_survive_a_restart(void **state)
     driver_fini(&driver);
 }
 
-static void test_an_outdated_log_does_not_open(void **state)
+static void test_an_outdated_log_opens_only_on_request(void **state)
 {
     (void)state;
     struct driver driver;
@@ -151,6 +151,69 @@ static void test_an_outdated_log_does_not_open(void **state)
     crash(&driver, RK_MEMFS_CRASH_LOSE_ALL);
     assert_int_equal(driver_open(&driver, &error), RK_ECORRUPT);
     assert_non_null(strstr(error.message, "wal/outdated: the end of the log is missing"));
+    driver.options.accepts_lost_end = true;
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    assert_true(driver.found.is_outdated);
+    assert_int_equal(rk_wal_unmark_outdated(driver.wal->fs, "wal"), RK_OK);
+    driver_close(&driver);
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    assert_false(driver.found.is_outdated);
+    driver_fini(&driver);
+}
+
+/* Zeros the last of three batches. */
+static void lose_end(struct driver *driver, uint32_t peer_count)
+{
+    struct rk_file *file = NULL;
+    uint64_t offset = 0;
+    begin(driver, 1);
+    for (int i = 0; i < 3; i++) {
+        offset = driver->wal->offset;
+        driver->batch.peers = (struct rk_wal_peers){peer_count, {{2, 1000}}};
+        append(driver);
+    }
+    const struct rk_wal_segment newest = *rk_wal_current(driver->wal);
+    driver_close(driver);
+    struct rk_fs *fs = rk_memfs_fs(driver->memfs);
+    assert_int_equal(fs->open(fs, &file, newest.path, RK_FS_WRITE), RK_OK);
+    assert_int_equal(fs->truncate(file, offset), RK_OK);
+    assert_int_equal(fs->truncate(file, newest.size), RK_OK);
+    fs->close(file);
+    driver->options.accepts_lost_end = true;
+}
+
+static void test_a_log_with_peers_stays_outdated_across_restarts(void **state)
+{
+    (void)state;
+    struct driver driver;
+    lose_end(&driver, 1);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(driver_open(&driver, NULL), RK_OK);
+        assert_true(driver.found.is_outdated && !driver.found.is_copy);
+        crash(&driver, RK_MEMFS_CRASH_LOSE_ALL);
+    }
+    driver_fini(&driver);
+}
+
+static void test_without_peers_only_a_copy_may_lack_its_end(void **state)
+{
+    (void)state;
+    struct driver driver;
+    struct rk_buf bytes;
+    lose_end(&driver, 0);
+    assert_int_equal(driver_open(&driver, NULL), RK_ECORRUPT);
+    struct rk_fs *fs = rk_memfs_fs(driver.memfs);
+    rk_buf_init(&bytes);
+    assert_int_equal(rk_fs_read_file(fs, &bytes, "wal/newest", 4096), RK_OK);
+    assert_int_equal(rk_fs_write_file(fs, "wal", "newest", rk_buf_slice(&bytes)), RK_OK);
+    rk_buf_fini(&bytes);
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    assert_true(driver.found.is_copy && !driver.found.is_outdated);
+    assert_non_null(strstr(driver.found.loss.message, "the end of the log is missing"));
+    driver_close(&driver);
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    assert_false(driver.found.is_copy);
+    assert_string_equal(driver.found.loss.message, "");
     driver_fini(&driver);
 }
 
@@ -175,7 +238,9 @@ int main(void)
         cmocka_unit_test(test_a_start_records_the_end),
         cmocka_unit_test(test_a_write_has_one_sync),
         cmocka_unit_test(test_the_positions_of_peers_survive_a_restart),
-        cmocka_unit_test(test_an_outdated_log_does_not_open),
+        cmocka_unit_test(test_an_outdated_log_opens_only_on_request),
+        cmocka_unit_test(test_a_log_with_peers_stays_outdated_across_restarts),
+        cmocka_unit_test(test_without_peers_only_a_copy_may_lack_its_end),
         cmocka_unit_test(test_a_log_without_segments_and_id_is_not_new),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -715,8 +715,8 @@ export interface ClusterNode {
   /** Clock offset from the responding node, in milliseconds. */
   clock_ms: number;
   /**
-   * `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `disk_low`,
-   * `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
+   * `ok`, `empty`, `down`, `one_way`, `corrupt`, `outdated`, `stopping`, `disk_hung`, `paused`,
+   * `disk_low`, `disk_slow`, `throttled`, `behind`, `partitioned` or `link_slow`.
    */
   health?: string;
   /** True while the node is set aside and not ready. `health` has the reason. */
