@@ -1,5 +1,7 @@
 #include "host/loop/loop.h"
 
+#include "storage/wal/wal_end.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -55,6 +57,12 @@ void rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *form
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     loop->io.fatal(loop->io.context, status, text);
+}
+
+enum rk_status rk_loop_mark_outdated(const struct rk_loop *loop, bool is_outdated)
+{
+    return is_outdated ? rk_wal_mark_outdated(loop->fs, loop->wal_dir)
+                       : rk_wal_unmark_outdated(loop->fs, loop->wal_dir);
 }
 
 void rk_loop_diverged(struct rk_loop *loop, const char *format, ...)

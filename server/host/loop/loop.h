@@ -100,6 +100,9 @@ rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *for
 /* The node can not go on. Only the first reason is said. */
 __attribute__((format(printf, 3, 4))) void
 rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *format, ...);
+/* Sets or removes the mark of storage/wal/wal_end.h. It waits for the disk. */
+RK_MUST_CHECK enum rk_status rk_loop_mark_outdated(const struct rk_loop *loop,
+                                                   bool is_outdated);
 /* Other nodes have continued from older copies of their data, as the text says. This is
  * fatal, because following them would overwrite this node's data. */
 __attribute__((format(printf, 2, 3))) void rk_loop_diverged(struct rk_loop *loop,

@@ -2,7 +2,6 @@
 
 #include "base/mutant.h"
 #include "host/node/node_internal.h"
-#include "storage/wal/wal_end.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -97,7 +96,7 @@ void rk_witness_outdated(struct rk_node *node, const char *evidence)
     const struct rk_loop *loop = node->loop;
     if (node->self->is_outdated) return;
     /* The peer with the evidence may be down after a restart. */
-    enum rk_status status = rk_wal_mark_outdated(loop->fs, loop->wal_dir);
+    enum rk_status status = rk_loop_mark_outdated(loop, true);
     if (status != RK_OK)
         rk_loop_log(loop, RK_LOG_ERROR,
                     "cannot mark %s as outdated: %s; do not restart the node before it has "
@@ -115,7 +114,7 @@ static void check_caught_up(struct rk_node *node)
         if (rk_raft_is_outdated(rk_group_raft(node->groups[id].of))) return;
     if (!own->has_advanced) advance_position(node, false);
     if (own->position <= own->floor || !own->has_advanced ||
-        rk_wal_unmark_outdated(loop->fs, loop->wal_dir) != RK_OK)
+        rk_loop_mark_outdated(loop, false) != RK_OK)
         return;
     own->start_position = own->position;
     node->self->is_outdated = false;
