@@ -113,19 +113,21 @@ static void count_jobset(struct rk_scan *scan, const struct rk_jobset_line *set)
 static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
 {
     static const char advice[] =
-        "Only successful sets are evicted. List the sets with rukun jobset list. "
-        "Store smaller results, or keep finished sets for less time.";
+        "Only successful sets that hold over half of it are evicted. List the sets with "
+        "rukun jobset list. Store smaller results, or keep finished sets for less time.";
     char all[RK_FIGURE_TEXT_SIZE], largest[RK_FIGURE_TEXT_SIZE];
     struct rk_slice prefix = scan_name_slice(&budget->prefix);
     struct rk_slice topic = scan_name_slice(&budget->largest_topic);
     struct rk_slice name = scan_name_slice(&budget->largest_name);
+    const char *memory =
+        scan->options.is_redis_full ? "the memory of Redis" : "each node's memory";
     if (budget->sets_size * 100 <= budget->used_size * JOBSETS_PERCENT) return;
     report(scan,
            (struct finding){SCAN_JOBSETS, budget->sets_size, false, "topic", topic, advice},
            "job sets hold %s of %s%.*s; the largest is %.*s in topic %.*s, with %s",
            rk_bytes_text(all, budget->sets_size),
-           prefix.size > 0 ? "the quota of prefix " : "each node's memory", TEXT(prefix),
-           TEXT(name), TEXT(topic), rk_bytes_text(largest, budget->largest_size));
+           prefix.size > 0 ? "the quota of prefix " : memory, TEXT(prefix), TEXT(name),
+           TEXT(topic), rk_bytes_text(largest, budget->largest_size));
 }
 
 void rk_data_check_abandoned(struct rk_scan *scan, const struct rk_reply *reply)
@@ -378,6 +380,8 @@ static void check_outbox(struct rk_scan *scan, const struct rk_outbox_line *outb
 void rk_data_begin(struct rk_scan *scan, const json_t *cluster)
 {
     const json_t *nodes = json_object_get(cluster, "nodes");
+    if (scan->options.is_redis_full)
+        add_budget(scan, RK_SLICE_EMPTY, (double)scan->options.redis_used_size);
     if (document_is(cluster, "engine", "redis")) return; /* the nodes hold no job sets */
     for (size_t i = 0; i < json_array_size(nodes) && scan->budget_count == 0; i++) {
         const json_t *node = json_array_get(nodes, i);

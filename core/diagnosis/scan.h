@@ -27,6 +27,7 @@ struct rk_scan_options {
     uint64_t wall_ms; /* Unix time; only with has_tokens */
     /* Of a Redis in which failing messages can exceed maxmemory; else the limit is 0. */
     uint64_t redis_used_size, redis_max_size;
+    bool is_redis_full; /* a master rejects cache writes */
     /* Whether a topic is the dead_topic of another.
      * NULL: that is unknown. */
     bool (*is_dead_topic)(void *context, struct rk_slice topic);

@@ -19,7 +19,8 @@ enum {
     RK_PAST_EVICTING = RK_EVICTING + RK_MARGIN,
 
     RK_HIGH = 80, /* publishes and cache writes are rejected */
-    /* Compactions and large consumers load no more, and fewer requests may wait. */
+    /* Compactions and large consumers load no more, fewer requests may wait, and finished
+     * job sets give way if they are the cause. */
     RK_NEAR_HIGH = RK_HIGH - RK_MARGIN,
 
     RK_FULL = 90, /* locks are rejected, and a member that is set aside pauses */
@@ -38,7 +39,6 @@ enum {
     RK_SPILL_DIVISOR = 8,          /* waiting messages */
     RK_LAST_REQUEST_DIVISOR = 16,  /* a request that may always use the last reserve */
     RK_PROPOSED_DIVISOR = 32,      /* entries that are not applied yet */
-    RK_SETS_KEEP_DIVISOR = 20,     /* job sets, and their results. Also of a quota. */
     RK_LAST_DIVISOR = 32,          /* all messages, for the last reserve to open */
     RK_CACHES_KEEP_DIVISOR = 64,
     RK_LITTLE_DIVISOR = 256, /* a topic or an owner that holds little */

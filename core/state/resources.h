@@ -98,9 +98,10 @@ bool rk_machine_evict_spare_jobs(struct rk_machine *machine, uint64_t bytes,
 /* The oldest job records of an eligible topic that has many. */
 bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
                            rk_name_filter *is_eligible, void *context, struct rk_buf *out);
-/* What all job sets hold: with `retain` their rows and results, and otherwise the rest. */
+/* The logical bytes of the spare job sets with `retain`, and otherwise of the shrunk ones.
+ */
 uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain);
-/* The oldest successful job sets. With `retain` they shrink, and otherwise they go. */
+/* With `retain` the oldest spare job sets shrink. Otherwise the oldest shrunk ones go. */
 bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
                            struct rk_buf *out);
 

@@ -1,14 +1,13 @@
-"""Successful job sets give way only to writes that do not fit, and only beyond their reserve."""
+"""Finished job sets give way only to writes that do not fit, and only if they hold over half."""
 
 import itertools
 
 import pytest
 import test_job_sets
-from harness.rukun_cluster import Cluster, Rpc, RpcError, wait_until
+from harness.rukun_cluster import Rpc, RpcError, wait_until
 from test_api_calls import unique
 
 rpc = test_job_sets.rpc
-own_store = pytest.mark.engines("embedded", "redis", reason="it limits its own Redis's memory")
 pytestmark = pytest.mark.full
 
 
@@ -54,16 +53,6 @@ def test_a_quota_without_a_byte_limit_evicts_nothing(rpc: Rpc) -> None:
     rpc.call("quota.delete", prefix=prefix)
 
 
-@pytest.mark.parametrize("count", [30, 300])
-def test_a_full_quota_leaves_the_reserve(rpc: Rpc, count: int) -> None:
-    prefix = unique("team") + "/"
-    rpc.call("quota.set", prefix=prefix, bytes_max=2_000_000)
-    run_sets(rpc, f"{prefix}parts", range(count), 2000)
-    fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 20_000)
-    assert 30 <= count_whole(rpc, f"{prefix}parts") <= 50
-    rpc.call("quota.delete", prefix=prefix)
-
-
 def test_a_retained_set_is_evicted_only_after_its_time(rpc: Rpc) -> None:
     prefix = unique("team") + "/"
     topic = f"{prefix}parts"
@@ -83,7 +72,7 @@ def test_a_retained_set_is_evicted_only_after_its_time(rpc: Rpc) -> None:
                             **fields)["ok"]
 
     def are_released() -> bool:
-        run_sets(rpc, topic, range(first := next(firsts), first + 30), 2000)
+        run_sets(rpc, topic, range(first := next(firsts), first + 30), 4000)
         fill(rpc, "queue.publish", topic=f"{prefix}mail", data="x" * 5000)
         rpc.call("queue.purge", topic=f"{prefix}mail")
         lines = rpc.call("jobset.list", topic=topic, prefix="000")["jobsets"]
@@ -94,34 +83,3 @@ def test_a_retained_set_is_evicted_only_after_its_time(rpc: Rpc) -> None:
     wait_until(are_released)
     assert rpc.call("jobset.results", topic=topic, name="0000")["results"][0]["result"]
     rpc.call("quota.delete", prefix=prefix)
-
-
-@own_store
-def test_full_memory_leaves_the_reserve() -> None:
-    with Cluster(size=1, flags=["--memory-bytes", "68MB"]) as nodes:
-        if nodes.redis:
-            nodes.redis.own("CONFIG", "SET", "maxmemory", "32mb")
-        with nodes.wait_ready()["n1"].connect() as rpc:
-            rpc.call("cache.configure", cache="files", policy="none")
-            run_sets(rpc, "parts", range(300), 20_000)
-
-            def is_at_its_reserve() -> bool:
-                fill(rpc, "cache.put", cache="files", value="x" * 100_000)
-                return count_whole(rpc, "parts") <= 170
-
-            wait_until(is_at_its_reserve)
-            fill(rpc, "cache.put", cache="files", value="x" * 100_000)
-            assert count_whole(rpc, "parts") >= 60
-
-
-@pytest.mark.engines("redis", reason="only Redis divides the reserve among topics")
-def test_topics_share_the_reserve_of_redis() -> None:
-    topics = [f"parts-{number}" for number in range(10)]
-    with Cluster(size=1) as nodes, nodes.wait_ready()["n1"].connect() as rpc:
-        nodes.redis.own("CONFIG", "SET", "maxmemory", "32mb")
-        run_sets(rpc, "few", range(3), 20_000)
-        for topic in topics:
-            run_sets(rpc, topic, range(30), 20_000)  # 2% of the memory
-        fill(rpc, "cache.put", cache="files", value="x" * 100_000)
-        wait_until(lambda: sum(count_whole(rpc, topic) for topic in topics) < 300)
-        assert count_whole(rpc, "few") == 3

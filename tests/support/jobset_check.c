@@ -38,6 +38,32 @@ static const char *state_problem(const struct rk_jobset *set)
     return NULL;
 }
 
+/* Compares the sums that decide on evictions with the sets and their rows. */
+static const char *sums_problem(const struct rk_machine *machine)
+{
+    struct rk_shelved_sets of_sets = {0}, of_topics = {0};
+    rk_list_each (link, &machine->objects) {
+        const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        const struct rk_jobset *set = (const void *)object;
+        const struct rk_set_part *part = (const void *)object;
+        const struct rk_topic *topic = (const void *)object;
+        if (object->kind == RK_OBJECT_TOPIC) {
+            of_topics.spare_bytes += topic->jobsets.shelved.spare_bytes;
+            of_topics.shrunk_bytes += topic->jobsets.shelved.shrunk_bytes;
+        } else if (object->kind == RK_OBJECT_JOBSET) {
+            if (set->shelf == RK_SHELF_SPARE) of_sets.spare_bytes += object->bytes;
+            if (set->shelf == RK_SHELF_SHRUNK) of_sets.shrunk_bytes += object->bytes;
+        } else if (object->kind == RK_OBJECT_SET_PAGE ||
+                   object->kind == RK_OBJECT_SET_VALUE) {
+            if (part->set->shelf == RK_SHELF_SPARE) of_sets.spare_bytes += object->bytes;
+        }
+    }
+    return memcmp(&of_sets, &of_topics, sizeof(of_sets)) != 0 ||
+                   memcmp(&of_sets, &machine->jobsets->shelved, sizeof(of_sets)) != 0
+               ? "the sums of spare and shrunk sets differ from what they hold"
+               : NULL;
+}
+
 const char *jobsets_problem(const struct rk_machine *machine)
 {
     rk_list_each (link, &machine->objects) {
@@ -50,5 +76,5 @@ const char *jobsets_problem(const struct rk_machine *machine)
         if (problem == NULL) problem = state_problem(set);
         if (problem != NULL) return problem;
     }
-    return NULL;
+    return sums_problem(machine);
 }

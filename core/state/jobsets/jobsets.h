@@ -109,6 +109,7 @@ struct rk_jobsets {
     struct rk_tree ties;   /* by incarnation and topic_hash */
     struct rk_names unfinished;
     struct rk_tree by_age, by_topic; /* the spare and the shrunk sets, oldest first */
+    struct rk_shelved_sets shelved;
 };
 
 /* A row of a set. */
@@ -180,9 +181,15 @@ RK_MUST_CHECK enum rk_status rk_jobset_free_rows(struct rk_machine *machine,
 /* The hook `step_ended`. */
 enum rk_status rk_jobset_step_ended(struct rk_machine *machine, struct rk_apply *apply,
                                     uint64_t number);
-/* RK_OP_SETS_RECLAIM, and whether such a request without a topic would free anything. */
+/* RK_OP_SETS_RECLAIM, and whether such a request without a topic would shrink a spare set
+ * or delete a shrunk one. */
 enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *apply);
 bool rk_jobsets_can_reclaim(const struct rk_machine *machine, bool retain);
+/* Adds the spare and shrunk sets under a prefix to a response of RK_OP_TOPIC_USAGE. */
+RK_MUST_CHECK enum rk_status rk_jobsets_usage(struct rk_reply *out,
+                                              const struct rk_machine *machine,
+                                              struct rk_slice prefix,
+                                              struct rk_arena *arena);
 
 /* --- rows.c */
 

@@ -48,12 +48,47 @@ static enum rk_shelf shelf_of(const struct rk_jobset *set)
     return set->is_shrunk ? RK_SHELF_SHRUNK : RK_SHELF_SPARE;
 }
 
+/* This does not change while the set is on that shelf. Keys, and the rows of a shrunk set,
+ * are left out, because they are being freed. */
+static uint64_t shelved_bytes(const struct rk_jobset *set)
+{
+    uint64_t bytes = RK_SET_BYTES + set->name_node.name.size;
+    if (set->shelf == RK_SHELF_SHRUNK) return bytes;
+    uint64_t page_count = (set->total + RK_SET_PAGE_ROWS - 1) / RK_SET_PAGE_ROWS;
+    return bytes + page_count * RK_SET_PAGE_BYTES + (uint64_t)set->total * RK_ROW_BYTES +
+           set->value_bytes;
+}
+
+static struct rk_shelved_sets *topic_sums(const struct rk_machine *machine,
+                                          const struct rk_jobset *set)
+{
+    struct rk_topic *topic =
+        (void *)rk_object_find(machine, RK_OBJECT_TOPIC, set->topic_id);
+    RK_ASSERT(topic != NULL); /* a topic with sets is not removed */
+    return &topic->jobsets.shelved;
+}
+
+/* sign is 1 to add a spare or shrunk set to the sums, or UINT64_MAX. */
+static void count_shelved(struct rk_machine *machine, const struct rk_jobset *set,
+                          uint64_t sign)
+{
+    struct rk_shelved_sets *sums[] = {topic_sums(machine, set), &machine->jobsets->shelved};
+    uint64_t bytes = shelved_bytes(set);
+    for (size_t i = 0; i < sizeof(sums) / sizeof(sums[0]); i++) {
+        uint64_t *sum =
+            set->shelf == RK_SHELF_SPARE ? &sums[i]->spare_bytes : &sums[i]->shrunk_bytes;
+        RK_ASSERT(sign == 1 || *sum >= bytes);
+        *sum += sign * bytes;
+    }
+}
+
 void rk_jobset_unshelve(struct rk_machine *machine, struct rk_jobset *set)
 {
     struct rk_jobsets *sets = machine->jobsets;
     if (set->shelf == RK_SHELF_UNFINISHED) {
         rk_names_remove(&sets->unfinished, &set->unfinished_node);
     } else if (set->shelf != RK_SHELF_NONE) {
+        count_shelved(machine, set, UINT64_MAX);
         rk_tree_remove(&sets->by_age, &set->age_node, age_key);
         rk_tree_remove(&sets->by_topic, &set->topic_node, topic_key);
     }
@@ -71,9 +106,42 @@ void rk_jobset_shelve(struct rk_machine *machine, struct rk_jobset *set)
         set->unfinished_node = (struct rk_name_node){.name = set->name_node.name};
         rk_names_insert(&sets->unfinished, &set->unfinished_node);
     } else if (shelf != RK_SHELF_NONE) {
+        count_shelved(machine, set, 1);
         rk_tree_insert(&sets->by_age, &set->age_node, age_key);
         rk_tree_insert(&sets->by_topic, &set->topic_node, topic_key);
     }
+}
+
+/* Skips from topic to topic, so the time does not depend on the number of sets. */
+enum rk_status rk_jobsets_usage(struct rk_reply *out, const struct rk_machine *machine,
+                                struct rk_slice prefix, struct rk_arena *arena)
+{
+    uint8_t key[RK_JOBSET_KEY_MAX];
+    struct rk_jobset_line largest[2] = {{.shrunk = false}, {.shrunk = true}};
+    struct rk_slice after = RK_SLICE_EMPTY;
+    const struct rk_name_node *node;
+    while ((node = rk_names_next(&machine->jobsets->names, prefix, after)) != NULL) {
+        const struct rk_jobset *set = RK_CONTAINER_CONST(node, struct rk_jobset, name_node);
+        if (!rk_slice_has_prefix(set->topic, prefix)) break; /* it has the separator */
+        const struct rk_shelved_sets *held = topic_sums(machine, set);
+        const uint64_t bytes[2] = {held->spare_bytes, held->shrunk_bytes};
+        out->version += held->spare_bytes;
+        out->number_value += (int64_t)held->shrunk_bytes;
+        for (int i = 0; i < 2; i++) {
+            if (bytes[i] <= largest[i].bytes) continue;
+            largest[i].bytes = bytes[i];
+            largest[i].topic = set->topic;
+        }
+        /* The byte after the separator ends the keys of this topic's sets. */
+        after = rk_jobset_key(key, set->topic, RK_SLICE_EMPTY);
+        key[after.size - 1]++;
+    }
+    if (largest[0].bytes + largest[1].bytes == 0) return RK_OK;
+    out->jobsets = rk_arena_alloc(arena, sizeof(largest));
+    if (out->jobsets == NULL) return RK_ENOMEM;
+    for (int i = 0; i < 2; i++)
+        if (largest[i].bytes != 0) out->jobsets[out->jobset_count++] = largest[i];
+    return RK_OK;
 }
 
 /* --- unacked steps and dead letters */
@@ -202,8 +270,9 @@ static struct range range_to_reclaim(const struct rk_machine *machine,
 
 bool rk_jobsets_can_reclaim(const struct rk_machine *machine, bool retain)
 {
+    enum rk_shelf shelf = retain ? RK_SHELF_SPARE : RK_SHELF_SHRUNK;
     return machine->version >= RK_SET_KEYS_VERSION &&
-           last_evictable(range_to_reclaim(machine, NULL, retain)) != NULL;
+           last_evictable(range_of(machine, NULL, shelf)) != NULL;
 }
 
 static enum rk_status shrink(struct rk_machine *machine, struct rk_apply *apply,

@@ -98,10 +98,17 @@ static enum rk_status row_add(struct rk_machine *machine, struct rk_jobset *set,
     return RK_OK;
 }
 
+/* A spare set is counted with its rows. rk_jobset_settle shelves it again. */
+static void rows_touch(struct rk_machine *machine, struct rk_jobset *set)
+{
+    if (set->shelf == RK_SHELF_SPARE) rk_jobset_unshelve(machine, set);
+}
+
 enum rk_status rk_row_append(struct rk_machine *machine, struct rk_jobset *set,
                              uint64_t number, int32_t index)
 {
     RK_ASSERT(set->total < RK_JOBSET_JOBS_MAX);
+    rows_touch(machine, set);
     enum rk_status status =
         set->total % RK_SET_PAGE_ROWS == 0
             ? page_add(machine, set, 0)
@@ -166,6 +173,7 @@ enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
 {
     struct rk_set_page *page = rk_page_at(at);
     struct rk_set_row *row = rk_row_at(at);
+    rows_touch(machine, at.set);
     enum rk_status status = rk_object_touch(machine, &page->part.object);
     if (status == RK_OK && row->size != 0) status = value_clear(machine, page, row);
     if (status != RK_OK) return status;
@@ -210,6 +218,7 @@ static void page_free(struct rk_object *object)
 enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set)
 {
     RK_ASSERT((set->topic_id == 0 || set->is_shrunk) && set->total != 0);
+    rows_touch(machine, set);
     struct rk_set_page *page = set->pages[(set->total - 1) / RK_SET_PAGE_ROWS];
     enum rk_status status = rk_object_touch(machine, &page->part.object);
     for (uint32_t i = 0; status == RK_OK && i < page->count; i++) {

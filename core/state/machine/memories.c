@@ -117,9 +117,8 @@ bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
 
 uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain)
 {
-    const uint64_t *bytes = machine->kind_bytes;
-    return retain ? bytes[RK_OBJECT_SET_PAGE] + bytes[RK_OBJECT_SET_VALUE]
-                  : bytes[RK_OBJECT_JOBSET];
+    const struct rk_shelved_sets *held = &machine->jobsets->shelved;
+    return retain ? held->spare_bytes : held->shrunk_bytes;
 }
 
 bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,

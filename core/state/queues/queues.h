@@ -65,6 +65,11 @@ struct rk_ready {
     uint64_t count;
 };
 
+/* The logical bytes of the job sets that eviction can reach. Derived. */
+struct rk_shelved_sets {
+    uint64_t spare_bytes, shrunk_bytes;
+};
+
 struct rk_topic {
     struct rk_object object; /* first */
     struct rk_map_node node;
@@ -93,6 +98,7 @@ struct rk_topic {
     uint32_t cost_max; /* no message has more logical bytes */
     struct {
         uint32_t all, open, running;
+        struct rk_shelved_sets shelved;
     } jobsets;
     struct rk_list windows; /* struct rk_dedup with a window, oldest first */
     /* By order. Purged ones come first: they are counted nowhere, but block their groups.

@@ -26,8 +26,6 @@ enum area {
     AREA_COLD = RK_HOLDS_FIRST_OWNED, /* messages on disk */
     AREA_HOLDS,     /* holders and waiters add to the bytes of locks, but are not objects */
     AREA_UNCOUNTED, /* outbox entries, which their outboxes count, and tenants */
-    AREA_SETS,      /* job sets count as messages, and have a reserve */
-    AREA_SET_ROWS,  /* and so do their rows and results */
     AREA_COUNT
 };
 
@@ -51,12 +49,6 @@ static uint16_t topic_account(const struct rk_machine *machine, unsigned area,
                               struct rk_slice topic)
 {
     return account_of(machine, area, RK_SLICE_EMPTY, rk_topic_base(topic));
-}
-
-/* accounts: those of one prefix. */
-static uint64_t set_bytes(const struct rk_account *accounts)
-{
-    return accounts[AREA_SETS].bytes + accounts[AREA_SET_ROWS].bytes;
 }
 
 static uint16_t lock_account(const struct rk_machine *machine, unsigned area,
@@ -114,10 +106,10 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
         return topic->outbox != NULL
                    ? 0
                    : topic_account(machine, AREA_COLD, rk_topic_name(topic));
-    case RK_OBJECT_JOBSET: return topic_account(machine, AREA_SETS, AS(rk_jobset)->topic);
+    case RK_OBJECT_JOBSET:
+        return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_jobset)->topic);
     case RK_OBJECT_SET_PAGE:
     case RK_OBJECT_SET_VALUE:
-        return topic_account(machine, AREA_SET_ROWS, AS(rk_set_part)->set->topic);
     case RK_OBJECT_SET_KEYS:
         return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_set_part)->set->topic);
     case RK_OBJECT_OUTBOX_ENTRY:
@@ -221,14 +213,14 @@ static enum rk_status query_usage(struct rk_machine *machine,
         stats->bytes += accounts[area].bytes;
         if (area == RK_HOLDS_LOCKS) stats->bytes += accounts[AREA_HOLDS].bytes;
         if (area != RK_HOLDS_MESSAGES) continue;
-        reply->count += accounts[AREA_COLD].objects + accounts[AREA_SETS].objects +
-                        accounts[AREA_SET_ROWS].objects;
-        stats->bytes += accounts[AREA_COLD].bytes + set_bytes(accounts);
-        reply->version += accounts[AREA_SET_ROWS].bytes;
-        reply->number_value += (int64_t)accounts[AREA_SETS].bytes;
+        reply->count += accounts[AREA_COLD].objects;
+        stats->bytes += accounts[AREA_COLD].bytes;
     }
-    if (area == RK_HOLDS_MESSAGES)
+    if (area == RK_HOLDS_MESSAGES) {
         add_outboxes(machine, request->prefix, stats, &reply->count);
+        enum rk_status status = rk_jobsets_usage(reply, machine, request->prefix, arena);
+        if (status != RK_OK) return status;
+    }
     reply->topic_stats = stats;
     reply->ok = true;
     return RK_OK;
@@ -284,7 +276,6 @@ static void add_named(const struct rk_machine *machine, int32_t rule,
     if (accounts == NULL) return;
     sum->bytes[RK_HOLDS_MESSAGES] +=
         accounts[account_at(rule, AREA_UNCOUNTED)].bytes +
-        set_bytes(&accounts[account_at(rule, 0)]) +
         accounts[account_at(rule, AREA_COLD)].objects * COLD_INDEX_BYTES;
     sum->bytes[RK_HOLDS_LOCKS] += accounts[account_at(rule, AREA_HOLDS)].bytes;
 }
@@ -313,8 +304,7 @@ uint64_t rk_machine_stored_bytes(const struct rk_machine *machine, struct rk_sli
     uint64_t count = 0;
     add_outboxes(machine, prefix, &waiting, &count);
     return accounts[RK_HOLDS_MESSAGES].bytes + accounts[AREA_COLD].bytes +
-           set_bytes(accounts) + accounts[RK_HOLDS_CACHES].bytes + waiting.bytes +
-           waiting.outbox_bytes;
+           accounts[RK_HOLDS_CACHES].bytes + waiting.bytes + waiting.outbox_bytes;
 }
 
 struct rk_slice rk_machine_token_owner_after(const struct rk_machine *machine,

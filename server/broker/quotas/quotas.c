@@ -102,10 +102,8 @@ static void on_measured(void *context, const struct rk_reply *reply)
         gauge->took_ms = now - gauge->request_ms;
         gauge->awaited_ms = gauge->is_wanted ? now : 0;
         gauge->rest_ms = gauge->took_ms >= REST_FROM_MS ? now + gauge->took_ms : 0;
-        if (gauge == &gauge->quota->gauges[RK_QUOTA_TOPICS]) {
-            gauge->quota->relief.set_bytes = (uint64_t)reply->number_value;
-            gauge->quota->relief.row_bytes = reply->version;
-        }
+        if (gauge == &gauge->quota->gauges[RK_QUOTA_TOPICS])
+            rk_quota_note_sets(gauge->quota, reply);
     } else {
         rk_amount_add(&gauge->settled, gauge->measuring);
         gauge->rest_ms = now + (reply->status == RK_OK ? POLL_MS : RETRY_MS);

@@ -13,6 +13,7 @@
 #include "base/containers/list.h"
 #include "base/containers/map.h"
 #include "broker/module.h"
+#include "policy/finished_sets.h"
 #include "state/quotas.h"
 
 enum {
@@ -51,20 +52,21 @@ struct rk_gauge {
     bool is_wanted;
 };
 
-/* The eviction of successful job sets under one quota. See relief.c. */
+struct rk_set_holder {
+    uint8_t topic[RK_NAME_MAX];
+    size_t topic_size; /* 0: none */
+};
+
+/* The eviction of finished job sets under one quota. See relief.c. */
 struct rk_set_relief {
-    uint64_t request_id; /* of the step in flight; 0: no eviction is running */
-    uint64_t wanted;     /* bytes that are left to free */
-    uint64_t bytes;      /* of those, what the current pass may free */
-    /* By the last measurement. internal.topic_usage reports what the sets themselves hold
-     * as `number_value`, and their rows and results as `version`. */
-    uint64_t set_bytes, row_bytes;
+    uint64_t request_id; /* of the eviction in flight, or 0 */
+    /* By the last measurement: what the sets hold, and the topics that hold the most. */
+    struct rk_finished_sets held;
+    struct rk_set_holder most_spare, most_shrunk;
     uint64_t began_ms;
     uint64_t rest_ms; /* none starts before */
     uint64_t epoch;   /* only later measurements show what it has freed */
-    bool retain, has_freed;
-    uint8_t topic[RK_NAME_MAX];
-    size_t topic_size;
+    bool has_freed;
 };
 
 struct rk_quota_state {
@@ -150,6 +152,8 @@ void rk_quotas_writes_free(struct rk_quotas_module *module);
 
 /* relief.c */
 
+/* Takes what job sets hold from a response of RK_OP_TOPIC_USAGE. */
+void rk_quota_note_sets(struct rk_quota_state *quota, const struct rk_reply *usage);
 /* Evicts job sets for a write of `bytes` that does not fit. True: it should wait for that.
  */
 bool rk_quota_awaits_relief(struct rk_quota_state *quota, uint64_t bytes);

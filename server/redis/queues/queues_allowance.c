@@ -1,4 +1,4 @@
-/* Divides each master's reserves for finished jobs and for job sets among its topics.
+/* Divides what finished jobs and finished job sets keep on each master among its topics.
  *
  * A script sees only its own topic, so it cannot tell whether finished jobs or other data
  * have filled Redis. The node reads the sizes of all topics from the statistics, and passes
@@ -6,6 +6,7 @@
 #include "redis/queues/queues_internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     READ_MS = 1000,
@@ -13,19 +14,45 @@ enum {
     READ_TOPICS_MAX = 512, /* the largest ones; the others are only counted */
 };
 
-/* The part of a reserve that is left for `count` topics. */
-struct division {
+/* `count` topics that each hold `bytes`. */
+struct holding {
     uint64_t bytes, count;
 };
 
-/* Takes topics in ascending order of size. Those below an equal part keep what they have,
- * and the larger ones divide the rest. The largest topic always remains. */
-static void divide(struct division *left, uint64_t size, uint64_t count)
+/* Those of one master and one kind. */
+struct holdings {
+    struct holding items[READ_TOPICS_MAX + 1];
+    size_t count;
+    uint64_t bytes, topic_count; /* in all */
+};
+
+static void hold(struct holdings *all, uint64_t bytes, uint64_t count)
 {
-    RK_ASSERT(count <= left->count);
-    if (count == left->count || size > left->bytes / left->count) return;
-    left->bytes -= size * count;
-    left->count -= count;
+    RK_ASSERT(all->count <= READ_TOPICS_MAX);
+    if (count == 0) return;
+    all->items[all->count++] = (struct holding){bytes, count};
+    all->bytes += bytes * count;
+    all->topic_count += count;
+}
+
+static int holding_compare(const void *a, const void *b)
+{
+    const struct holding *left = a, *right = b;
+    return (left->bytes > right->bytes) - (left->bytes < right->bytes);
+}
+
+/* Topics below an equal part keep what they have, and the larger ones divide the rest. The
+ * largest topic always remains. Returns their part, or 0 without topics. */
+static uint64_t divide(uint64_t reserve, struct holdings *all)
+{
+    uint64_t count = all->topic_count;
+    if (count == 0) return 0;
+    qsort(all->items, all->count, sizeof(*all->items), holding_compare);
+    for (size_t i = 0; i + 1 < all->count && all->items[i].bytes <= reserve / count; i++) {
+        reserve -= all->items[i].bytes * all->items[i].count;
+        count -= all->items[i].count;
+    }
+    return reserve >= count ? reserve / count : 1;
 }
 
 /* The number of the key's master, or 0 if it is not connected. */
@@ -40,7 +67,7 @@ static uint32_t master_of(const struct rk_redis *redis, struct rk_slice key)
 
 /* Forgets the masters if their numbers have changed. */
 static struct rk_allowances *allowances_of(const struct rk_store *store,
-                                           enum rk_reserve kind)
+                                           enum rk_ranking kind)
 {
     struct rk_allowances *allowances = &store->queues->allowances[kind];
     uint64_t seen = rk_redis_masters_seen(store->redis);
@@ -50,44 +77,93 @@ static struct rk_allowances *allowances_of(const struct rk_store *store,
     return allowances;
 }
 
-/* The reserve that a read of the sizes is for. */
-static enum rk_reserve kind_of(const struct rk_ask *job)
+/* The ranking that a read of the sizes is for. */
+static enum rk_ranking kind_of(const struct rk_ask *job)
 {
     const struct rk_allowances *allowances = job->context;
-    return (enum rk_reserve)(allowances - job->store->queues->allowances);
+    return (enum rk_ranking)(allowances - job->store->queues->allowances);
+}
+
+/* A line of the ranking. */
+struct sized {
+    struct rk_slice topic;
+    uint32_t master;
+    uint64_t bytes, shrunk_bytes;
+};
+
+/* The ranking, largest first. */
+struct sizes {
+    struct sized topics[READ_TOPICS_MAX];
+    size_t count;
+    uint64_t unread_count; /* on each master, if they are spread evenly */
+};
+
+static void divide_master(const struct rk_ask *job, const struct sizes *sizes,
+                          uint32_t master)
+{
+    struct rk_allowances *allowances = allowances_of(job->store, kind_of(job));
+    uint64_t reserve = allowances->masters[master].reserve;
+    uint64_t *parts = allowances->masters[master].allowances;
+    struct holdings held = {.count = 0}, shrunk = {.count = 0};
+    for (size_t i = 0; i < sizes->count; i++) {
+        const struct sized *line = &sizes->topics[i];
+        /* The unread topics count as large as the last one read. */
+        uint64_t count =
+            (line->master == master) + (i + 1 == sizes->count ? sizes->unread_count : 0);
+        hold(&held, line->bytes, count);
+        hold(&shrunk, line->shrunk_bytes, count);
+    }
+    if (reserve == 0) return;
+    if (kind_of(job) == RK_RANKING_JOBS) {
+        parts[RK_RESERVE_JOBS] = divide(reserve, &held);
+        return;
+    }
+    /* Shrunk sets can take the whole reserve. Results then give way by halves, so that the
+     * topics with the most lose theirs first. */
+    uint64_t left = reserve > shrunk.bytes ? reserve - shrunk.bytes : 0;
+    parts[RK_RESERVE_SPARE] = divide(left > held.bytes / 2 ? left : held.bytes / 2, &held);
+    parts[RK_RESERVE_SHRUNK] = divide(reserve, &shrunk);
+}
+
+/* The topics that must give way may be idle, and the sweep would be slow to reach them. */
+static void check_holders(struct rk_store *store, const struct sizes *sizes)
+{
+    const struct rk_allowances *allowances = allowances_of(store, RK_RANKING_SETS);
+    for (size_t i = 0; i < sizes->count; i++) {
+        const struct sized *line = &sizes->topics[i];
+        const uint64_t *parts = allowances->masters[line->master].allowances;
+        const struct rk_redis_server *server =
+            parts[RK_RESERVE_SPARE] != 0 ? rk_redis_master(store->redis, line->master)
+                                         : NULL;
+        if (server != NULL && server->memory_used > rk_redis_cache_limit(server) &&
+            (line->bytes > parts[RK_RESERVE_SPARE] ||
+             line->shrunk_bytes > parts[RK_RESERVE_SHRUNK]))
+            rk_topic_changed(store, rk_topic_make(store, line->topic));
+    }
 }
 
 static void sizes_read(struct rk_ask *job, const struct redisReply *reply)
 {
     struct rk_store *store = job->store;
-    struct rk_allowances *allowances = allowances_of(store, kind_of(job));
-    struct {
-        uint32_t master;
-        uint64_t size;
-    } topics[READ_TOPICS_MAX]; /* the largest first */
-    size_t count = rk_answer_rest(reply, RK_SIZES_END) / RK_SIZED_END;
-    if (count > READ_TOPICS_MAX) count = READ_TOPICS_MAX;
-    for (size_t i = 0; i < count; i++) {
-        size_t at = RK_SIZES_END + i * RK_SIZED_END;
-        const struct rk_store_topic *topic =
-            rk_topic_make(store, rk_answer_text_at(reply, at + RK_SIZED_TOPIC));
-        topics[i].master = topic != NULL ? master_of(store->redis, topic->key) : 0;
-        topics[i].size = rk_answer_number(reply, at + RK_SIZED_BYTES);
-    }
     uint32_t master_count = rk_redis_node_count(store->redis);
-    for (uint32_t master = 1; master <= master_count; master++) {
-        /* The unread topics count as evenly spread, and as large as the last one read. */
-        uint64_t unread = rk_answer_number(reply, RK_SIZES_UNREAD) / master_count;
-        struct division left = {.bytes = allowances->masters[master].reserve,
-                                .count = unread};
-        for (size_t i = 0; i < count; i++)
-            left.count += topics[i].master == master;
-        if (count != 0) divide(&left, topics[count - 1].size, unread);
-        for (size_t i = count; i-- > 0;)
-            if (topics[i].master == master) divide(&left, topics[i].size, 1);
-        allowances->masters[master].allowance =
-            left.count != 0 ? left.bytes / left.count : 0;
+    struct sizes sizes;
+    sizes.count = rk_answer_rest(reply, RK_SIZES_END) / RK_SIZED_END;
+    if (sizes.count > READ_TOPICS_MAX) sizes.count = READ_TOPICS_MAX;
+    sizes.unread_count =
+        master_count != 0 ? rk_answer_number(reply, RK_SIZES_UNREAD) / master_count : 0;
+    for (size_t i = 0; i < sizes.count; i++) {
+        size_t at = RK_SIZES_END + i * RK_SIZED_END;
+        struct rk_slice name = rk_answer_text_at(reply, at + RK_SIZED_TOPIC);
+        const struct rk_store_topic *topic = rk_topic_make(store, name);
+        sizes.topics[i] = (struct sized){
+            .topic = name,
+            .master = topic != NULL ? master_of(store->redis, topic->key) : 0,
+            .bytes = rk_answer_number(reply, at + RK_SIZED_BYTES),
+            .shrunk_bytes = rk_answer_number(reply, at + RK_SIZED_SHRUNK_BYTES)};
     }
+    for (uint32_t master = 1; master <= master_count; master++)
+        divide_master(job, &sizes, master);
+    if (kind_of(job) == RK_RANKING_SETS) check_holders(store, &sizes);
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
 
@@ -97,28 +173,29 @@ static void read_ended(struct rk_ask *job, const struct rk_reply *reply)
     job->store->queues->allowances[kind_of(job)].next_ms = rk_store_now() + READ_MS;
 }
 
-static void note_reserve(const struct rk_ask *call, enum rk_reserve kind, uint64_t reserve)
+static void note_reserve(const struct rk_ask *call, enum rk_ranking kind, uint64_t reserve)
 {
     struct rk_allowances *allowances = allowances_of(call->store, kind);
     uint32_t master = master_of(call->store->redis, call->topic->key);
     if (reserve == allowances->masters[master].reserve) return;
     allowances->masters[master].reserve = reserve;
-    allowances->masters[master].allowance = 0;
+    memset(allowances->masters[master].allowances, 0,
+           sizeof(allowances->masters[master].allowances));
 }
 
 void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply)
 {
     uint64_t reserve = rk_answer_number(reply, RK_INFO_MAXMEMORY) / RK_JOBS_DIVISOR;
     if (rk_answer_number(reply, RK_INFO_JOBS_BYTES) != 0)
-        note_reserve(call, RK_RESERVE_JOBS, reserve);
-    /* A topic without successful sets does not read the memory. */
-    if (rk_answer_number(reply, RK_INFO_SETS) != 0 && reserve != 0)
-        note_reserve(call, RK_RESERVE_SETS, reserve);
+        note_reserve(call, RK_RANKING_JOBS, reserve);
+    /* A topic without finished sets does not read the memory. */
+    uint64_t kept = rk_answer_number(reply, RK_INFO_SETS_KEPT);
+    if (kept != 0) note_reserve(call, RK_RANKING_SETS, kept);
 }
 
-static void read_sizes(struct rk_store *store, enum rk_reserve kind, uint64_t now)
+static void read_sizes(struct rk_store *store, enum rk_ranking kind, uint64_t now)
 {
-    static const char *const rankings[RK_RESERVES] = {"jobs", "sets"};
+    static const char *const rankings[RK_RANKINGS] = {"jobs", "sets"};
     struct rk_allowances *allowances = allowances_of(store, kind);
     if (now < allowances->next_ms) return;
     allowances->next_ms = now + READ_MS;
@@ -143,14 +220,15 @@ static void read_sizes(struct rk_store *store, enum rk_reserve kind, uint64_t no
 
 void rk_allowances_tick(struct rk_store *store, uint64_t now)
 {
-    read_sizes(store, RK_RESERVE_JOBS, now);
-    read_sizes(store, RK_RESERVE_SETS, now);
+    read_sizes(store, RK_RANKING_JOBS, now);
+    read_sizes(store, RK_RANKING_SETS, now);
 }
 
 void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call,
                        enum rk_reserve kind)
 {
     uint32_t master = master_of(call->store->redis, call->topic->key);
-    uint64_t bytes = allowances_of(call->store, kind)->masters[master].allowance;
+    enum rk_ranking ranking = kind == RK_RESERVE_JOBS ? RK_RANKING_JOBS : RK_RANKING_SETS;
+    uint64_t bytes = allowances_of(call->store, ranking)->masters[master].allowances[kind];
     if (bytes != 0) rk_args_number(args, at, bytes);
 }

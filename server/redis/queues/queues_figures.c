@@ -50,11 +50,11 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
         rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64, outbox,
                       rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
     if (jobs_bytes + sets != 0) rk_buf_printf(line, " %" PRIu64, jobs_bytes);
-    if (sets != 0)
-        rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64,
-                      rk_answer_number(reply, RK_INFO_SETS_OPEN),
-                      rk_answer_number(reply, RK_INFO_SETS_RUNNING),
-                      rk_answer_number(reply, RK_INFO_SETS_BYTES));
+    static const uint8_t of_sets[] = {RK_INFO_SETS_OPEN, RK_INFO_SETS_RUNNING,
+                                      RK_INFO_SETS_BYTES, RK_INFO_SPARE_BYTES,
+                                      RK_INFO_SHRUNK_BYTES};
+    for (size_t i = 0; sets != 0 && i < sizeof(of_sets); i++)
+        rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, of_sets[i]));
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
@@ -96,7 +96,8 @@ bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep)
     store->queues->noting.asking++;
     rk_args_begin(&args, job, "numbers", RK_CHECKUP_END, 0);
     rk_args_allowance(&args, RK_CHECKUP_ALLOWANCE, job, RK_RESERVE_JOBS);
-    rk_args_allowance(&args, RK_CHECKUP_SETS_ALLOWANCE, job, RK_RESERVE_SETS);
+    rk_args_allowance(&args, RK_CHECKUP_SPARE_ALLOWANCE, job, RK_RESERVE_SPARE);
+    rk_args_allowance(&args, RK_CHECKUP_SHRUNK_ALLOWANCE, job, RK_RESERVE_SHRUNK);
     rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, is_sweep ? swept : numbered);
     return true;
 }

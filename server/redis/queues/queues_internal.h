@@ -99,16 +99,18 @@ struct rk_figures_kept {
     bool is_asked;
 };
 
-enum rk_reserve { RK_RESERVE_JOBS, RK_RESERVE_SETS, RK_RESERVES };
+enum rk_ranking { RK_RANKING_JOBS, RK_RANKING_SETS, RK_RANKINGS };
+/* Finished jobs, spare job sets and shrunk ones. The last two share what sets keep. */
+enum rk_reserve { RK_RESERVE_JOBS, RK_RESERVE_SPARE, RK_RESERVE_SHRUNK, RK_RESERVES };
 
 /* The bytes of finished jobs or job sets that a topic keeps: see queues_allowance.c. */
 struct rk_allowances {
     struct {
-        uint64_t reserve;   /* 0: no topic that uses it has reported a maxmemory */
-        uint64_t allowance; /* 0: the whole reserve */
-    } masters[RK_REDIS_NODES_MAX + 1]; /* by number */
-    uint64_t masters_seen;             /* for which these numbers hold */
-    uint64_t next_ms;                  /* UINT64_MAX: a read is in progress */
+        uint64_t reserve; /* 0: no topic that uses it has reported a maxmemory */
+        uint64_t allowances[RK_RESERVES]; /* 0: the whole reserve */
+    } masters[RK_REDIS_NODES_MAX + 1];    /* by number */
+    uint64_t masters_seen;                /* for which these numbers hold */
+    uint64_t next_ms;                     /* UINT64_MAX: a read is in progress */
 };
 
 /* A pass over the watch list: see queues_watch.c. */
@@ -148,7 +150,7 @@ struct rk_queue_store {
     struct rk_watching watching;
     struct rk_scan scan;
     struct rk_figures_kept kept;
-    struct rk_allowances allowances[RK_RESERVES];
+    struct rk_allowances allowances[RK_RANKINGS];
     uint64_t sweep_ms;
     uint32_t sweep_page;
     bool is_sweeping; /* it reads names */

@@ -8,8 +8,10 @@ enum { PAGE_SIZE = 256 };
 /* In the call's arena. */
 struct usage {
     struct rk_topic_stats stats;
-    uint64_t objects, row_bytes;
-    int64_t set_bytes;
+    uint64_t objects, spare_bytes, shrunk_bytes;
+    /* The topics that hold the most in spare job sets, and in shrunk ones. */
+    struct rk_jobset_line largest[2];
+    uint8_t largest_names[2][RK_NAME_MAX];
     struct rk_reply failure;
     bool has_more;
     size_t after_size;
@@ -23,8 +25,10 @@ static void page_done(struct rk_ask *call)
     struct usage *usage = call->gathered;
     struct rk_reply out = {.ok = true,
                            .count = usage->objects,
-                           .version = usage->row_bytes,
-                           .number_value = usage->set_bytes,
+                           .version = usage->spare_bytes,
+                           .number_value = (int64_t)usage->shrunk_bytes,
+                           .jobsets = usage->largest,
+                           .jobset_count = 2,
                            .topic_stats = &usage->stats};
     if (call->has_failed)
         rk_ask_answer(call, &usage->failure);
@@ -34,15 +38,28 @@ static void page_done(struct rk_ask *call)
         rk_ask_answer(call, &out);
 }
 
+static void note_holder(struct usage *usage, bool shrunk, const struct rk_ask *part,
+                        uint64_t bytes)
+{
+    struct rk_slice name = part->topic->name;
+    if (bytes <= usage->largest[shrunk].bytes || name.size > RK_NAME_MAX) return;
+    memcpy(usage->largest_names[shrunk], name.data, name.size);
+    usage->largest[shrunk] = (struct rk_jobset_line){
+        .topic = rk_slice_of(usage->largest_names[shrunk], name.size),
+        .bytes = bytes,
+        .shrunk = shrunk};
+}
+
 static void part_done(struct rk_ask *whole, struct rk_ask *part,
                       const struct rk_reply *reply, bool is_last)
 {
     struct usage *usage = whole->gathered;
-    (void)part;
     if (reply->status == RK_OK) {
         usage->objects += reply->count;
-        usage->row_bytes += reply->version;
-        usage->set_bytes += reply->number_value;
+        usage->spare_bytes += reply->version;
+        usage->shrunk_bytes += (uint64_t)reply->number_value;
+        note_holder(usage, false, part, reply->version);
+        note_holder(usage, true, part, (uint64_t)reply->number_value);
         rk_topic_stats_merge(&usage->stats, reply->topic_stats);
     } else {
         rk_ask_part_failed(whole, &usage->failure, reply);
@@ -57,12 +74,12 @@ static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
         .bytes = rk_answer_number(reply, RK_USAGE_BYTES),
         .outbox = rk_answer_number(reply, RK_USAGE_OUTBOX),
         .outbox_bytes = rk_answer_number(reply, RK_USAGE_OUTBOX_BYTES)};
-    rk_ask_answer(part,
-                  &(struct rk_reply){
-                      .count = rk_answer_number(reply, RK_USAGE_OBJECTS),
-                      .version = rk_answer_number(reply, RK_USAGE_ROW_BYTES),
-                      .number_value = (int64_t)rk_answer_number(reply, RK_USAGE_SET_BYTES),
-                      .topic_stats = &stats});
+    rk_ask_answer(
+        part, &(struct rk_reply){
+                  .count = rk_answer_number(reply, RK_USAGE_OBJECTS),
+                  .version = rk_answer_number(reply, RK_USAGE_SPARE_BYTES),
+                  .number_value = (int64_t)rk_answer_number(reply, RK_USAGE_SHRUNK_BYTES),
+                  .topic_stats = &stats});
 }
 
 static bool topic_skip(struct rk_ask *part)

@@ -209,6 +209,7 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
         .wall_ms = rk_host_now(order->services->host).wall_ms,
         .redis_used_size = store.used_size,
         .redis_max_size = store.has_reserves ? 0 : store.max_size,
+        .is_redis_full = store.is_full,
         .is_dead_topic = is_dead_topic,
         .context = shared};
     shared->scan = rk_scan_new(&shared->result, &options);

@@ -1,5 +1,4 @@
-/* The passes of a quota's eviction of job sets. This file replaces the rest of the broker.
- */
+/* A quota's eviction of job sets. This file replaces the rest of the broker. */
 #include "broker/quotas/quotas.h"
 
 #include "state/machine.h"
@@ -67,51 +66,85 @@ static void respond(enum rk_op op, struct rk_reply reply)
     done(sent.context, &reply);
 }
 
-static void list_topic(void)
-{
-    struct rk_jobset_line set = {.topic = RK_SLICE_LITERAL("parts")};
-    respond(RK_OP_JOBSET_LIST, (struct rk_reply){.jobsets = &set, .jobset_count = 1});
-}
+static struct rk_quota_state quota;
 
-/* Runs an eviction in a full quota up to its first request to shrink sets. */
-static void start_shrinking(void)
+/* A full quota in which the topic `results` has most spare sets, and `names` most shrunk
+ * ones. */
+static void measure(uint64_t spare_bytes, uint64_t shrunk_bytes)
 {
     static struct rk_quotas_module module;
-    static struct rk_quota_state quota;
-    quota =
-        (struct rk_quota_state){.module = &module,
-                                .max.bytes = LIMIT,
-                                .gauges[RK_QUOTA_TOPICS].epoch = 1,
-                                .relief = {.set_bytes = LIMIT / 2, .row_bytes = LIMIT / 2}};
+    struct rk_jobset_line holders[] = {
+        {.topic = RK_SLICE_LITERAL("few"), .bytes = 1},
+        {.topic = RK_SLICE_LITERAL("names"), .bytes = 9, .shrunk = true},
+        {.topic = RK_SLICE_LITERAL("results"), .bytes = 5},
+        {.topic = RK_SLICE_LITERAL("few"), .bytes = 2, .shrunk = true},
+    };
+    module.epoch = 1;
+    quota = (struct rk_quota_state){
+        .module = &module, .max.bytes = LIMIT, .gauges[RK_QUOTA_TOPICS].epoch = 1};
     sent.done = NULL;
-    assert_true(rk_quota_awaits_relief(&quota, 100));
-    list_topic();
-    assert_true(sent.request.retain);
+    rk_quota_note_sets(&quota, &(struct rk_reply){.version = spare_bytes,
+                                                  .number_value = (int64_t)shrunk_bytes,
+                                                  .jobsets = holders,
+                                                  .jobset_count = 4});
 }
 
-static void test_sets_are_deleted_when_none_can_shrink(void **state)
+static void check_sent(const char *topic, bool retain, uint64_t bytes)
+{
+    assert_non_null(sent.done);
+    assert_true(rk_slice_is_equal(sent.request.topic, rk_slice_of_string(topic)));
+    assert_int_equal(sent.request.retain, retain);
+    assert_int_equal(sent.request.number, bytes);
+}
+
+static void test_sets_within_half_of_the_quota_stay(void **state)
 {
     (void)state;
-    start_shrinking();
-    respond(RK_OP_SETS_RECLAIM, (struct rk_reply){.count = 0});
-    respond(RK_OP_JOBSET_LIST, (struct rk_reply){.jobset_count = 0});
-    list_topic();
-    assert_int_equal(sent.request.op, RK_OP_SETS_RECLAIM);
-    assert_false(sent.request.retain);
+    measure(LIMIT / 4, LIMIT / 4);
+    assert_false(rk_quota_awaits_relief(&quota, 100));
+    assert_null(sent.done);
+}
+
+static void test_the_topic_with_the_most_gives_way(void **state)
+{
+    (void)state;
+    measure(LIMIT / 2, LIMIT / 2);
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    check_sent("results", true, 100 + LIMIT / RK_QUOTA_SLICES);
+    measure(LIMIT / 4, LIMIT / 2 + 700);
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    check_sent("names", false, 700);
+}
+
+static void test_the_next_eviction_needs_a_new_measurement(void **state)
+{
+    (void)state;
+    measure(LIMIT, 0);
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    respond(RK_OP_SETS_RECLAIM, (struct rk_reply){.count = 1});
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    assert_null(sent.done);
+    quota.gauges[RK_QUOTA_TOPICS].epoch++;
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    assert_non_null(sent.done);
 }
 
 static void test_a_failed_request_ends_the_eviction(void **state)
 {
     (void)state;
-    start_shrinking();
+    measure(LIMIT, 0);
+    assert_true(rk_quota_awaits_relief(&quota, 100));
     respond(RK_OP_SETS_RECLAIM, (struct rk_reply){.status = RK_EBUSY});
+    assert_false(rk_quota_awaits_relief(&quota, 100));
     assert_null(sent.done);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sets_are_deleted_when_none_can_shrink),
+        cmocka_unit_test(test_sets_within_half_of_the_quota_stay),
+        cmocka_unit_test(test_the_topic_with_the_most_gives_way),
+        cmocka_unit_test(test_the_next_eviction_needs_a_new_measurement),
         cmocka_unit_test(test_a_failed_request_ends_the_eviction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

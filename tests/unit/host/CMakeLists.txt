@@ -10,6 +10,7 @@ foreach(test backlog backup_stalls birth calls copies crowds frames waits member
 endforeach()
 rk_test(test_host_backlog_backup SOURCES test_backlog_backup.c DEPENDS rk_host_cluster)
 rk_test(test_host_records SOURCES memory/test_records.c DEPENDS rk_host_cluster)
+rk_test(test_host_finished_sets SOURCES memory/test_finished_sets.c DEPENDS rk_host_cluster)
 add_subdirectory(cold)
 rk_test(test_host_limiters SOURCES test_limiters.c DEPENDS rk_host PkgConfig::CMOCKA)
 add_subdirectory(fetch)

@@ -206,9 +206,10 @@ static void claim_memory(struct review *review)
             claim.pace = rk_percent(claim.limit, is_result ? RK_FULL : RK_PAST_EVICTING);
     }
     claim.reserved = review->unmeasured.bytes;
-    claim.is_being_freed = is_recent(review, account->evicting_ms, settle_ms) ||
-                           is_recent(review, account->spilling_ms, settle_ms) ||
-                           (review->may_wait && account->can_evict);
+    claim.is_being_freed =
+        is_recent(review, account->evicting_ms, settle_ms) ||
+        is_recent(review, account->spilling_ms, settle_ms) ||
+        (review->may_wait && (account->can_evict || account->can_evict_sets));
     check(review, &claim);
     uint64_t ceiling = rk_claim_ceiling(&claim);
     uint64_t lacking = rk_excess(account->outlook.settled_bytes + claim.amount, ceiling);

@@ -2,10 +2,12 @@
  *
  * The spare records of jobs in a dead_topic go first, because their dead letters replace
  * them. Then go cache entries, which can be computed again, then records that have not been
- * used for ten minutes, the results of successful job sets, the job records of owners that
- * have many, and last those sets themselves. Every node finds
+ * used for ten minutes, and the job records of owners that have many. Finished job sets go
+ * only just before writes are rejected, and only if they are the cause. Every node finds
  * the same evictions, and proposes those of the groups that it leads. */
 #include "host/shard/shard_internal.h"
+
+#include "policy/finished_sets.h"
 
 enum {
     CHECK_MS = 100,
@@ -37,12 +39,16 @@ static bool evict_records(struct rk_group *group, uint64_t bytes, struct rk_buf 
                                     group_share(group, RK_LITTLE_DIVISOR), bytes, out);
 }
 
+/* The group that holds the most gives way, so that a group with few sets keeps them. */
 static bool reclaim_sets(struct rk_group *group, bool retain, uint64_t bytes,
                          struct rk_buf *out)
 {
-    return rk_machine_set_bytes(group->machine, retain) >
-               group_share(group, RK_SETS_KEEP_DIVISOR) &&
-           rk_machine_evict_sets(group->machine, retain, bytes, out);
+    uint64_t held = rk_machine_set_bytes(group->machine, retain);
+    for (uint32_t id = 1; id <= group->loop->group_count; id++)
+        if (rk_machine_set_bytes(group->shard->groups[id]->machine, retain) > held)
+            return false;
+    return rk_machine_evict_sets(group->machine, retain, bytes * group->loop->group_count,
+                                 out);
 }
 
 static bool shrink_sets(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
@@ -88,16 +94,27 @@ bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes)
     return is_found;
 }
 
-/* Job sets keep their reserve, whatever else has filled the memory. */
-static bool relieve_sets(struct rk_shard *shard, bool retain, uint64_t bytes)
+/* Their capacity is the memory that can be in use before publishes are rejected. */
+static struct rk_set_eviction set_eviction_of(const struct rk_shard *shard, uint64_t bytes)
 {
-    uint64_t held = 0;
-    for (uint32_t id = 1; id <= shard->loop->group_count; id++)
-        held += rk_machine_set_bytes(shard->groups[id]->machine, retain);
-    uint64_t excess =
-        rk_excess(held, shard->account.outlook.limit_bytes / RK_SETS_KEEP_DIVISOR);
-    return excess != 0 && rk_shard_relieve(shard, retain ? shrink_sets : delete_sets,
-                                           bytes < excess ? bytes : excess);
+    struct rk_finished_sets held = {0};
+    for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
+        held.spare_bytes += rk_machine_set_bytes(shard->groups[id]->machine, true);
+        held.shrunk_bytes += rk_machine_set_bytes(shard->groups[id]->machine, false);
+    }
+    return rk_set_eviction_of(held, rk_percent(shard->account.outlook.limit_bytes, RK_HIGH),
+                              bytes);
+}
+
+/* `lacking` is the memory that a write waits for. */
+static bool evict_sets(struct rk_shard *shard, uint64_t lacking)
+{
+    const struct rk_outlook *outlook = &shard->account.outlook;
+    uint64_t bytes =
+        rk_excess(outlook->settled_bytes, rk_percent(outlook->limit_bytes, RK_NEAR_HIGH));
+    struct rk_set_eviction step = set_eviction_of(shard, bytes > lacking ? bytes : lacking);
+    return step.bytes != 0 &&
+           rk_shard_relieve(shard, step.retain ? shrink_sets : delete_sets, step.bytes);
 }
 
 /* Owners keep their guarantee, unless there are too many of them or other data has taken
@@ -142,6 +159,7 @@ void rk_shard_evict(struct rk_shard *shard)
         if (rk_machine_version(shard->groups[id]->machine) >= 4)
             evictable += rk_machine_evictable_bytes(shard->groups[id]->machine);
     account->can_evict = evictable > 2 * (limit / RK_CACHES_KEEP_DIVISOR);
+    account->can_evict_sets = set_eviction_of(shard, 1).bytes != 0;
 
     uint64_t bytes = rk_excess(used, rk_percent(limit, RK_EVICTING));
     uint64_t records =
@@ -149,7 +167,8 @@ void rk_shard_evict(struct rk_shard *shard)
                   rk_percent(account->record_share.bytes, RK_RECORDS_EVICT_PERCENT));
     bool is_short = bytes != 0;
     evict_for_disk(shard);
-    if (bytes < account->wanted_bytes) bytes = account->wanted_bytes;
+    uint64_t lacking = account->wanted_bytes;
+    if (bytes < lacking) bytes = lacking;
     account->wanted_bytes = 0;
     if (records != 0 && rk_shard_relieve(shard, evict_records, records))
         account->expiring_ms = now;
@@ -159,9 +178,10 @@ void rk_shard_evict(struct rk_shard *shard)
     }
     if (bytes != 0 && rk_shard_relieve(shard, evict_caches, bytes))
         account->evicting_ms = now;
-    /* One large request may displace cache entries, but nothing else. */
-    if (!is_short || account->can_evict) return;
-    if (rk_shard_relieve(shard, evict_records, bytes) || relieve_sets(shard, true, bytes) ||
-        evict_all_jobs(shard, bytes) || relieve_sets(shard, false, bytes))
+    if (account->can_evict) return;
+    if (evict_sets(shard, lacking)) account->evicting_ms = now;
+    /* One large request may not displace records. */
+    if (is_short &&
+        (rk_shard_relieve(shard, evict_records, bytes) || evict_all_jobs(shard, bytes)))
         account->evicting_ms = now;
 }

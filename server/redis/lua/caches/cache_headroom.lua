@@ -2,7 +2,7 @@
 -- maxmemory to queues and locks. Idempotency records and fill tokens may take a little more than
 -- entries, so that the entries of a full cache can still change.
 --- @include "lib/memory.lua"
-local ENTRIES_SHARE, RECORDS_SHARE = 0.9, 0.92
+local RECORDS_SHARE = 0.92
 
 -- must_check: RK_CHANGE_MUST_CHECK, which client/headroom.c decides.
 local function lacks_headroom(must_check, share) return must_check == '1' and is_above(share) end

@@ -8,7 +8,7 @@
 -- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
 -- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
 -- in a line, unless they are 0 too. The open and the running job sets follow in both, and
--- their bytes end a line.
+-- a line ends with the bytes of all sets, of the spare ones and of the shrunk ones.
 -- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many; jobs
 -- or sets, and how many, whose response is SIZES in replies.def.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
@@ -136,11 +136,15 @@ end
 local function sizes(ranking, most)
     local names = call('ZREVRANGE', ranking.key, 0, most - 1)
     local out = {[RK_SIZES_UNREAD] = call('ZCARD', ranking.key) - #names}
-    local pattern = '^' .. ('%d+ '):rep(ranking.at - 1) .. '(%d+)'
+    local pattern = '^' .. ('%d+ '):rep(ranking.at - 1) .. '(%d+) ?(%d*) ?(%d*)'
     for i, line in ipairs(#names > 0 and call('HMGET', KEYS[1], unpack(names)) or {}) do
-        local bytes, at = line and line:match(pattern), #out
+        local at, bytes, spare, shrunk = #out, (line or ''):match(pattern)
         if bytes then
-            out[at + RK_SIZED_TOPIC], out[at + RK_SIZED_BYTES] = names[i], bytes + 0
+            -- A line of an earlier release ends with the bytes of all sets, which count as spare.
+            local is_split = ranking == RANKINGS.sets and shrunk ~= ''
+            out[at + RK_SIZED_TOPIC] = names[i]
+            out[at + RK_SIZED_BYTES] = (is_split and spare or bytes) + 0
+            out[at + RK_SIZED_SHRUNK_BYTES] = is_split and shrunk + 0 or 0
         else
             call('ZREM', ranking.key, names[i])
         end

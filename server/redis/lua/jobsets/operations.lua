@@ -33,7 +33,10 @@ function operations.open(topic, jobset)
     if unwatched then return unwatched end
     if replaced then sets.delete(replaced) end
     -- A burst of sets can outrun the topic's checks.
-    if topic.jobsets then sets_relieve(topic, SETS_KEPT, true) end
+    if topic.jobsets then
+        sets_relieve(topic, SETS_KEPT, ARGV[RK_OPEN_SPARE_ALLOWANCE],
+            ARGV[RK_OPEN_SHRUNK_ALLOWANCE])
+    end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
     jobset = jobset_create(topic, math.max((topic.sets_last or 0) + 1, now_us), RK_OPEN_END)
     sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms)

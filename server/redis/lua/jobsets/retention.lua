@@ -1,14 +1,31 @@
--- Part of the job set script and of a topic's check: successful sets give way to live work.
--- core/state/jobsets/retention.c has the same rules.
+-- Part of the job set script and of a topic's check: finished sets give way if they are the cause
+-- of a shortage. core/policy/finished_sets.c and core/state/jobsets/retention.c have the same
+-- rules.
 --- @include "jobsets/sets.lua"
 
 local SETS_KEPT = 16 -- RK_JOBSET_KEPT
 
--- The bytes of the topic's sets themselves, and of their rows.
+-- The bytes of the topic's spare sets, and of its shrunk ones. Only the total of all sets is
+-- stored, so this reads the spare sets, or else subtracts the unfinished ones. The result is an
+-- estimate only if the topic has more than READ_MAX spare sets, and also others.
 local function sets_held(topic)
+    local READ_MAX, base = 256, topic.base .. ':sets'
     if not topic.jobsets then return 0, 0 end
-    local own = topic.sets * jobsets().SET_BYTES + 3 * (topic.sets_shrunk_names or 0)
-    return own, math.max(topic.sets_bytes - own, 0)
+    local function bytes_on(shelf)
+        local names, sum = call('ZRANGE', base .. shelf, 0, READ_MAX - 1), 0
+        for _, record in ipairs(names[1] and call('HMGET', base, unpack(names)) or {}) do
+            sum = sum + topic.jobsets.bytes_of(record)
+        end
+        return names[1] and math.floor(sum / #names * call('ZCARD', base .. shelf) + 0.5) or 0
+    end
+    local SET_BYTES = topic.jobsets.SET_BYTES
+    local spare_count = call('ZCARD', base .. ':spare')
+    local shrunk_count = call('ZCARD', base .. ':shrunk')
+    local shrunk = shrunk_count * SET_BYTES + 3 * (topic.sets_shrunk_names or 0)
+    local rest = topic.sets_bytes - shrunk
+    if spare_count + shrunk_count == topic.sets then return math.max(rest, 0), shrunk end
+    if spare_count <= READ_MAX then return bytes_on(':spare'), shrunk end
+    return math.max(rest - bytes_on(':unfinished'), spare_count * SET_BYTES), shrunk
 end
 
 -- The key of a shelf, and how many of its sets may be evicted.
@@ -24,13 +41,12 @@ local function sets_evictable(topic, shelf)
     return key, count
 end
 
--- Shrinks up to `most` of the oldest spare sets with `retain`, or else deletes them, shrunk ones
--- first, until about `bytes` are freed. Returns the freed bytes.
+-- Shrinks up to `most` of the oldest spare sets with `retain`, or else deletes shrunk ones, until
+-- about `bytes` are freed. Returns the freed bytes.
 local function sets_reclaim(topic, retain, bytes, most)
     if bytes <= 0 then return 0 end
-    local sets, freed, key, count = jobsets(), 0, nil, 0
-    if not retain then key, count = sets_evictable(topic, 'shrunk') end
-    if count == 0 then key, count = sets_evictable(topic, 'spare') end
+    local sets, freed = jobsets(), 0
+    local key, count = sets_evictable(topic, retain and 'spare' or 'shrunk')
     if count == 0 then return 0 end
     begin()
     for _, name in ipairs(call('ZRANGE', key, 0, math.min(count, most) - 1)) do
@@ -50,10 +66,10 @@ local function sets_reclaim(topic, retain, bytes, most)
     return freed
 end
 
--- Frees up to `most` sets of each kind if Redis is short of memory, and they exceed their
--- allowance. may_delete: no other finished work of the topic is left to evict. Without `given`,
--- the topic has the whole reserve. Returns whether anything was freed.
-local function sets_relieve(topic, most, may_delete, given)
+-- Frees up to `most` sets of each kind once Redis rejects cache writes. The allowances are the
+-- topic's part of what all sets keep (queues_allowance.c), and without them it has the whole.
+-- Returns whether anything was freed.
+local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
     if call('EXISTS', topic.base .. ':sets:spare', topic.base .. ':sets:shrunk') == 0 then
         return false
     end
@@ -61,12 +77,18 @@ local function sets_relieve(topic, most, may_delete, given)
     local used, limit = memory_read()
     if not used and lacks_memory() then used, limit = 8 * SMALL_BYTES, 8 * SMALL_BYTES end
     if not used or limit == 0 then return false end
-    topic.maxmemory = limit -- for the response
-    local excess, own, rows = used - RK_JOBS_PERCENT / 100 * limit, sets_held(topic)
-    local kept = math.min(tonumber(given) or limit, limit / RK_JOBS_DIVISOR)
-    local freed = sets_reclaim(topic, true, math.min(excess, rows - kept), most)
-    if may_delete then
-        freed = freed + sets_reclaim(topic, false, math.min(excess - freed, own - kept), most)
+    -- Redis needs about 3 MiB for itself and the scripts, and caches always leave a tenth.
+    local capacity = math.max(limit - 4 * 2 ^ 20, (1 - ENTRIES_SHARE) * limit)
+    topic.sets_kept = math.floor(capacity / 2) -- for the response
+    if used <= ENTRIES_SHARE * limit then return false end
+    local wanted = used - ENTRIES_SHARE * limit + limit / 16 -- for the next writes too
+    local spare, shrunk = sets_held(topic)
+    local function free(retain, held, kept, allowance)
+        local excess = held - math.min(kept, tonumber(allowance) or kept)
+        return sets_reclaim(topic, retain, math.min(wanted, excess), most)
     end
-    return freed > 0
+    local freed = free(false, shrunk, topic.sets_kept, shrunk_allowance)
+    wanted, shrunk = wanted - freed, shrunk - freed
+    if freed > 0 and shrunk > topic.sets_kept then return true end -- names are still the cause
+    return freed + free(true, spare, topic.sets_kept - shrunk, spare_allowance) > 0
 end

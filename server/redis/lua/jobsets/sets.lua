@@ -60,6 +60,9 @@ function jobsets()
         return jobset
     end
 
+    -- `bytes` of a stored record, without loading it.
+    function sets.bytes_of(record) return (struct.unpack('<d', record, 2 + 8 * (#FIELDS - 2))) end
+
     local function awaits_steps(jobset)
         return jobset.released == 0 and
             (jobset.step1 == PUBLISHED or jobset.step2 == PUBLISHED or jobset.step3 == PUBLISHED)

@@ -1,5 +1,8 @@
 -- Part of the topic and cache scripts: how full Redis is. INFO costs as much as a whole request.
 
+-- Cache entries are rejected from this share of maxmemory.
+local ENTRIES_SHARE = 0.9
+
 -- A full Redis still accepts what frees memory. From this share of maxmemory on it is overdrawn, and
 -- such requests store only the minimum.
 local OVERDRAWN_SHARE = 1.05

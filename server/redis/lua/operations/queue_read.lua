@@ -76,7 +76,7 @@ local function reclaim(topic)
     reserve_fit(ARGV, topic.base, topic.count, 0)
     local has_more = topic.jobs_bytes > 0 and jobs_expire(topic, JOBS_EVICT_MAX)
     has_more = jobs_reclaim(topic) or pinned_reclaim(topic) or has_more
-    has_more = sets_check(topic, not has_more) or has_more
+    has_more = sets_check(topic) or has_more
     has_more = tables_reclaim(topic) or has_more
     return drop_reclaim(topic) or has_more
 end
@@ -109,7 +109,8 @@ local function info(topic)
     out[RK_INFO_JOBS_BYTES], out[RK_INFO_MAXMEMORY] = jobs_footprint(topic), topic.maxmemory or 0
     out[RK_INFO_SETS], out[RK_INFO_SETS_OPEN] = topic.sets or 0, topic.sets_open or 0
     out[RK_INFO_SETS_RUNNING] = topic.sets_running or 0
-    out[RK_INFO_SETS_BYTES] = topic.sets_bytes or 0
+    out[RK_INFO_SETS_BYTES], out[RK_INFO_SETS_KEPT] = topic.sets_bytes or 0, topic.sets_kept or 0
+    out[RK_INFO_SPARE_BYTES], out[RK_INFO_SHRUNK_BYTES] = sets_held(topic)
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out
@@ -324,9 +325,9 @@ local function usage(topic, prefix)
             bytes = bytes + call('HGET', topic.base .. ':outbox:bytes', to)
         end
     end
-    local set_bytes, row_bytes = sets_held(topic)
+    local spare_bytes, shrunk_bytes = sets_held(topic)
     return answer_with({
-        [RK_USAGE_SET_BYTES] = set_bytes, [RK_USAGE_ROW_BYTES] = row_bytes,
+        [RK_USAGE_SPARE_BYTES] = spare_bytes, [RK_USAGE_SHRUNK_BYTES] = shrunk_bytes,
         [RK_USAGE_OBJECTS] = topic.count + objects,
         [RK_USAGE_BYTES] = topic.bytes + bytes + (topic.sets_bytes or 0),
         [RK_USAGE_OUTBOX] = (topic.outbox or 0) - objects,

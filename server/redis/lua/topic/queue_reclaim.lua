@@ -52,11 +52,12 @@ local function pinned_reclaim(home)
 end
 
 -- Sets from before format 7 enter the indexes here. The topic's sets_rank is the cursor.
-local function sets_check(topic, may_delete)
+local function sets_check(topic)
     local SETS_MAX, sets, rank = 500, topic.jobsets, topic.sets_rank or 0
     if not sets then return false end
     if not sets.may_extend or topic.sets_shelved == topic.sets then
-        return sets_relieve(topic, SETS_MAX, may_delete, ARGV[RK_CHECKUP_SETS_ALLOWANCE])
+        return sets_relieve(topic, SETS_MAX, ARGV[RK_CHECKUP_SPARE_ALLOWANCE],
+            ARGV[RK_CHECKUP_SHRUNK_ALLOWANCE])
     end
     begin()
     local names = call('ZRANGE', topic.base .. ':sets:names', rank, rank + SETS_MAX - 1)
