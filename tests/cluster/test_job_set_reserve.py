@@ -6,17 +6,20 @@ import pytest
 import test_job_sets
 from harness.rukun_cluster import Rpc, RpcError, wait_until
 from test_api_calls import unique
+from test_job_set_memory import drain, pipelined
 
 rpc = test_job_sets.rpc
 pytestmark = pytest.mark.full
 
 
 def run_sets(rpc: Rpc, topic: str, numbers: range, size: int) -> None:
-    for number in numbers:
-        rpc.call("jobset.open", topic=topic, name=f"{number:04}")
-        rpc.call("queue.publish", topic=topic, jobset=f"{number:04}", data=1)
-        rpc.call("jobset.seal", topic=topic, name=f"{number:04}")
-        rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"], value="x" * size)
+    for at in range(0, len(numbers), 10):
+        keys = [{"topic": topic, "name": f"{number:04}"} for number in numbers[at:at + 10]]
+        pipelined(rpc, "jobset.open", keys)
+        pipelined(rpc, "queue.publish",
+                  [{"topic": topic, "jobset": key["name"], "data": 1} for key in keys])
+        pipelined(rpc, "jobset.seal", keys)
+        drain(rpc, topic, len(keys), value="x" * size)
 
 
 def count_whole(rpc: Rpc, topic: str) -> int:
