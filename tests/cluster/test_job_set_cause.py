@@ -125,8 +125,10 @@ def test_the_diagnosis_names_sets_in_a_full_redis() -> None:
           Cluster(1, ["--engine", "redis", "--redis-url", redis.url()]) as nodes,
           nodes.wait_ready()["n1"].connect() as rpc):
         run_sets(rpc, "parts", range(30), 100_000)
+        fill(rpc, "queue.publish", topic="mail", data="x" * 50_000)
 
         def is_named() -> bool:
+            # A cache write makes the node read the memory of Redis.
             fill(rpc, "cache.put", cache="files", value="x" * 100_000)
             findings = nodes["n1"].get("/diagnosis?scope=data&full=true").data["findings"]
             return any("of the memory of Redis; the largest is 0000" in finding["what"]
