@@ -7739,6 +7739,10 @@ components:
             minLength: 1
             maxLength: 512
           description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`."
+        use_reserve:
+          type: "boolean"
+          description: "For a worker that continues an accepted job. The messages may use up to twice the limits of a quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader, they may also use the nodes' memory reserve for follow-ups."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -11100,6 +11104,10 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
+        use_reserve:
+          type: "boolean"
+          description: "For a worker that stores the outcome of an accepted job. The entry may use up to twice the limits of a quota."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -11377,6 +11385,10 @@ components:
           minimum: 1
           maximum: 31536000000
           description: "TTL of a new counter in milliseconds. An existing counter keeps its expiry time. Default: the cache's `ttl_ms`."
+        use_reserve:
+          type: "boolean"
+          description: "For a worker that stores the outcome of an accepted job. The entry may use up to twice the limits of a quota."
+          default: false
         client:
           type: "string"
           minLength: 1

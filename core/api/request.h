@@ -179,6 +179,8 @@ struct rk_request {
     /* Local too: part of a consume from several topics, which skips a failing Redis shard.
      */
     bool may_skip;
+    bool
+        use_reserve; /* on the wire, but not in the log: the write finishes accepted work */
     uint8_t traffic; /* enum rk_traffic; set by the receiving node, and local to it */
 
     /* Names. */

@@ -67,6 +67,7 @@ void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *reque
     rk_buf_u8(out, request->forward);
     rk_buf_u8(out, request->is_kept);
     rk_buf_u8(out, request->may_skip);
+    rk_buf_u8(out, request->use_reserve);
     rk_buf_u8(out, request->traffic);
     rk_buf_u8(out, request->consistency);
     rk_buf_varint(out, request->scope.count);
@@ -96,6 +97,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     bool forward = rk_read_u8(&in) != 0;
     bool is_kept = rk_read_u8(&in) != 0;
     bool may_skip = rk_read_u8(&in) != 0;
+    bool use_reserve = rk_read_u8(&in) != 0;
     uint8_t traffic = rk_read_u8(&in);
     uint8_t consistency = rk_read_u8(&in);
     scope.count = (uint32_t)rk_read_varint(&in);
@@ -121,6 +123,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     out->forward = forward;
     out->is_kept = is_kept;
     out->may_skip = may_skip;
+    out->use_reserve = use_reserve;
     out->traffic = traffic;
     out->consistency = consistency;
     out->scope = scope;

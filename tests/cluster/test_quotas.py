@@ -116,8 +116,8 @@ def test_a_full_quota_rejects_only_what_adds_data(cluster, rpc):
             assert other.call("queue.publish", **retried)["id"] == first
     rejection(rpc, "cache.put", key=prefix + "new", value=1)
     rejection(rpc, "cache.add", cache=prefix + "c", key="new", delta=1)
-    rejection(rpc, "lock.acquire", owner="o",
-              resources=[{"resource": "free"}, {"resource": prefix}])
+    rejection(rpc, "lock.acquire", owner="o",  # the locks alone would exceed the quota
+              resources=[{"resource": "free"}, *({"resource": prefix + n} for n in "12345")])
     assert f'rukun_quota_rejected_total{{prefix="{prefix}"}} 4' in (
         cluster["n1"].get("/metrics").body.decode())
 

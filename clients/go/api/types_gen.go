@@ -61,6 +61,9 @@ type CacheAddRequest struct {
 	// TTL of a new counter in milliseconds. An existing counter keeps its expiry time. Default: the
 	// cache's `ttl_ms`.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+	// For a worker that stores the outcome of an accepted job. The entry may use up to twice the
+	// limits of a quota.
+	UseReserve bool `msgpack:"use_reserve,omitempty"`
 }
 
 // Method returns "cache.add".
@@ -449,6 +452,9 @@ type CachePutRequest struct {
 	// of this cache in one data group. Keys with the same `{tag}` are always in the same group.
 	// Default: one name per key.
 	FenceName string `msgpack:"fence_name,omitempty"`
+	// For a worker that stores the outcome of an accepted job. The entry may use up to twice the
+	// limits of a quota.
+	UseReserve bool `msgpack:"use_reserve,omitempty"`
 }
 
 // Method returns "cache.put".
@@ -2873,6 +2879,10 @@ type QueuePublishRequest struct {
 	// One key for each message. A message is a duplicate if the set has a job with its key. The set
 	// must be `keyed`, and its `added` may exceed `jobset_offset`.
 	JobsetKeys []string `msgpack:"jobset_keys,omitempty"`
+	// For a worker that continues an accepted job. The messages may use up to twice the limits of a
+	// quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader,
+	// they may also use the nodes' memory reserve for follow-ups.
+	UseReserve bool `msgpack:"use_reserve,omitempty"`
 }
 
 // Method returns "queue.publish".

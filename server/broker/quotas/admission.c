@@ -344,8 +344,11 @@ bool rk_quotas_admit(struct rk_quotas_module *module, uint64_t number,
     if (!rk_quotas_sync(module)) return reject_for_memory(module, number, request->op);
     if (!module->has_limits) return false;
 
-    struct write draft = {
-        .module = module, .number = number, .op = request->op, .epoch = module->epoch};
+    struct write draft = {.module = module,
+                          .number = number,
+                          .op = request->op,
+                          .epoch = module->epoch,
+                          .uses_reserve = request->use_reserve};
     if (charge == NULL) return admit_ack(&draft, request);
     bool is_charged = charge(&draft, request);
     if (is_charged && draft.charge_count == 0) return false;

@@ -25,7 +25,8 @@ static enum rk_purpose purpose_of(const struct write *write, const struct charge
                                   int part)
 {
     if (write->area == RK_QUOTA_LOCKS) return RK_FOR_LOCKING;
-    if (charge->is_move || (write->op == RK_OP_DELIVER && is_waiting(part)))
+    if (charge->is_move || write->uses_reserve ||
+        (write->op == RK_OP_DELIVER && is_waiting(part)))
         return RK_FOR_MOVING;
     return RK_FOR_STORING;
 }
@@ -61,6 +62,15 @@ bool rk_write_is_outdated(const struct write *write)
     return false;
 }
 
+/* Workers need locks to drain a backlog, so an acquire competes only with other locks. */
+static uint64_t used_of(const struct write *write, const struct rk_quota_state *quota,
+                        int part)
+{
+    return write->area == RK_QUOTA_LOCKS
+               ? quota->gauges[RK_QUOTA_LOCKS].measured.parts[part]
+               : rk_quota_usage(quota).parts[part];
+}
+
 /* The copies or follow-ups of one request can exceed the whole allowance. Such a request
  * claims all of it, or it could never pass. */
 static struct rk_claim claim_of(const struct write *write, const struct charge *charge,
@@ -77,7 +87,7 @@ static struct rk_claim claim_of(const struct write *write, const struct charge *
                              .standing = standing_of(write, limit, part),
                              .amount = amount,
                              .limit = limit,
-                             .used = rk_quota_usage(charge->quota).parts[part]};
+                             .used = used_of(write, charge->quota, part)};
 }
 
 /* The first part that the last measurement rejects, or FITS. */
@@ -185,7 +195,14 @@ static const char *remedy_of(const struct rk_claim *claim, bool is_oversized)
         return "send less in one request";
     if (claim->resource == RK_RESOURCE_WAITING)
         return "consume or purge the destinations in queue.outbox";
+    if (claim->purpose == RK_FOR_LOCKING) return "release locks under the prefix";
     return "consume or delete data under the prefix";
+}
+
+static const char *usage_text_of(const struct rk_claim *claim)
+{
+    if (claim->resource == RK_RESOURCE_WAITING) return "wait in outboxes";
+    return claim->purpose == RK_FOR_LOCKING ? "are in use by locks" : "are in use";
 }
 
 /* Whether an ack would be rejected even if its quotas held nothing but its own message.
@@ -228,8 +245,8 @@ void rk_write_rejection(struct rk_reply *out, const struct write *write,
                     "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
                     " %s %s and this write adds %" PRIu64 "; %s, or raise %s_max",
                     shown_size(prefix), (const char *)prefix.data, claim.used, claim.limit,
-                    unit, is_waiting(part) ? "wait in outboxes" : "are in use",
-                    charge->cost.parts[part], remedy_of(&claim, is_oversized), unit);
+                    unit, usage_text_of(&claim), charge->cost.parts[part],
+                    remedy_of(&claim, is_oversized), unit);
     out->retry_after_ms = RETRY_AFTER_MS;
 }
 

@@ -31,6 +31,7 @@ struct write {
     uint64_t epoch;  /* of the module, when the write arrived */
     uint64_t due_ms; /* its deadline while it is held; then when it counts as settled */
     bool is_held, is_admitted;
+    bool uses_reserve; /* the request has use_reserve */
     struct charge *charges;
     uint32_t charge_count, charge_capacity;
     struct rk_amount one_copy; /* of a publish or a delivery, as if it waited */

@@ -81,7 +81,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
 {
     const struct rk_store *store = call->store;
     const struct rk_store_io *io = &store->io;
-    char flags[10];
+    char flags[11];
     size_t size = 0;
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master =
@@ -97,6 +97,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
         if (master == NULL || master->maxmemory != 0) flags[size++] = RK_FEATURE_MAXMEMORY;
     }
     if (is_unconfirmed(call)) flags[size++] = RK_FEATURE_UNCONFIRMED;
+    if (call->request.use_reserve) flags[size++] = RK_FEATURE_OVERDRAFT;
     bool is_packed = store->format >= RK_STORE_FORMAT_PACKED;
     if (is_packed) flags[size++] = RK_FEATURE_PACKED;
     if (is_packed || (io->has_worker_forms != NULL && io->has_worker_forms(io->context)))

@@ -45,9 +45,11 @@ static void run(struct rk_ask *call, const char *operation, const struct rk_slic
     rk_args_set(&args, RK_INDEX_OP, rk_slice_of_string(operation));
     rk_args_set(&args, RK_NAMED_TOPIC, call->index.name);
     rk_args_number(&args, RK_NAMED_TOPICS_MAX, RK_STORE_TOPICS_MAX);
-    /* A full Redis must list the relay's destination, and a dead-letter queue that exists
-     * already: see rk_topic_announce. */
-    rk_args_number(&args, RK_NAMED_FORCE, op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO);
+    /* A full Redis must list the relay's destination, the topic of a publish that may
+     * overdraw it, and a dead-letter queue that exists already: see rk_topic_announce. */
+    rk_args_number(&args, RK_NAMED_FORCE,
+                   op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO ||
+                       call->request.use_reserve);
     if (call->index.number != 0)
         rk_args_number(&args, RK_HASHED_NUMBER, call->index.number);
     rk_args_number(&args, RK_HASHED_SLOT, rk_slot_of_topic(call->index.name));

@@ -70,6 +70,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
     call->request.is_kept = request->is_kept;
     call->request.has_wide_limits = request->has_wide_limits;
     call->request.may_skip = request->may_skip && rk_redis_is_cluster(call->store->redis);
+    call->request.use_reserve = request->use_reserve;
     call->request.traffic = request->traffic;
     call->request.consistency = request->consistency;
     if (status == RK_OK && request->scope.count > 0)

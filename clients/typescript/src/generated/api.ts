@@ -64,6 +64,11 @@ export interface CacheAddRequest {
    * cache's `ttl_ms`.
    */
   ttl_ms?: number | undefined;
+  /**
+   * For a worker that stores the outcome of an accepted job. The entry may use up to twice the
+   * limits of a quota.
+   */
+  use_reserve?: boolean | undefined;
 }
 
 /** The response of `cache.add`. */
@@ -477,6 +482,11 @@ export interface CachePutRequest {
    * Default: one name per key.
    */
   fence_name?: string | undefined;
+  /**
+   * For a worker that stores the outcome of an accepted job. The entry may use up to twice the
+   * limits of a quota.
+   */
+  use_reserve?: boolean | undefined;
 }
 
 /** The response of `cache.put`. */
@@ -3129,6 +3139,12 @@ export interface QueuePublishRequest {
    * must be `keyed`, and its `added` may exceed `jobset_offset`.
    */
   jobset_keys?: readonly string[] | undefined;
+  /**
+   * For a worker that continues an accepted job. The messages may use up to twice the limits of a
+   * quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader,
+   * they may also use the nodes' memory reserve for follow-ups.
+   */
+  use_reserve?: boolean | undefined;
 }
 
 /** An item of `messages` in QueuePublishRequest. */

@@ -93,16 +93,17 @@ struct rk_call {
     bool is_kept;   /* see rk_command */
     bool has_wait;
     bool can_forward;
-    bool is_dropped;  /* the client went away; the outcome still has to be undone */
-    bool is_pending;  /* the state machine said that it waits */
-    bool may_repeat;  /* of a forwarded one: it may have been in the log before */
-    bool was_asked;   /* a consume that the log or a read has checked for a retry */
-    bool in_log;      /* a consume counted in topic->in_log */
-    bool has_node_id; /* client and seq are those of a lane, here or at its origin */
-    bool is_probe;    /* a consume being confirmed to find nothing */
-    bool is_fill;     /* a cache.get that may fill: the leader decides */
-    bool is_relayed;  /* of another node, which this one only passes on */
-    bool was_relayed; /* by way of another node: it may reach a leader late */
+    bool uses_reserve; /* the request has use_reserve; a forwarded one has lost it */
+    bool is_dropped;   /* the client went away; the outcome still has to be undone */
+    bool is_pending;   /* the state machine said that it waits */
+    bool may_repeat;   /* of a forwarded one: it may have been in the log before */
+    bool was_asked;    /* a consume that the log or a read has checked for a retry */
+    bool in_log;       /* a consume counted in topic->in_log */
+    bool has_node_id;  /* client and seq are those of a lane, here or at its origin */
+    bool is_probe;     /* a consume being confirmed to find nothing */
+    bool is_fill;      /* a cache.get that may fill: the leader decides */
+    bool is_relayed;   /* of another node, which this one only passes on */
+    bool was_relayed;  /* by way of another node: it may reach a leader late */
     bool in_map;
     /* A dropped consume whose deliveries a retry may receive, so they stay in flight. */
     bool keeps_deliveries;

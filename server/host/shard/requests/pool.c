@@ -180,6 +180,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     }
     call->fence = group->id != 0 && RK_HAS(request, FENCE) ? request->fence : 0;
     call->can_forward = request->forward;
+    call->uses_reserve = request->use_reserve;
     call->has_wait = request->wait_ms > 0;
     call->is_bulk = request->is_bulk;
     call->is_simple = rk_request_is_simple(request);
