@@ -15098,6 +15098,14 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of entries removed because their TTL expired."
+        fullest_bytes:
+          type: "integer"
+          format: "int64"
+          description: "For a cache that cannot evict: its size in the data group where it is closest to its limit. With the Redis engine: the used memory of the fullest master."
+        fullest_bytes_max:
+          type: "integer"
+          format: "int64"
+          description: "The value of `fullest_bytes` above which writes are rejected."
       required:
         - "cache"
         - "entries"
@@ -15840,6 +15848,9 @@ components:
         topic:
           type: "string"
           description: "The affected topic."
+        cache:
+          type: "string"
+          description: "The affected cache."
         lock:
           type: "string"
           description: "The affected lock."

@@ -23,6 +23,7 @@ static const struct {
     size_t shown_max;
 } checks[SCAN_CHECK_COUNT] = {
     [SCAN_QUOTAS] = {"quotas", "quotas", SCAN_RANKED_MAX},
+    [SCAN_CACHES] = {"caches", "caches that cannot evict", SCAN_WARNINGS_MAX},
     [SCAN_JOBSETS] = {"jobsets", "the memory of job sets", SCAN_WARNINGS_MAX},
     [SCAN_ABANDONED_SETS] = {"abandoned_jobsets", "abandoned job sets", SCAN_WARNINGS_MAX},
     [SCAN_OUTBOXES] = {"outboxes", "outboxes", SCAN_RANKED_MAX},
@@ -42,15 +43,6 @@ void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reaso
     rk_diagnosis_skip(scan->diagnosis, checks[check].name, reason, "%s: %s",
                       checks[check].subject, why);
 }
-
-struct finding {
-    enum scan_check check;
-    double weight; /* an error must outweigh every warning of its check */
-    bool is_wrong;
-    const char *kind; /* the member that names the object */
-    struct rk_slice name;
-    const char *advice;
-};
 
 /* Keeps the finding if it is among the worst of its check. */
 __attribute__((format(printf, 3, 4))) static void
@@ -78,6 +70,11 @@ report(struct rk_scan *scan, struct finding finding, const char *format, ...)
     kept->is_failed |= json_array_insert(kept->findings, at, added) != 0;
     (void)json_array_remove(kept->findings, count + 1);
     (void)json_array_remove(kept->findings, checks[finding.check].shown_max);
+}
+
+void rk_data_report(struct rk_scan *scan, struct finding finding, const char *what)
+{
+    report(scan, finding, "%s", what);
 }
 
 static void name_set(struct scan_name *out, struct rk_slice name)

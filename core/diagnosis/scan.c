@@ -29,6 +29,7 @@ static const struct list {
     {RK_OP_LOCK_LIST, SCAN_LOCKS, true,
      RK_FILTER_ANY}, /* lock.top needs permission for all locks */
     {RK_OP_TOKEN_LIST, SCAN_TOKENS, false, RK_FILTER_ANY},
+    {RK_OP_CACHE_LIST, SCAN_CACHES, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TOP, SCAN_TOPICS, true,
      RK_FILTER_ANY}, /* the largest of the topics that remain */
@@ -115,6 +116,8 @@ struct rk_scan *rk_scan_new(struct rk_diagnosis *diagnosis,
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_init(&scan->rankings[i].kept);
     rk_data_begin(scan, options->cluster);
+    scan->is_on_redis = document_is(options->cluster, "engine", "redis");
+    (void)rk_data_next_cache_prefix(scan);
     scan->lacks_filters = has_node_below(options->cluster, FILTERS_VERSION);
     if (!options->has_quorum)
         skip_lists(scan, "unavailable", "the cluster is unavailable");
@@ -165,6 +168,10 @@ static bool build_request(struct rk_request *out, struct rk_scan *scan)
         out->stuck_ms = SCAN_STUCK_LOCK_MS;
     if (is_paged(out->op))
         out->limit = scan->options.has_small_pages ? SMALL_PAGE_ROWS : PAGE_ROWS;
+    if (out->op == RK_OP_CACHE_LIST) {
+        out->limit = SMALL_PAGE_ROWS;
+        if (scan->cache_prefix.size > 0) out->prefix = scan_name_slice(&scan->cache_prefix);
+    }
     if (is_paged(out->op) && scan->after.size > 0) out->after = rk_buf_slice(&scan->after);
     return true;
 }
@@ -210,6 +217,21 @@ static void skip_failed(struct rk_scan *scan, enum scan_check check,
     rk_data_skip(scan, check, is_denied ? "forbidden" : "unavailable", why);
 }
 
+static void check_rows(struct rk_scan *scan, enum scan_check check,
+                       const struct rk_reply *reply)
+{
+    if (check == SCAN_ABANDONED_SETS)
+        rk_data_check_abandoned(scan, reply);
+    else
+        rk_data_check_page(scan, reply);
+    if (reply->op == RK_OP_LOCK_TOP && reply->listed_count == RK_BATCH_MAX)
+        rk_data_skip(scan, check, "limit", "only the most contended locks were examined");
+    scan->row_count += reply->quota_count + reply->schedule_count + reply->listed_count +
+                       reply->topic_count + reply->jobset_count + reply->right_count;
+    rk_buf_reset(&scan->after);
+    rk_buf_append_slice(&scan->after, reply->after);
+}
+
 static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
 {
     enum scan_check check = lists[scan->list].check;
@@ -222,18 +244,13 @@ static void take_page(struct rk_scan *scan, const struct rk_reply *reply)
             next_check(scan);
         return;
     }
-    if (check == SCAN_ABANDONED_SETS)
-        rk_data_check_abandoned(scan, reply);
+    if (check == SCAN_CACHES)
+        rk_data_check_caches(scan, reply);
     else
-        rk_data_check_page(scan, reply);
-    if (reply->op == RK_OP_LOCK_TOP && reply->listed_count == RK_BATCH_MAX)
-        rk_data_skip(scan, check, "limit", "only the most contended locks were examined");
-    scan->row_count += reply->quota_count + reply->schedule_count + reply->listed_count +
-                       reply->topic_count + reply->jobset_count + reply->right_count;
-    rk_buf_reset(&scan->after);
-    rk_buf_append_slice(&scan->after, reply->after);
+        check_rows(scan, check, reply);
     scan->diagnosis->is_failed |= scan->after.is_failed;
-    if (scan->after.size == 0) {
+    if (scan->after.size == 0 &&
+        !(check == SCAN_CACHES && rk_data_next_cache_prefix(scan))) {
         next_check(scan);
     } else if (!scan->options.is_full && scan->row_count / PAGE_ROWS >= QUICK_PAGES_MAX) {
         rk_data_skip(scan, check, "limit",

@@ -31,6 +31,10 @@ struct rk_scan_options {
     /* Whether a topic is the dead_topic of another.
      * NULL: that is unknown. */
     bool (*is_dead_topic)(void *context, struct rk_slice topic);
+    /* For an owner that may list only some caches: the first prefix of its permissions
+     * that sorts after `previous` and does not start with it. Empty if there is none. It is
+     * borrowed. NULL: the owner lists all caches. */
+    struct rk_slice (*next_cache_prefix)(void *context, struct rk_slice previous);
     void *context;
 };
 

@@ -16,6 +16,7 @@ enum {
 
 enum scan_check {
     SCAN_QUOTAS,
+    SCAN_CACHES,
     SCAN_JOBSETS,
     SCAN_ABANDONED_SETS,
     SCAN_OUTBOXES,
@@ -31,6 +32,15 @@ enum scan_check {
 struct scan_name {
     size_t size;
     uint8_t bytes[RK_NAME_MAX + 8]; /* with the suffix of a dead-letter queue */
+};
+
+struct finding {
+    enum scan_check check;
+    double weight; /* an error must outweigh every warning of its check */
+    bool is_wrong;
+    const char *kind; /* the member that names the object */
+    struct rk_slice name;
+    const char *advice;
 };
 
 /* The worst findings of a check, the worst first. */
@@ -68,6 +78,8 @@ struct rk_scan {
     size_t list; /* the index of the one that is being read */
     uint64_t row_count;
     struct rk_buf after;
+    struct scan_name cache_prefix; /* whose caches are being listed; empty for all */
+    bool is_on_redis;
     struct scan_lookups outboxes, backlogs;
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
@@ -84,7 +96,15 @@ static inline struct rk_slice scan_name_slice(const struct scan_name *name)
     return rk_slice_of(name->bytes, name->size);
 }
 
+/* caches.c */
+/* Moves `cache_prefix` to the next one that the owner may list. False: none is left. */
+bool rk_data_next_cache_prefix(struct rk_scan *scan);
+/* Judges a response to cache.list, counts its rows, and sets `after`. */
+void rk_data_check_caches(struct rk_scan *scan, const struct rk_reply *reply);
+
 /* data.c */
+/* Keeps the finding if it is among the worst of its check. */
+void rk_data_report(struct rk_scan *scan, struct finding finding, const char *what);
 void rk_data_begin(struct rk_scan *scan, const json_t *cluster);
 void rk_data_check_page(struct rk_scan *scan, const struct rk_reply *reply);
 /* For a page of the open or the expired job sets. */

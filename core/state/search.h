@@ -19,7 +19,7 @@ struct rk_slice rk_machine_cache_next(const struct rk_machine *machine,
                                       struct rk_slice prefix, struct rk_slice after);
 /* Adds the share of this machine. */
 void rk_machine_cache_add(const struct rk_machine *machine, struct rk_slice name,
-                          struct rk_cache_stats *sum);
+                          struct rk_cache_stats *sum, struct rk_cache_fullest *fullest);
 
 /* Visits some entries, expired ones left out; cursors as those of rk_map_scan. */
 uint64_t rk_machine_entries_scan(

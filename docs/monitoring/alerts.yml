@@ -227,6 +227,30 @@ groups:
           description: >-
             Writes that add data under the prefix are rejected. Consume or delete data there, or
             raise the limit with "rukun quota set".
+      - alert: RukunCacheNearlyFull
+        expr: >-
+          max by (job, cluster, namespace, service, cache)
+          (max_over_time(rukun_diagnosis_findings{check="caches", level="warning"}[2m]))
+          unless max by (job, cluster, namespace, service, cache)
+          (max_over_time(rukun_diagnosis_findings{check="caches", level="error"}[2m]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A Rukun cache that cannot evict is nearly full{{ with $labels.cache }}: {{ . }}{{ end }}"
+          description: >-
+            At its limit, it rejects new entries such as task results. Shorten their TTL, or raise
+            the limit. "rukun doctor" shows which limit applies.
+      - alert: RukunCacheFull
+        expr: >-
+          max by (job, cluster, namespace, service, cache)
+          (max_over_time(rukun_diagnosis_findings{check="caches", level="error"}[2m]))
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "A Rukun cache that cannot evict is full{{ with $labels.cache }}: {{ . }}{{ end }}"
+          description: >-
+            It rejects new entries, so task results are lost. Delete entries, or raise the limit.
+            "rukun doctor" shows which limit applies.
       # The range also bridges the pauses of clients that give up and retry.
       - alert: RukunLockStuck
         expr: >-
@@ -266,7 +290,7 @@ groups:
         expr: >-
           max by (job, cluster, namespace, service, check, member)
           (rukun_diagnosis_findings{level="error",
-          check!~"quorum|down|link|replication|corruption|memory|disk|tls|certificate|quotas|outboxes"})
+          check!~"quorum|down|link|replication|corruption|memory|disk|tls|certificate|quotas|caches|outboxes"})
           and on (job, cluster, namespace, service) rukun_quorum == 1
         for: 10m
         labels: {severity: ticket}

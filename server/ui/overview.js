@@ -13,11 +13,12 @@ function lastBackup(health) {
 
 const CHECK_PAGES = { quotas: "limits", jobsets: "jobsets", abandoned_jobsets: "jobsets",
   dead_letters: "topics?sort=dead", outboxes: "subscriptions", backlogs: "topics",
-  schedules: "schedules", locks: "locks" };
+  schedules: "schedules", locks: "locks", caches: "caches" };
 
-function findingLink({ check, topic, lock, schedule, token }) {
+function findingLink({ check, topic, cache, lock, schedule, token }) {
   if (token) return null;
   if (topic && CHECK_PAGES[check] !== "jobsets") return link("View", "topics", topic);
+  if (cache) return link("View", "caches", cache);
   if (lock) return link("View", "locks", lock);
   const href = schedule ? listAddress("schedules", { search: schedule })
     : "#/" + (CHECK_PAGES[check] ?? "nodes");

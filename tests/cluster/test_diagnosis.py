@@ -17,7 +17,7 @@ from test_doctor_outages import doctor, expect
 
 Document = dict[str, Any]
 Fresh = Callable[..., Cluster]
-DATA_CHECKS = "quotas", "schedules", "locks", "topics", "abandoned_jobsets"
+DATA_CHECKS = "quotas", "schedules", "locks", "caches", "topics", "abandoned_jobsets"
 
 
 @pytest.fixture(scope="module")
@@ -62,7 +62,8 @@ def test_a_team_sees_only_its_own_dead_letters(node: Node) -> None:
     for topic, count in {"a/orders": 3, "a/mail": 2, "a/kombu.expiry": 1, "hidden": 4}.items():
         fail_jobs(node, topic, count)
     ok(node, "quota.set", prefix="hidden", objects_max=1)
-    token = team(node, "a", "queue.* a/", "jobset.list a/", "quota.list a/", "lock.* a/")
+    token = team(node, "a", "queue.* a/", "jobset.list a/", "quota.list a/", "lock.* a/",
+                 "cache.list a/")
     wait_until(lambda: diagnose(node, token).get("dead_letters") == 5)
     wait_until(lambda: "prefix hidden is full" in str(diagnose(node)))
     report = diagnose(node, token)

@@ -415,6 +415,11 @@ type FoundCache struct {
 	Evicted int64 `msgpack:"evicted"`
 	// Number of entries removed because their TTL expired.
 	Expired int64 `msgpack:"expired"`
+	// For a cache that cannot evict: its size in the data group where it is closest to its limit. With
+	// the Redis engine: the used memory of the fullest master.
+	FullestBytes int64 `msgpack:"fullest_bytes,omitempty"`
+	// The value of `fullest_bytes` above which writes are rejected.
+	FullestBytesMax int64 `msgpack:"fullest_bytes_max,omitempty"`
 }
 
 // CachePutRequest is the request of `cache.put`.

@@ -133,8 +133,17 @@ void rk_topic_search_print(struct rk_buf *out, const struct rk_topic_search *sea
     put_number(out, "matched", search->matched);
 }
 
+void rk_cache_fullest_merge(struct rk_cache_fullest *fullest, struct rk_cache_fullest part)
+{
+    if (part.bytes_max == 0) return;
+    if (fullest->bytes_max == 0 || (double)part.bytes / (double)part.bytes_max >
+                                       (double)fullest->bytes / (double)fullest->bytes_max)
+        *fullest = part;
+}
+
 void rk_cache_found_print(struct rk_buf *out, bool is_first, struct rk_slice name,
-                          const struct rk_cache_stats *stats)
+                          const struct rk_cache_stats *stats,
+                          struct rk_cache_fullest fullest)
 {
     rk_buf_append_string(out, is_first ? "{\"cache\":" : ",{\"cache\":");
     rk_found_text(out, name);
@@ -145,6 +154,10 @@ void rk_cache_found_print(struct rk_buf *out, bool is_first, struct rk_slice nam
     put_number(out, "misses", stats->misses);
     put_number(out, "evicted", stats->evicted);
     put_number(out, "expired", stats->expired);
+    if (fullest.bytes_max != 0) {
+        put_number(out, "fullest_bytes", fullest.bytes);
+        put_number(out, "fullest_bytes_max", fullest.bytes_max);
+    }
     rk_buf_append_string(out, "}");
 }
 

@@ -71,9 +71,18 @@ void rk_place_print(struct rk_buf *out, const char *field, uint64_t number,
 void rk_found_text(struct rk_buf *out, struct rk_slice text); /* a JSON string */
 /* `{"topics":[...],"matched":n`, left open. */
 void rk_topic_search_print(struct rk_buf *out, const struct rk_topic_search *search);
+/* Where a cache that cannot evict is closest to a limit: its share of a data group, or a
+ * Redis master. */
+struct rk_cache_fullest {
+    uint64_t bytes;
+    uint64_t bytes_max; /* 0: the cache evicts, or has no limit */
+};
+/* Replaces `fullest` if the other part has a limit and is closer to it. */
+void rk_cache_fullest_merge(struct rk_cache_fullest *fullest, struct rk_cache_fullest part);
 /* A line of a list. */
 void rk_cache_found_print(struct rk_buf *out, bool is_first, struct rk_slice name,
-                          const struct rk_cache_stats *stats);
+                          const struct rk_cache_stats *stats,
+                          struct rk_cache_fullest fullest);
 void rk_entry_found_print(struct rk_buf *out, bool is_first,
                           const struct rk_entry_hit *hit);
 #endif

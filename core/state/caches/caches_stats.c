@@ -109,10 +109,14 @@ void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *
 }
 
 void rk_machine_cache_add(const struct rk_machine *machine, struct rk_slice name,
-                          struct rk_cache_stats *sum)
+                          struct rk_cache_stats *sum, struct rk_cache_fullest *fullest)
 {
     const struct rk_cache *cache = rk_cache_find(machine, name);
-    if (cache != NULL) stats_add(sum, cache, 1);
+    if (cache == NULL) return;
+    stats_add(sum, cache, 1);
+    if (!rk_cache_evicts(cache))
+        rk_cache_fullest_merge(
+            fullest, (struct rk_cache_fullest){rk_cache_bytes(cache), cache->bytes_max});
 }
 
 enum rk_status rk_cache_stats_read(struct rk_machine *machine,

@@ -176,19 +176,34 @@ static void answer_top(struct rk_cache_call *call, const struct redisReply *repl
     rk_cache_call_answer(call, &out);
 }
 
+/* The keys of a cache spread over all masters, and no cache in Redis evicts. */
+static struct rk_cache_fullest fullest_master(const struct rk_redis *redis)
+{
+    struct rk_cache_fullest fullest = {0};
+    for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
+        const struct rk_redis_server *master = rk_redis_master(redis, i);
+        if (master != NULL)
+            rk_cache_fullest_merge(&fullest,
+                                   (struct rk_cache_fullest){master->memory_used,
+                                                             rk_redis_cache_limit(master)});
+    }
+    return fullest;
+}
+
 static void answer_list(struct rk_cache_call *call, const struct redisReply *reply)
 {
     const struct rk_request *request = &call->request;
     struct rk_buf *out = &call->caches->text;
     size_t count = reply->elements / 2, i = 0;
     uint64_t shown = 0;
+    struct rk_cache_fullest fullest = fullest_master(call->caches->redis);
     rk_buf_reset(out);
     rk_buf_append_string(out, "{\"caches\":[");
     for (; i < count && i < LIST_LOOKS && shown < request->limit; i++) {
         struct rk_cache_line line;
         if (rk_cache_figures_line(reply, 1 + 2 * i, &line) &&
             rk_name_contains(line.name, request->contains))
-            rk_cache_found_print(out, shown++ == 0, line.name, &line.stats);
+            rk_cache_found_print(out, shown++ == 0, line.name, &line.stats, fullest);
     }
     rk_buf_append_string(out, "]");
     if (i < count) {

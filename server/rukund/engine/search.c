@@ -64,11 +64,12 @@ static void print_cache(struct rk_buf *out, const struct rk_host *host,
                         struct rk_slice name, bool is_first)
 {
     struct rk_cache_stats sum;
+    struct rk_cache_fullest fullest = {0};
     const struct rk_machine *machine;
     memset(&sum, 0, sizeof(sum));
     for (uint32_t id = 1; (machine = rk_host_machine(host, id)) != NULL; id++)
-        rk_machine_cache_add(machine, name, &sum);
-    rk_cache_found_print(out, is_first, name, &sum);
+        rk_machine_cache_add(machine, name, &sum, &fullest);
+    rk_cache_found_print(out, is_first, name, &sum, fullest);
 }
 
 static void list_caches(const struct rk_host *host, const struct rk_request *request,

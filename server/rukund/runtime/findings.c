@@ -115,6 +115,7 @@ static void label_finding(struct rk_buf *labels, const json_t *finding,
     add_label(labels, "member", finding, "node");
     if (config->metrics_names > 0) {
         add_label(labels, "topic", finding, "topic");
+        add_label(labels, "cache", finding, "cache");
         add_label(labels, "lock", finding, "lock");
         add_label(labels, "prefix", finding, "prefix");
     }

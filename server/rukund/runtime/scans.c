@@ -92,6 +92,24 @@ static bool is_dead_topic(void *context, struct rk_slice topic)
     return machine != NULL && rk_machine_is_dead_topic(machine, topic);
 }
 
+static struct rk_slice next_cache_prefix(void *context, struct rk_slice previous)
+{
+    const struct rk_shared_scan *shared = context;
+    struct rk_slice next = RK_SLICE_EMPTY;
+    if (may_always(shared, RK_OP_CACHE_LIST)) return next;
+    const struct rk_rights *rights = &shared->login.who->rights;
+    for (uint32_t i = 0; i < rights->rule_count; i++) {
+        const struct rk_right_rule *rule = &rights->rules[i];
+        struct rk_slice prefix = rk_slice_of(rule->prefix, rule->prefix_size);
+        bool is_listed = previous.size > 0 && (rk_slice_compare(prefix, previous) < 0 ||
+                                               rk_slice_has_prefix(prefix, previous));
+        if (rk_rights_have(rule->ops, RK_OP_CACHE_LIST) && !is_listed &&
+            (next.size == 0 || rk_slice_compare(prefix, next) < 0))
+            next = prefix;
+    }
+    return next;
+}
+
 /* No operation lists these settings, but group 0 has them with both engines. */
 static void read_routes(struct rk_shared_scan *shared)
 {
@@ -211,6 +229,7 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
         .redis_max_size = store.has_reserves ? 0 : store.max_size,
         .is_redis_full = store.is_full,
         .is_dead_topic = is_dead_topic,
+        .next_cache_prefix = next_cache_prefix,
         .context = shared};
     shared->scan = rk_scan_new(&shared->result, &options);
     shared->timer = evtimer_new(order->services->reactor->base, on_timer, shared);

@@ -431,6 +431,13 @@ export interface FoundCache {
   evicted: number;
   /** Number of entries removed because their TTL expired. */
   expired: number;
+  /**
+   * For a cache that cannot evict: its size in the data group where it is closest to its limit.
+   * With the Redis engine: the used memory of the fullest master.
+   */
+  fullest_bytes?: number;
+  /** The value of `fullest_bytes` above which writes are rejected. */
+  fullest_bytes_max?: number;
 }
 
 /**
