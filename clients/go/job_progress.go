@@ -26,7 +26,7 @@ type progressFlush struct {
 
 // Progress stores a value of up to 4 KiB for Queue.Job, if the topic has KeepMs set. It does not
 // extend the job. In a worker, an outage is not an error: Progress returns within 2 seconds, and
-// the latest value is sent later.
+// the latest value is sent later. A value that a full cluster rejects is dropped.
 func (j *Job) Progress(ctx context.Context, progress any) error {
 	value, err := encodeValue("progress", progress)
 	if err != nil {
@@ -63,6 +63,9 @@ func (s *progressSender) submit(job *Job, request *api.QueueProgressRequest) *pr
 func (s *progressSender) run(job *Job, request *api.QueueProgressRequest) {
 	for request != nil {
 		err := job.client.Call(job.ctx, request, nil)
+		if codeOf(err) == ErrFull { // The handler must go on, because finished jobs free memory.
+			err = nil
+		}
 		mustRepeat := isOutage(err) && job.client.sleep(job.ctx, tokenPause) == nil
 		s.mu.Lock()
 		if !mustRepeat && s.latest == request {

@@ -99,11 +99,12 @@ local function send_progress(job, fields, retry)
         function() core.retry_use(before) end,
         function() return job.client:call("queue.progress", fields) end)
     job.late_progress = not ok and shared.outages[code] and fields or nil
-    if ok or job.late_progress then return true end
+    if ok or job.late_progress or code == "full" then return true end
     return nil, message, code, details
 end
 
 --- A handler's progress report. In an outage, it is kept until the next one or the job's end.
+--- It is dropped if the cluster is full.
 function handlers.report_progress(job, fields)
     return send_progress(job, fields, core.RETRY_WHILE_AVAILABLE)
 end

@@ -249,9 +249,13 @@ class BaseJob:
         return values.to_json({"id": self.id, "value": self._client._codec.to_json(value)})
 
     def _defers_progress(self, fields: str, error: errors.Error | None = None) -> bool:
-        """Leaves the report to the worker after an outage error, or behind an unsent one."""
+        """Leaves the report to the worker after an outage error, or behind an unsent one. The
+        worker drops a report that does not fit."""
         if self._settler is None or self._is_inherited:
             return False
+        if isinstance(error, errors.Full):
+            progress.log_dropped(self, error)
+            return True
         is_late = self in self._settler.late_reports if error is None else errors.is_outage(error)
         if is_late:
             self._settler.late_reports.add(self, fields)
@@ -438,7 +442,8 @@ class Job(BaseJob):
     def progress(self, value: Any) -> None:
         """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
         bytes. Kept where the topic is configured with keep_ms. It does not extend the job.
-        In a worker, an outage raises no error, and the latest value is sent afterwards."""
+        In a worker, an outage raises no error, and the latest value is sent afterwards. A
+        value that a full cluster rejects is dropped."""
         fields = self._progress(value)
         try:
             if not self._defers_progress(fields):

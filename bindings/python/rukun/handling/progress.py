@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from .. import _rukun, errors
+from .. import _rukun, errors, notices
 
 if TYPE_CHECKING:
     from ..job import BaseJob
@@ -30,6 +30,11 @@ def send(job: BaseJob, function: Callable[..., Any], *arguments: Any) -> Any:
         return function(*arguments)
     finally:
         _rukun.deadline_use(before)
+
+
+def log_dropped(job: BaseJob, error: errors.Full) -> None:
+    notices.warn_once("rukun: %s: dropping the progress reports that do not fit: %s", job.topic,
+                      str(error), subject=job.topic)
 
 
 class LateReports:

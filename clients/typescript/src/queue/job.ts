@@ -281,7 +281,8 @@ export class Job<T = unknown> {
 
   /**
    * Records a value of up to 4 KiB for `queue.job`, if the topic has `keepMs` set. In a worker, an
-   * outage is not an error: the call resolves within 2 s, and the latest value is sent later.
+   * outage is not an error: the call resolves within 2 s, and the latest value is sent later. A
+   * value that a full cluster rejects is dropped.
    */
   async progress(value: unknown, options: CallOptions = {}): Promise<void> {
     const fields = { id: this.id, value: encodeValue(value, "value") };

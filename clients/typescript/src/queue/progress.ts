@@ -4,6 +4,7 @@ import { wait } from "../core/abort";
 import { now } from "../core/clock";
 import { CallOptions, Core, ignore } from "../core/core";
 import { pauseOrThrow } from "../core/outage";
+import { isRukunError } from "../errors";
 import { QueueProgressRequest } from "../generated/api";
 
 /** How long a handler waits for a report before it continues in the background. */
@@ -45,10 +46,14 @@ export class ProgressSender {
       for (let fields = this.latest; fields; fields = this.latest) {
         try {
           await core.request("queue.progress", fields, { signal, deadlineMs });
-          if (this.latest === fields) this.latest = undefined;
         } catch (error) {
-          await pauseOrThrow(core, error, Infinity, signal);
+          // A report that does not fit is dropped, because only finished jobs free memory.
+          if (!isRukunError(error, "full")) {
+            await pauseOrThrow(core, error, Infinity, signal);
+            continue;
+          }
         }
+        if (this.latest === fields) this.latest = undefined;
       }
     } catch (error) {
       // A handler need not await its report, so the end of the job must not reject it.
