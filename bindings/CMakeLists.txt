@@ -110,7 +110,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
     callers.py hooks.py retries.py settling.py watching.py dropped.py grants.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
-    failures.py paging.py pauses.py restarts.py runner.py termination.py
+    failures.py paging.py pauses.py reserve.py restarts.py runner.py termination.py
     losses.py near.py notices.py process.py queue.py serializers.py testing.py
     aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
     arrivals.py job.py memoize_space.py memoize_stale.py aio/runner.py

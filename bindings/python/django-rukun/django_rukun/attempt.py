@@ -160,7 +160,11 @@ class Attempt:
                 return None
             return self._dead(stored, error)
 
-        failed = self._update(record, fail)
+        try:
+            failed = self._update(record, fail)
+        except rukun.Full as rejection:
+            log.error("cannot store the failure of task %s: %s", record.id, rejection)
+            failed = fail(self._backend.records.get(record.id) or record)
         if failed is None:
             return Verdict("ack")
         if task is not None:

@@ -19,6 +19,7 @@ from typing import Any
 import rukun
 from django.conf import settings  # type: ignore[import]
 from django.utils.module_loading import import_string  # type: ignore[import]
+from rukun import reserve
 
 from .framework import base
 
@@ -124,13 +125,13 @@ class Records:
     def get(self, id: str) -> Record | None:
         return self._read(id)[0]
 
-    def reserve(self, record: Record) -> None:
+    def reserve(self, record: Record, is_follow_up: bool = False) -> None:
         """Stores a task whose transaction may still roll back."""
-        self._write(record, _UNCOMMITTED_TTL)
+        self._write(record, _UNCOMMITTED_TTL, is_follow_up)
 
-    def create(self, record: Record) -> int:
+    def create(self, record: Record, is_follow_up: bool = False) -> int:
         """Returns the version of the entry."""
-        return self._write(record, self._ttl(record))
+        return self._write(record, self._ttl(record), is_follow_up)
 
     def note_commit(self, created: Record, version: int) -> None:
         """Clears `precedes_commit`. It reads the record only if a worker has already changed it,
@@ -140,7 +141,7 @@ class Records:
             while stored is not None and stored.precedes_commit:
                 try:
                     self._write(dataclasses.replace(stored, precedes_commit=False),
-                                self._ttl(stored), if_version=version)
+                                self._ttl(stored), False, if_version=version)
                     return
                 except rukun.VersionMismatch:
                     stored, version = self._read(created.id)
@@ -157,7 +158,8 @@ class Records:
             if changed is None:
                 return None
             try:
-                self._write(changed, self._ttl(changed), if_version=version)
+                self._write(changed, self._ttl(changed), changed.finished_at is not None,
+                            if_version=version)
                 return changed
             except rukun.VersionMismatch:
                 continue
@@ -172,12 +174,16 @@ class Records:
             return self._result_ttl
         return self._result_ttl + _UNFINISHED_TTL + max((record.run_after or 0) - time.time(), 0)
 
-    def _write(self, record: Record, ttl: float, **conditions: int) -> int:
+    def _write(self, record: Record, ttl: float, may_use_reserve: bool, **conditions: int) -> int:
         self._disable_eviction()
-        version: int = self._client.call(
-            "cache.put", cache=self._name, key=record.id, value=record.to_json(),
-            ttl_ms=max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions)["version"]
-        return version
+        fields = {"cache": self._name, "key": record.id, "value": record.to_json(),
+                  "ttl_ms": max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions}
+        try:
+            return int(self._client.call("cache.put", **fields)["version"])
+        except rukun.Full as error:
+            if not may_use_reserve:
+                raise
+            return int(reserve.retry(error, self._client.call, "cache.put", **fields)["version"])
 
     def _disable_eviction(self) -> None:
         configured = _configured.setdefault(self._client, set())

@@ -15,6 +15,7 @@ import contextvars
 import datetime
 import functools
 import json
+import math
 import re
 import time
 import urllib.parse
@@ -25,6 +26,7 @@ import rukun
 import rukun.aio
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
+from rukun import reserve
 
 from .clients import shared_client
 from .commits import after_commit
@@ -40,6 +42,11 @@ _ID = re.compile("[0-9a-f]{32}")
 #: In a running task, `current_job.get()` has `is_stopping` and `is_cancelled`.
 current_job: contextvars.ContextVar[rukun.aio.Job | None] = contextvars.ContextVar(
     "django_rukun.job", default=None)
+
+
+def _is_in_task() -> bool:
+    """A running task may use the reserve of a quota, or it could not drain a full one."""
+    return current_job.get() is not None
 
 
 class WorkerLost(Exception):
@@ -121,18 +128,15 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
                 self._publish(record, result, uncommitted)
 
         # This also raises for an outage or large arguments while the caller can still roll back.
-        self.records.reserve(record)
+        self.records.reserve(record, _is_in_task())
         for alias in uncommitted:
             connections[alias].on_commit(functools.partial(on_commit, alias))
         return result
 
     def _publish(self, record: Record, result: Any, uncommitted: set[str]) -> None:
-        is_deferred = record.run_after is not None and record.run_after > time.time()
-        version = self.records.create(record)
+        version = self.records.create(record, _is_in_task())
         try:
-            self.client.queue(self.topic(record.queue)).publish(
-                record.to_json(), priority=bisect.bisect_right(_PRIORITY_STEPS, record.priority),
-                deliver_at=record.run_after if is_deferred else None)
+            self._send(record)
         except rukun.Error as error:
             # During an outage the deletion would take another deadline. The record expires.
             if error.outcome == "not_done" and not isinstance(error, rukun.Unavailable):
@@ -141,6 +145,19 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
             raise
         after_commit(uncommitted, lambda: self.records.note_commit(record, version))
         signals.task_enqueued.send(type(self), task_result=result)
+
+    def _send(self, record: Record) -> None:
+        topic = self.topic(record.queue)
+        priority = bisect.bisect_right(_PRIORITY_STEPS, record.priority)
+        due = record.run_after if (record.run_after or 0) > time.time() else None
+        try:
+            self.client.queue(topic).publish(record.to_json(), priority=priority, deliver_at=due)
+        except rukun.Full as error:
+            if not _is_in_task():
+                raise
+            timing = {} if due is None else {"deliver_at": math.ceil(due * 1000)}
+            reserve.retry(error, self.client.call, "queue.publish", topic=topic,
+                          data=record.to_json(), priority=priority, **timing)
 
     def get_result(self, result_id: str) -> Any:
         is_valid = isinstance(result_id, str) and _ID.fullmatch(result_id)
