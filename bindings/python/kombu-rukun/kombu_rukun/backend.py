@@ -1,10 +1,15 @@
 """Celery's result backend: `result_backend = "rukun://10.0.0.1:7500"`.
 
 A task has two keys. The ready key holds its final state, so a reader can wait for that key to
-exist. The progress key holds states such as STARTED and RETRY."""
+exist. The progress key holds states such as STARTED and RETRY.
+
+Celery gives up a task if the backend raises, without running it or its error handlers. Only a
+lost final result therefore raises, and not even that while a failure is being handled."""
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
@@ -18,11 +23,25 @@ from kombu.utils.compat import detect_environment  # type: ignore[import]
 from kombu.utils.encoding import bytes_to_str  # type: ignore[import]
 from kombu.utils.url import maybe_sanitize_url  # type: ignore[import]
 
+from . import worker
 from .chords import Chord, recover_task
-from .store import OUTAGES, Entry, Store, key_part, locate, retry, shared_client
+from .store import OUTAGES, Entry, Store, key_part, locate, logger, retry, shared_client
 from .waiting import Meta, Promises, Waiter
 
 T = TypeVar("T")
+
+_is_handling_failure = contextvars.ContextVar("is_handling_failure", default=False)
+
+
+@contextlib.contextmanager
+def _handling_failure(request: Any) -> Iterator[None]:
+    """A worker passes the request. It still has to call the errbacks and ack the task, and an
+    exception in its main process would stop it."""
+    token = _is_handling_failure.set(request is not None or _is_handling_failure.get())
+    try:
+        yield
+    finally:
+        _is_handling_failure.reset(token)
 
 
 def _task_key(kind: str, task_id: str) -> str:
@@ -63,7 +82,8 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
         super().__init__(app=app, url=url, **arguments)
         options = connection_options(app.conf, url)
         location = locate(url, options)
-        self.store = Store(shared_client(location), f"{location.prefix}celery-results")
+        self.store = Store(shared_client(location), f"{location.prefix}celery-results",
+                           worker.is_working)
         self.retry_policy = {**BaseBackend.retry_policy, **options.get("retry_policy", {})}
         self.thread_safe = True
         self._failure_expires = app.conf.get("result_failure_expires")
@@ -95,6 +115,26 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
 
     # Tasks
 
+    def mark_as_failure(self, task_id: str, exc: Any, traceback: str | None = None,
+                        request: Any = None, *arguments: Any, **named: Any) -> None:
+        with _handling_failure(request):
+            super().mark_as_failure(task_id, exc, traceback, request, *arguments, **named)
+
+    def mark_as_revoked(self, task_id: str, reason: str = "", request: Any = None,
+                        *arguments: Any, **named: Any) -> None:
+        with _handling_failure(request):
+            super().mark_as_revoked(task_id, reason, request, *arguments, **named)
+
+    def store_result(self, task_id: str, result: Any, state: str, *arguments: Any,
+                     **named: Any) -> Any:
+        try:
+            return super().store_result(task_id, result, state, *arguments, **named)
+        except BackendStoreError as error:
+            if not _is_handling_failure.get():
+                raise
+            logger.error("the state %s of task %s is lost: %s", state, task_id, error)
+            return self.encode_result(result, state)
+
     def _store_result(self, task_id: str, result: Any, state: str, traceback: str | None = None,
                       request: Any = None, **_: Any) -> Any:
         meta = self._get_result_meta(result=result, state=state, traceback=traceback,
@@ -104,9 +144,14 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
         ttl = self.expires
         if state == states.FAILURE and self._failure_expires is not None:
             ttl = self.prepare_expires(self._failure_expires)
-        write = self._write_ready if state in states.READY_STATES else self._write_progress
-        self.ensure(lambda: write(_task_key("ready", task_id), _task_key("progress", task_id),
-                                  value, ttl))
+        ready, progress = _task_key("ready", task_id), _task_key("progress", task_id)
+        if state in states.READY_STATES:
+            self.ensure(lambda: self._write_ready(ready, progress, value, ttl))
+            return result
+        try:
+            self.ensure(lambda: self._write_progress(ready, progress, value, ttl))
+        except (BackendStoreError, *OUTAGES) as error:
+            logger.warning("skipping the state %s of task %s: %s", state, task_id, error)
         return result
 
     def _is_success(self, key: str, entry: Entry | None) -> bool:
@@ -115,22 +160,38 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
         return value is not None and self.decode(value)["status"] == states.SUCCESS
 
     def _write_ready(self, ready: str, progress: str, value: bytes, ttl: float | None) -> None:
+        try:
+            self._replace_ready(ready, value, ttl)
+        except rukun.Full:
+            # The progress entry is outdated in any case, and may hold the missing space.
+            if (entry := self.store.entry(progress)) is None:
+                raise
+            self.store.remove(progress, entry)
+            self._replace_ready(ready, value, ttl)
+        # The write above has already brought this client up to date with the data group.
+        for key, entry in self.store.entries([progress], is_linearizable=False).items():
+            self.store.remove(key, entry)
+
+    def _replace_ready(self, ready: str, value: bytes, ttl: float | None) -> None:
         old = None
         while self.store.replace(ready, old, value, ttl) is None:
             old = self.store.entry(ready)
             if self._is_success(ready, old):
                 break
-        # The write above has already brought this client up to date with the data group.
-        for key, entry in self.store.entries([progress], is_linearizable=False).items():
-            self.store.remove(key, entry)
 
     def _write_progress(self, ready: str, progress: str, value: bytes, ttl: float | None) -> None:
         while True:
             old = self.store.entries([ready, progress])
             if self._is_success(ready, old.get(ready)):
                 return
-            if self.store.replace(progress, old.get(progress), value, ttl) is not None:
-                break
+            try:
+                if self.store.replace(progress, old.get(progress), value, ttl,
+                                      is_essential=False) is not None:
+                    break
+            except rukun.Full:
+                if ready in old:  # The task runs again, so its earlier failure is outdated.
+                    self.store.remove(ready, old[ready])
+                raise
         if ready in old:
             self.store.remove(ready, old[ready])
 
@@ -238,6 +299,12 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
         Chord(self, chord_id).add(result.id)
 
     def on_chord_part_return(self, request: Any, state: str, result: Any, **_: Any) -> None:
-        if request.group and request.id:
-            Chord(self, request.group).finish_task(request, state,
-                                                   self.encode_result(result, state))
+        if not (request.group and request.id):
+            return
+        chord = Chord(self, request.group)
+        try:
+            chord.finish_task(request, state, self.encode_result(result, state))
+        except (BackendStoreError, rukun.Full) as error:
+            if not _is_handling_failure.get():
+                raise  # Celery reports the task again, as failed.
+            chord.abandon(request, error)

@@ -2,7 +2,9 @@
 
 The active copy sends a due task and then records the run under its fencing token. A run's IDs
 are derived from the record of the previous run. If a copy fails between the two steps, its
-successor sends the same message again, and the broker drops it."""
+successor sends the same message again, and the broker drops it.
+
+A record that does not fit stays in memory, and is stored as soon as there is space."""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from kombu.exceptions import OperationalError  # type: ignore[import]
 
 from . import sending
 from .backend import connection_options
-from .store import Entry, Store, key_part, locate
+from .store import INLINE, Entry, Store, key_part, locate
 from .url import Location
 
 logger = logging.getLogger("celery.beat")
@@ -73,6 +75,11 @@ def _entry_key(name: str) -> str:
     return f"entry/{key_part(name)}"
 
 
+def _record_of(entry: Any) -> bytes:
+    return json.dumps({"last_run_at": entry.last_run_at.isoformat(),
+                       "runs": entry.total_run_count}).encode()
+
+
 class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
     """Runs `beat_schedule`, and keeps the time of each entry's last run in Rukun."""
 
@@ -85,7 +92,10 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         self._store = Store(self._client, self._name)
         self._leadership: rukun.Lock | None = None
         self._is_standby = False
-        self._records: dict[str, Entry] = {}
+        #: What the cache has for each entry that was loaded.
+        self._records: dict[str, Entry | None] = {}
+        #: The records that are newer than those, because they did not fit.
+        self._unstored: dict[str, bytes] = {}
         # The ID of each entry's last run, for outages that outlast the deduplication window.
         self._sent: dict[str, str] = {}
         super().__init__(app, *arguments, **named)
@@ -98,6 +108,7 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         try:
             if self._leadership is None and not self._campaign():
                 return 0
+            self._store_pending()
             return min([self.max_interval, *map(self._run_if_due, list(self.schedule.values()))])
         except (rukun.LockLost, rukun.StaleFence, _Superseded) as error:
             logger.warning("beat: no longer active: %s", error)
@@ -141,37 +152,69 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         self._leadership.check()
         return self._leadership.fence
 
-    def _write(self, key: str, old: Entry | None, value: Any) -> Entry:
-        entry = self._store.replace(key, old, json.dumps(value).encode(), None, self._fence())
+    def _write(self, key: str, old: Entry | None, value: bytes) -> Entry | None:
+        """Returns None if the value does not fit."""
+        try:
+            entry = self._store.replace(key, old, value, None, self._fence())
+        except rukun.Full as error:
+            if error.outcome != "not_done":
+                raise
+            if not self._unstored:
+                logger.warning("beat: keeping the schedule in memory until %r has space; a copy "
+                               "that takes over may repeat the last runs: %s", self._name, error)
+            return None
         if entry is None:
             raise _Superseded(f"another copy has changed {key!r}")
         return entry
 
-    def _record(self, entry: Any) -> None:
-        self._records[entry.name] = self._write(
-            _entry_key(entry.name), self._records.get(entry.name),
-            {"last_run_at": entry.last_run_at.isoformat(), "runs": entry.total_run_count})
+    def _record(self, name: str, record: bytes) -> None:
+        stored = self._write(_entry_key(name), self._records[name], record)
+        if stored is None:
+            self._unstored[name] = record
+        else:
+            self._records[name] = stored
+            self._unstored.pop(name, None)
+
+    def _store_pending(self) -> None:
+        """Stops at the first record that still does not fit."""
+        for name in [name for name in self._unstored if name in self._records]:
+            self._record(name, self._unstored[name])
+            if name in self._unstored:
+                break
 
     def _load(self) -> None:
         """Reads the records of the schedule's entries, and deletes those of removed entries."""
         keys = {_entry_key(name): entry for name, entry in self.schedule.items()}
         stored = self._store.entries([_NAMES_KEY, *keys])
         known = json.loads(self._store.value(_NAMES_KEY, stored.get(_NAMES_KEY)) or "[]")
-        self._write(_NAMES_KEY, stored.get(_NAMES_KEY), sorted(keys))
+        self._write(_NAMES_KEY, stored.get(_NAMES_KEY), json.dumps(sorted(keys)).encode())
         self._store.delete([key for key in known if key not in keys])
         self._records.clear()
         for key, entry in keys.items():
+            self._records[entry.name] = stored.get(key)
             if key in stored:
-                record = json.loads(self._store.value(key, stored[key]) or "")
-                last_run_at = datetime.datetime.fromisoformat(record["last_run_at"])
-                entry.last_run_at = (last_run_at.astimezone(self.app.timezone)
-                                     if last_run_at.tzinfo else last_run_at)
-                entry.total_run_count = record["runs"]
-                self._records[entry.name] = stored[key]
-            else:
+                self._adopt(entry, json.loads(self._store.value(key, stored[key]) or ""))
+            elif entry.name not in self._unstored:
                 if "last_run_at" not in self.app.conf.beat_schedule.get(entry.name, ()):
                     entry.last_run_at = entry.default_now()  # Time on standby does not count.
-                self._record(entry)
+                self._record(entry.name, _record_of(entry))
+
+    def _adopt(self, entry: Any, record: dict[str, Any]) -> None:
+        if entry.name in self._unstored and record["runs"] < entry.total_run_count:
+            return
+        self._unstored.pop(entry.name, None)
+        last_run_at = datetime.datetime.fromisoformat(record["last_run_at"])
+        entry.last_run_at = (last_run_at.astimezone(self.app.timezone)
+                             if last_run_at.tzinfo else last_run_at)
+        entry.total_run_count = record["runs"]
+
+    def _previous(self, name: str) -> bytes:
+        """The record of the last run, as the cache has it or would have it."""
+        if name in self._unstored:
+            return INLINE + self._unstored[name]
+        stored = self._records[name]
+        assert stored is not None
+        return stored.head
 
     def _run_if_due(self, entry: Any) -> float:
         """Returns the seconds until the entry needs attention again."""
@@ -188,13 +231,13 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         following = next(entry)
         if not self._send(entry):
             return _RETRY_SECONDS
-        self._record(following)
+        self._record(entry.name, _record_of(following))
         self.schedule[entry.name] = following
         return 0
 
     def _send(self, entry: Any) -> bool:
         """Returns False if the broker is unavailable and the run is still due."""
-        previous = self._records[entry.name].head.decode()
+        previous = self._previous(entry.name).decode()
         run_id = str(uuid.uuid5(uuid.NAMESPACE_URL, f"{self._name}/{entry.name!r}/{previous}"))
         if self._sent.get(entry.name) == run_id:
             return True

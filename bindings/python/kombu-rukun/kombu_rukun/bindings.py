@@ -17,7 +17,9 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 import rukun
+from rukun import reserve
 
+from . import worker
 from .link import Link, if_permitted
 
 #: The pattern of a binding to a fanout exchange. A direct exchange has an empty pattern.
@@ -96,8 +98,13 @@ class Bindings:
         # Reading first lets a worker start when the cluster is too full to accept writes.
         if binding not in self._stored([topic]):
             key = hashlib.sha256(json.dumps(binding).encode()).hexdigest()
-            self._link.call("queue.publish", topic=topic, data=binding,
-                            unique={"key": key, "scope": "acked"})
+            fields = {"topic": topic, "data": binding, "unique": {"key": key, "scope": "acked"}}
+            try:
+                self._link.call("queue.publish", **fields)
+            except rukun.Full as error:
+                if not (worker.is_controller() or worker.is_working()):
+                    raise
+                reserve.retry(error, self._link.call, "queue.publish", **fields)
 
     def hold(self, binding: Binding) -> None:
         self._link.hold(self._lock(*binding))

@@ -136,6 +136,8 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         queues = self._broker.queues
         with if_permitted("the stored bindings of other processes"):
             durable, temporary = queues.bindings.read(exchange)
+            if queues.is_incomplete:
+                temporary += queues.own_bindings(exchange)
             return matching(durable), matching(temporary)
         own = matching(queues.own_bindings(exchange))
         try:

@@ -7,6 +7,7 @@ The chord is complete when the slots hold as many different tasks as the header 
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import functools
 import logging
@@ -18,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 import rukun
 from celery import maybe_signature, signals, states  # type: ignore[import]
 from celery._state import get_current_worker_task  # type: ignore[import]
-from celery.exceptions import ChordError  # type: ignore[import]
+from celery.exceptions import BackendStoreError, ChordError  # type: ignore[import]
 from celery.result import GroupResult, result_from_tuple  # type: ignore[import]
 from kombu.exceptions import OperationalError  # type: ignore[import]
 
@@ -53,6 +54,9 @@ def _origin() -> str:
     return key_part(sending.current_scope() or (
         f"{task.request.id}/{task.request.retries}" if task else uuid.uuid4()))
 
+
+#: The last chords that this process has failed because their state did not fit.
+_abandoned: collections.deque[str] = collections.deque(maxlen=1000)
 
 #: The header tasks that this worker has received and not finished.
 _received: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
@@ -127,6 +131,28 @@ class Chord:
         if self._done in progress:
             self._delete([slot])
 
+    def abandon(self, request: Any, cause: Exception) -> None:
+        """Fails the callback of a chord that cannot count a task, and so would never complete.
+        Nothing can be stored, so other processes may do the same."""
+        if self._id in _abandoned:
+            return
+        _abandoned.append(self._id)
+        try:
+            raise ChordError(f"Dependency {request.id} cannot be recorded: {cause}") from cause
+        except ChordError as error:
+            logger.error("Chord %r raised: %r", self._id, error)
+            self._backend.chord_error_from_stack(
+                maybe_signature(request.chord, app=self._backend.app), error)
+
+    def _set_if_space(self, key: str, value: bytes, ttl: float | None) -> bool:
+        """For a key without which the chord still completes."""
+        try:
+            self._retry(lambda: self._store.set(key, value, ttl))
+        except (BackendStoreError, rukun.Full) as error:
+            logger.warning("skipping the key %s: %s", key, error)
+            return False
+        return True
+
     def _retry(self, request: Callable[[], T]) -> T:
         backend = self._backend
         if not backend.always_retry:
@@ -179,14 +205,16 @@ class Chord:
         added = len(unique) - len(tasks)
         size, origin = progress[self._size].split()
         if len(tasks) < int(size) + added:
-            self._set(self._surplus, b"%d" % (len(slots) - len(tasks) + added))
+            self._set_if_space(self._surplus, b"%d" % (len(slots) - len(tasks) + added), self._ttl)
             return
         tasks.sort(key=lambda slot: (slot.group_index is None, slot.group_index or 0))
         # If this worker dies after sending, the redelivered task sends the same message again.
         with sending.deduplicated(f"{self._prefix}{origin.decode()}"):
             self._send(maybe_signature(callback, app=self._backend.app), tasks)
-        self._retry(lambda: self._store.set(self._done, origin, _DONE_TTL))
+        is_marked = self._set_if_space(self._done, origin, _DONE_TTL)
         self._delete(keys)
+        if not is_marked:
+            self._set_if_space(self._done, origin, _DONE_TTL)
 
     def _delete(self, slots: list[str]) -> None:
         self._retry(lambda: self._store.delete(

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import base64
+import json
 import zlib
 from typing import Any
 
 import rukun
 from kombu.utils.json import dumps, loads  # type: ignore[import]
+from rukun import reserve
 
-from . import calls
+from . import calls, worker
 from .link import Link
 
 #: The property that identifies a message without a `publish_id` while it is being retried.
@@ -55,12 +57,32 @@ def publish(link: Link, topics: list[str], message: dict[str, Any], priority: in
                 data, may_split = _split(link, data), False
             elif isinstance(error, (rukun.Invalid, rukun.NotConvertible)) and encoding != calls.RAW:
                 encoding = calls.RAW  # Python's JSON allows NaN and integers of any size.
+            elif isinstance(error, rukun.Full) and _continues_work(message):
+                reserve.retry(error, link.call, "queue.publish", topic=remaining[0],
+                              **_fields(data, encoding, settings))
+                remaining.pop(0)
             elif error is not None:
                 raise error
     except rukun.Error as failure:
         if len(remaining) < len(topics):
             failure.outcome = "unknown"
         raise
+
+
+def _continues_work(message: dict[str, Any]) -> bool:
+    """Celery fails a task for good if it cannot send its retry or its next step."""
+    return "task" in (message.get("headers") or {}) and worker.is_working()
+
+
+def _fields(data: bytes, encoding: int, settings: dict[str, Any]) -> dict[str, Any]:
+    """The same request as fields of `queue.publish`."""
+    body = {"data": json.loads(data)} if encoding == calls.JSON else \
+        {"data_base64": base64.b64encode(data).decode()}
+    ttl = settings["ttl"]
+    fields = {**body, "publish_id": settings["id"],
+              "fence": settings["fence"], "fence_name": settings["fence_name"],
+              "priority": settings["priority"], "ttl_ms": ttl and max(round(ttl * 1000), 1)}
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def _split(link: Link, data: bytes) -> bytes:

@@ -13,9 +13,11 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 import rukun
+from rukun import notices
 
+from . import worker
 from .bindings import Binding, Bindings
-from .link import Link, if_permitted
+from .link import Link, if_permitted, log
 from .stranded import Stranded
 
 _EXPIRY_TOPIC = "kombu.expiry"
@@ -28,6 +30,8 @@ TTL_MS_MAX = 365 * 86_400_000
 _DELIVERIES_DEFAULT = 16
 _DELIVERIES_MAX = 1_000_000
 _CLEANUP = "the automatic deletion of unused queues"
+_TTL = "the message_ttl of queues"
+_DELIVERIES = "changing the deliveries_max of topics"
 
 
 @dataclasses.dataclass
@@ -38,7 +42,8 @@ class _Queue:
     expires_ms: int | None = None
     message_ttl_ms: int | None = None
     bindings: set[Binding] = dataclasses.field(default_factory=set)
-    #: The durable bindings that are locks, because the token may not store them.
+    #: The durable bindings that are locks, because the token may not store them, or the cluster
+    #: is full.
     unstored: set[Binding] = dataclasses.field(default_factory=set)
     #: False if the token may not show that the queue is in use, so that it must not expire.
     may_expire: bool = True
@@ -74,6 +79,8 @@ class Queues:
         self._queues: dict[str, _Queue] = {}
         self._swept_at = time.monotonic()
         self._needs_restore = False
+        #: Whether a lock, a binding or a setting is missing because the cluster was full.
+        self.is_incomplete = False
         self._may_sweep = True
         self._stranded = Stranded(link)
         self.bindings = Bindings(link)
@@ -84,9 +91,25 @@ class Queues:
     def _presence(self, name: str) -> str:
         return f"{self._link.prefix}kombu.queue/{name}"
 
+    @contextlib.contextmanager
+    def _if_space(self, what: str, is_optional: bool = True) -> Iterator[None]:
+        """Leaves the rest of the block to `maintain` if the cluster or a quota is full, because
+        consumers must be able to start and drain it.
+
+        is_optional: false if a caller that is not a worker has to learn of the rejection."""
+        try:
+            yield
+        except rukun.Full as error:
+            if not (is_optional or worker.is_controller()):
+                raise
+            self.is_incomplete = True
+            notices.warn_once("continuing without %s until there is space: %s", what, str(error),
+                              subject=what, logger=log.name)
+
     def _hold_presence(self, queue: _Queue) -> None:
         with if_permitted(_CLEANUP):
-            self._link.hold(self._presence(queue.name))
+            with self._if_space("the locks that mark queues as in use"):
+                self._link.hold(self._presence(queue.name))
             return
         queue.may_expire = False
         self._unschedule(queue)
@@ -139,21 +162,34 @@ class Queues:
         else:
             self._renew(queue)
         if queue.message_ttl_ms not in (None, info.get("ttl_ms")):
-            with if_permitted("the message_ttl of queues"):
+            with if_permitted(_TTL), self._if_space(_TTL, is_optional=False):
                 self._link.call("queue.configure", topic=self._link.prefix + queue.name,
                                 ttl_ms=queue.message_ttl_ms)
         queue.is_active = True
 
     def bind(self, binding: Binding) -> None:
         queue = self._queue(binding.queue)
-        if queue.is_temporary:
-            self.bindings.hold(binding)
-        elif not self.bindings.store(binding):
-            self.bindings.hold(binding)
-            queue.unstored.add(binding)
-        elif queue.consumers:
-            self.bindings.mirror(binding)
+        if not queue.is_temporary:
+            self._store_binding(queue, binding)
+        self._hold_binding(queue, binding)
         queue.bindings.add(binding)
+
+    def _store_binding(self, queue: _Queue, binding: Binding) -> None:
+        with self._if_space("storing new bindings", is_optional=False):
+            if self.bindings.store(binding):
+                if binding in queue.unstored:
+                    queue.unstored.discard(binding)
+                    self.bindings.release(binding)
+                return
+        queue.unstored.add(binding)
+
+    def _hold_binding(self, queue: _Queue, binding: Binding) -> None:
+        if queue.is_temporary or binding in queue.unstored:
+            with self._if_space("temporary bindings, as for control commands", is_optional=False):
+                self.bindings.hold(binding)
+        elif queue.consumers:
+            with self._if_space("showing bindings to producers before Rukun 0.2.0"):
+                self.bindings.mirror(binding)
 
     def unbind(self, exchange: str, routing_key: str, name: str) -> None:
         queue = self._queue(name)
@@ -201,10 +237,7 @@ class Queues:
         if not queue.is_durable or queue.message_ttl_ms:
             self._activate(queue, self.info(queue.name))
         for binding in list(queue.bindings):
-            if queue.is_temporary or binding in queue.unstored:
-                self.bindings.hold(binding)
-            elif queue.consumers:
-                self.bindings.mirror(binding)
+            self._hold_binding(queue, binding)
 
     def _limit_deliveries(self, queue: _Queue) -> None:
         """The death of a worker counts as a failed delivery of every task that it had
@@ -212,14 +245,15 @@ class Queues:
         would dead-letter tasks that never started."""
         if queue.has_delivery_limit:
             return
-        with if_permitted("changing the deliveries_max of topics"):
-            current = self.info(queue.name).get("deliveries_max", _DELIVERIES_DEFAULT)
-            wanted = self._deliveries_max or (
-                _DELIVERIES_MAX if current == _DELIVERIES_DEFAULT else current)
-            if wanted != current:
-                self._link.call("queue.configure", topic=self._link.prefix + queue.name,
-                                deliveries_max=wanted)
-        queue.has_delivery_limit = queue.is_durable
+        with self._if_space(_DELIVERIES):
+            with if_permitted(_DELIVERIES):
+                current = self.info(queue.name).get("deliveries_max", _DELIVERIES_DEFAULT)
+                wanted = self._deliveries_max or (
+                    _DELIVERIES_MAX if current == _DELIVERIES_DEFAULT else current)
+                if wanted != current:
+                    self._link.call("queue.configure", topic=self._link.prefix + queue.name,
+                                    deliveries_max=wanted)
+            queue.has_delivery_limit = queue.is_durable
 
     def remove_consumer(self, name: str) -> None:
         queue = self._queues.get(name)
@@ -275,24 +309,27 @@ class Queues:
                     self._drop_if_unused(queue.name)
 
     def maintain(self) -> None:
-        """Declares the queues again after the session expired, and deletes expired queues."""
-        if self._needs_restore or self._link.has_lost_locks:
-            self._needs_restore = True
+        """Declares the queues again after the session expired or the cluster was full, and
+        deletes expired queues."""
+        is_due = time.monotonic() - self._swept_at >= _SWEEP_INTERVAL
+        if self._needs_restore or self._link.has_lost_locks or (self.is_incomplete and is_due):
+            self._needs_restore, self.is_incomplete = True, False
             for queue in list(self._queues.values()):
                 if queue.is_active or queue.consumers:
                     self._restore(queue)
             self._needs_restore = False
-        if time.monotonic() - self._swept_at >= _SWEEP_INTERVAL:
+        if is_due:
             self._sweep()
             for queue in list(self._queues.values()):
                 if queue.consumers and not queue.is_temporary:
                     self._stranded.check_messages(queue.name)
 
     def _restore(self, queue: _Queue) -> None:
+        is_consumed = not queue.is_temporary and queue.consumers  # A backup can lack all this.
+        for binding in list(queue.bindings if is_consumed else queue.unstored):
+            self._store_binding(queue, binding)
         self._announce(queue)
-        if not queue.is_temporary and queue.consumers:  # A restored backup can lack all this.
-            for binding in list(queue.bindings):
-                self.bindings.store(binding)
+        if is_consumed:
             queue.has_delivery_limit = False
             self._limit_deliveries(queue)
 
@@ -374,7 +411,8 @@ class Queues:
     def _exclusively(self, name: str) -> Iterator[bool]:
         """Yields whether no connection uses the queue. If so, none can start meanwhile."""
         lock = None
-        with if_permitted(_CLEANUP), contextlib.suppress(rukun.LockHeld, rukun.SessionExpired):
+        with if_permitted(_CLEANUP), \
+                contextlib.suppress(rukun.LockHeld, rukun.SessionExpired, rukun.Full):
             lock = self._link.client.lock(self._presence(name), wait=0).acquire()
         try:
             yield lock is not None

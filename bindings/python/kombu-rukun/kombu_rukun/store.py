@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from urllib.parse import quote
 
 import rukun
+from rukun import reserve
 
 from . import url
 
@@ -37,7 +38,7 @@ _POLICY_CHECK_SECONDS = 30
 _FILL_MS = 5000
 
 #: The first byte of an entry: the value follows, or "NAME COUNT" of its chunks.
-_INLINE, _CHUNKED = b"=", b"*"
+INLINE, _CHUNKED = b"=", b"*"
 
 _clients: dict[str, rukun.Client] = {}
 
@@ -97,7 +98,7 @@ class Entry:
 def _entry(found: Mapping[str, Any]) -> Entry:
     if "value_base64" in found:
         return Entry(base64.b64decode(found["value_base64"]), found["version"])
-    return Entry(_INLINE + str(found["value"]).encode(), found["version"])  # A counter.
+    return Entry(INLINE + str(found["value"]).encode(), found["version"])  # A counter.
 
 
 def _batches(keys: Sequence[str]) -> Iterator[Sequence[str]]:
@@ -106,10 +107,14 @@ def _batches(keys: Sequence[str]) -> Iterator[Sequence[str]]:
 
 class Store:
     """A cache with the policy "none". Reads are linearizable, and a TTL of None or 0 means
-    no expiry. Every method can be repeated after an error."""
+    no expiry. Every method can be repeated after an error.
 
-    def __init__(self, client: rukun.Client, name: str) -> None:
+    may_use_reserve: whether a write that does not fit may use the reserve of a quota now."""
+
+    def __init__(self, client: rukun.Client, name: str,
+                 may_use_reserve: Callable[[], bool] = lambda: False) -> None:
         self.client = client
+        self._may_use_reserve = may_use_reserve
         self.name = name
         self._cache = client.cache(name)
         self._next_policy_check = 0.0
@@ -159,14 +164,15 @@ class Store:
         return None
 
     def replace(self, key: str, old: Entry | None, value: bytes, ttl: float | None,
-                fence: int | None = None) -> Entry | None:
-        """Compare-and-set. Returns the new entry, or None if the key no longer has `old`."""
+                fence: int | None = None, is_essential: bool = True) -> Entry | None:
+        """Compare-and-set. Returns the new entry, or None if the key no longer has `old`.
+        Only an essential value uses the reserve of a quota."""
         self._ensure_policy()
         ttl = ttl if ttl and ttl <= _TTL_MAX else None
-        head = self._split(value, ttl)
+        head = self._split(value, ttl, is_essential)
         try:
-            version = self._cache.put(key, head, ttl=ttl, fence=fence, if_absent=old is None,
-                                      if_version=None if old is None else old.version)
+            version = self._put(key, head, ttl, is_essential, fence=fence, if_absent=old is None,
+                                if_version=None if old is None else old.version)
         except rukun.Error as error:
             if error.outcome == "not_done":
                 self._discard_chunks(Entry(head, 0))
@@ -185,7 +191,11 @@ class Store:
     def increment(self, key: str, ttl: float | None) -> int:
         """Returns the next number. A repeated call can skip one."""
         self._ensure_policy()
-        return self._cache.add(key, ttl=ttl if ttl and ttl <= _TTL_MAX else None)
+        ttl = ttl if ttl and ttl <= _TTL_MAX else None
+        try:
+            return self._cache.add(key, ttl=ttl)
+        except rukun.Full as error:
+            return int(self._use_reserve(error, "cache.add", key, ttl, delta=1)["value"])
 
     def remove(self, key: str, entry: Entry) -> None:
         """Deletes an entry unless it has been replaced."""
@@ -200,16 +210,34 @@ class Store:
             for entry in entries.values():
                 self._discard_chunks(entry)
 
-    def _split(self, value: bytes, ttl: float | None) -> bytes:
+    def _put(self, key: str, value: bytes, ttl: float | None, is_essential: bool,
+             **conditions: Any) -> int:
+        try:
+            return self._cache.put(key, value, ttl=ttl, **conditions)
+        except rukun.Full as error:
+            if not is_essential:
+                raise
+            return int(self._use_reserve(error, "cache.put", key, ttl, **conditions,
+                                         value_base64=base64.b64encode(value).decode())["version"])
+
+    def _use_reserve(self, rejection: rukun.Full, operation: str, key: str, ttl: float | None,
+                     **fields: Any) -> dict[str, Any]:
+        if not self._may_use_reserve():
+            raise rejection
+        fields["ttl_ms"] = ttl and max(round(ttl * 1000), 1)
+        return reserve.retry(rejection, self.client.call, operation, cache=self.name, key=key,
+                             **{name: value for name, value in fields.items() if value})
+
+    def _split(self, value: bytes, ttl: float | None, is_essential: bool) -> bytes:
         """Writes the chunks of a large value, and returns what to store under its key."""
         if len(value) <= _CHUNK_BYTES:
-            return _INLINE + value
+            return INLINE + value
         starts = range(0, len(value), _CHUNK_BYTES)
         entry = Entry(_CHUNKED + f"{uuid.uuid4().hex} {len(starts)}".encode(), 0)
         try:
             for key, start in zip(entry.chunks, starts):
-                self._cache.put(key, value[start:start + _CHUNK_BYTES],
-                                ttl=ttl and ttl + _CHUNK_GRACE)
+                self._put(key, value[start:start + _CHUNK_BYTES], ttl and ttl + _CHUNK_GRACE,
+                          is_essential)
         except rukun.Error:
             self._discard_chunks(entry)
             raise

@@ -51,6 +51,21 @@ def is_ready() -> bool:
     return bool(_consumers)
 
 
+def _is_in_task() -> bool:
+    state = sys.modules.get("celery._state")
+    return state is not None and state.get_current_worker_task() is not None
+
+
+def is_working() -> bool:
+    """Whether the caller acts for a task that a worker has received."""
+    return is_ready() or _is_in_task()
+
+
+def is_controller() -> bool:
+    """Whether the caller is the worker itself, possibly during its start, and not a task."""
+    return "celery.worker.consumer" in sys.modules and not _is_in_task()
+
+
 def _consumer_of(link: Link) -> Any:
     for consumer in list(_consumers):
         transport = getattr(consumer.connection, "transport", None)
