@@ -29,10 +29,10 @@ static const struct list {
     {RK_OP_LOCK_LIST, SCAN_LOCKS, true,
      RK_FILTER_ANY}, /* lock.top needs permission for all locks */
     {RK_OP_TOKEN_LIST, SCAN_TOKENS, false, RK_FILTER_ANY},
-    {RK_OP_CACHE_LIST, SCAN_CACHES, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TABLE, SCAN_TOPICS, false, RK_FILTER_ANY},
     {RK_OP_QUEUE_TOP, SCAN_TOPICS, true,
      RK_FILTER_ANY}, /* the largest of the topics that remain */
+    {RK_OP_CACHE_LIST, SCAN_CACHES, false, RK_FILTER_ANY},
     {RK_OP_JOBSET_LIST, SCAN_ABANDONED_SETS, false, 1 + RK_JOBSET_OPEN},
     {RK_OP_JOBSET_LIST, SCAN_ABANDONED_SETS, false, 1 + RK_JOBSET_EXPIRED},
     {RK_OP_JOBSET_LIST, SCAN_JOBSETS, false, RK_FILTER_ANY},
