@@ -127,11 +127,22 @@ class Records:
 
     def reserve(self, record: Record, is_follow_up: bool = False) -> None:
         """Stores a task whose transaction may still roll back."""
-        self._write(record, _UNCOMMITTED_TTL, is_follow_up)
+        self._insert(record, _UNCOMMITTED_TTL, is_follow_up)
 
     def create(self, record: Record, is_follow_up: bool = False) -> int:
-        """Returns the version of the entry."""
-        return self._write(record, self._ttl(record), is_follow_up)
+        """Returns the version of the entry, or 0 if there is none."""
+        return self._insert(record, self._ttl(record), is_follow_up)
+
+    def _insert(self, record: Record, ttl: float, is_follow_up: bool) -> int:
+        """A producer learns that the result would be lost. A running task must not fail for that
+        reason, and the message is sufficient to run its follow-up."""
+        try:
+            return self._write(record, ttl, is_follow_up)
+        except rukun.Full as error:
+            if not is_follow_up:
+                raise
+            log.warning("enqueuing task %s without a record: %s", record.id, error)
+            return 0
 
     def note_commit(self, created: Record, version: int) -> None:
         """Clears `precedes_commit`. It reads the record only if a worker has already changed it,
