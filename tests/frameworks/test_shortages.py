@@ -102,6 +102,9 @@ def test_celery_worker(folder, environment, python, site, shortage, pool, option
                    WAIT, "the worker listens for control commands")
         python("-c", f"from shortage_app import app; assert app.control.ping(None, 30, limit=1)")
         wait_until(lambda: "shop:kombu.bindings.news" in str(site.call("queue.list")), WAIT)
+        wait_until(lambda: "shop:kombu.expiry" in str(site.call("queue.list")), WAIT)
+        wait_until(lambda: "pidbox" in str(site.call("queue.peek", topic="shop:kombu.expiry",
+                                                     limit=100)), WAIT, "its queue can expire")
         wait_until(lambda: "shop:new'" in str(site.call("queue.list")), WAIT)
         assert site.call("queue.info", topic="shop:new")["deliveries_max"] == 1_000_000
 
@@ -134,7 +137,7 @@ def test_django_worker(environment, python, site, shortage):
                          "shortage_tasks.send_backlog()").strip()
     shortage.fill(site, ["shop:django"])
     log = python("-m", "django", "rukun_worker", "--burst", "--concurrency", "1")
-    assert noted(environment) >= PLAIN | ({"child"} if shortage.admits_results else set())
+    assert noted(environment) >= PLAIN | ({"child"} if shortage.admits_follow_ups else set())
     topic = "shop:django:default"
     assert (count(site, topic), count(site, topic, "dead")) == (0, 1), log
     status = site.call("cache.get", cache="shop:django", key=first)["value"]["status"]

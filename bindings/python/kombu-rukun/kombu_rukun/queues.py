@@ -368,8 +368,7 @@ class Queues:
 
     def _publish_expiry(self, entry: dict[str, Any]) -> str | None:
         """Returns the ID of the queue's entry, which is an older one if there already is one."""
-        # Workers must be able to start when the cluster is full, to drain it.
-        with if_permitted(_CLEANUP), contextlib.suppress(rukun.Full):
+        with if_permitted(_CLEANUP), self._if_space(_CLEANUP):
             return str(self._link.call(
                 "queue.publish", topic=self._link.prefix + _EXPIRY_TOPIC, data=entry,
                 delay_ms=min(entry["due_ms"], _DELAY_MS_MAX),
