@@ -43,6 +43,9 @@ def test_the_fullest_data_group_decides(fresh: Fresh) -> None:
     for cache, percent, policy in [("roomy", 78, "none"), ("high", 80, "none"),
                                    ("full", 100, "none"), ("evicting", 90, "lru")]:
         fill(node, cache, percent, policy)
+    rows = {row["cache"]: row for row in ok(node, "cache.list")["caches"]}
+    assert rows["high"]["fullest_bytes_max"] == SHARE > rows["high"]["fullest_bytes"] > SHARE * 0.79
+    assert "fullest_bytes" not in rows["evicting"]
     assert list(levels(node).items()) == [("full", "wrong"), ("high", "note")]
     doctor(node.rpc, 1, "cache full cannot evict and is full", "in its fullest data group",
            "warning: cache high cannot evict and is nearly full", absent=["roomy", "evicting"])

@@ -539,7 +539,9 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # Findings about these objects need a lasting fault, as in test_page_search.py and
         # test_findings.py.
         faults = {f"node.diagnosis:findings:{name}"
-                  for name in ("command", "lock", "prefix", "schedule", "token")}
+                  for name in ("cache", "command", "lock", "prefix", "schedule", "token")}
+        # test_full_caches.py checks these.
+        faults |= {"cache.list:caches:fullest_bytes", "cache.list:caches:fullest_bytes_max"}
         # All operations on job sets share one shape. test_job_set_life.py checks `shrunk`.
         of_info = [step + suffix for step in SET_STEPS for suffix in ("", "_topic")]
         faults |= {f"jobset.{verb}:{name}" for verb in ("open", "seal", "cancel")
