@@ -100,7 +100,7 @@ def test_celery_worker(folder, environment, python, site, shortage, pool, option
         site.relieve()
         wait_until(lambda: site.call("lock.list", prefix="shop:kombu/celery.pidbox/")["locks"],
                    WAIT, "the worker listens for control commands")
-        python("-c", f"from shortage_app import app; assert app.control.ping(None, 30, limit=1)")
+        python("-c", "from shortage_app import app; assert app.control.ping(None, 30, limit=1)")
         wait_until(lambda: "shop:kombu.bindings.news" in str(site.call("queue.list")), WAIT)
         wait_until(lambda: "shop:kombu.expiry" in str(site.call("queue.list")), WAIT)
         wait_until(lambda: "pidbox" in str(site.call("queue.peek", topic="shop:kombu.expiry",
