@@ -7741,7 +7741,7 @@ components:
           description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`."
         use_reserve:
           type: "boolean"
-          description: "For a worker that continues an accepted job. The messages may use up to twice the limits of a quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader, they may also use the nodes' memory reserve for follow-ups."
+          description: "For a worker that continues an accepted job. The messages may use up to twice the limits of a quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis."
           default: false
         client:
           type: "string"

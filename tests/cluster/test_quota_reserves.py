@@ -1,7 +1,7 @@
 """What workers may still write when their backlog has filled a quota, a node or Redis."""
 
 import pytest
-from conformance.shortages import PARAMETERS, site_for
+from conformance.shortages import PARAMETERS, SHORTAGES, site_for
 from harness.conformance.deployment import Certificates
 from test_quotas import accepted, new_quota, rejection, rpc, usage  # noqa: F401
 
@@ -56,3 +56,19 @@ def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
         if shortage.is_on_redis:  # The embedded engine moves the messages to disk.
             assert not all(site.accepts("queue.publish", topic="old", data="x" * 100_000,
                                         use_reserve=True) for _ in range(30))
+
+
+@pytest.mark.embedded("Redis is reached without a leader")
+def test_a_forwarded_publish_keeps_its_reserve(tmp_path):
+    shortage = next(one for one in SHORTAGES if one.name == "memory")
+    with site_for(shortage, Certificates(tmp_path / "ca"), size=3) as site:
+        shortage.fill(site, [])
+        for number in range(100):  # Each leader judges on its own, so fill every data group.
+            site.accepts("cache.put", cache="ballast", key=f"more/{number}", value="x" * 20_000)
+        for node in site.deployment.nodes:
+            with node.connect(token=site.deployment.admin_token) as connection:
+                for number in range(3):
+                    fields = {"topic": f"{node.name}-{number}", "data": "x" * 100_000,
+                              "forward": True}
+                    rejection(connection, "queue.publish", **fields)
+                    connection.call("queue.publish", **fields, use_reserve=True)

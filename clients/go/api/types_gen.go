@@ -2885,8 +2885,7 @@ type QueuePublishRequest struct {
 	// must be `keyed`, and its `added` may exceed `jobset_offset`.
 	JobsetKeys []string `msgpack:"jobset_keys,omitempty"`
 	// For a worker that continues an accepted job. The messages may use up to twice the limits of a
-	// quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader,
-	// they may also use the nodes' memory reserve for follow-ups.
+	// quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis.
 	UseReserve bool `msgpack:"use_reserve,omitempty"`
 }
 

@@ -13,6 +13,7 @@ enum {
     FLAG_NODE_ID = 8,
     FLAG_CALLER = 16, /* from machine version 11 on: older nodes reject the extra field */
     FLAG_PERMISSIONS = 32, /* likewise, from version 19 on */
+    FLAG_RESERVE = 64,     /* use_reserve, which the log encoding omits */
 };
 enum { FORWARD_AGAIN_MS = 3000 };
 enum { APPLIED_SIZE = 64 << 10 }; /* of messages that their origin hands out itself */
@@ -52,7 +53,8 @@ static void forward(struct rk_node *node, struct rk_call *call, struct rk_member
         (uint8_t)((rk_call_may_repeat(call) ? FLAG_MAY_REPEAT : 0) |
                   (call->has_wait ? FLAG_HAS_WAIT : 0) | (call->is_kept ? FLAG_KEPT : 0) |
                   (call->has_node_id ? FLAG_NODE_ID : 0) | (has_caller ? FLAG_CALLER : 0) |
-                  (has_permissions ? FLAG_PERMISSIONS : 0)));
+                  (has_permissions ? FLAG_PERMISSIONS : 0) |
+                  (call->uses_reserve ? FLAG_RESERVE : 0)));
     rk_buf_blob(out, rk_slice_of(call->key, call->client_size));
     rk_buf_varint(out, call->seq);
     rk_buf_varint(out, call->first_unanswered);
@@ -160,6 +162,7 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
     request.first_unanswered = first_unanswered;
     request.forward = true;
     request.is_kept = (flags & FLAG_KEPT) != 0;
+    request.use_reserve = (flags & FLAG_RESERVE) != 0;
     call = rk_group_forward_find(group->of, from, client, seq, id.call);
     if (call != NULL) {
         if (id.send > call->origin_send) call->origin_send = id.send;

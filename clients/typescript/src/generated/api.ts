@@ -3148,8 +3148,7 @@ export interface QueuePublishRequest {
   jobset_keys?: readonly string[] | undefined;
   /**
    * For a worker that continues an accepted job. The messages may use up to twice the limits of a
-   * quota, and up to 105% of the `maxmemory` of Redis. If the request goes directly to the leader,
-   * they may also use the nodes' memory reserve for follow-ups.
+   * quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis.
    */
   use_reserve?: boolean | undefined;
 }

@@ -93,7 +93,7 @@ struct rk_call {
     bool is_kept;   /* see rk_command */
     bool has_wait;
     bool can_forward;
-    bool uses_reserve; /* the request has use_reserve; a forwarded one has lost it */
+    bool uses_reserve; /* the request has use_reserve */
     bool is_dropped;   /* the client went away; the outcome still has to be undone */
     bool is_pending;   /* the state machine said that it waits */
     bool may_repeat;   /* of a forwarded one: it may have been in the log before */
