@@ -10,18 +10,27 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-enum { ANCESTORS_MAX = 16 }; /* CAs that sign each other form a cycle */
+enum { STEPS_MAX = 64 };
 
-/* The CA in the store that signed the certificate, or NULL. */
-static X509 *stored_issuer(const X509_STORE *store, X509 *cert)
+static bool has_signed(X509 *ca, X509 *cert)
+{
+    return X509_check_issued(ca, cert) == X509_V_OK &&
+           X509_verify(cert, X509_get0_pubkey(ca)) == 1;
+}
+
+/* The CA that signed the certificate, or NULL. `presented` is the peer's chain, or NULL. It
+ * can supply a CA that the operator has removed from the CA file. */
+static X509 *find_issuer(const X509_STORE *store, const STACK_OF(X509) * presented,
+                         X509 *cert)
 {
     const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
-        if (ca != NULL && X509_check_issued(ca, cert) == X509_V_OK &&
-            X509_verify(cert, X509_get0_pubkey(ca)) == 1)
-            return ca;
+        if (ca != NULL && has_signed(ca, cert)) return ca;
     }
+    for (int i = 0; i < sk_X509_num(presented); i++)
+        if (has_signed(sk_X509_value(presented, i), cert))
+            return sk_X509_value(presented, i);
     return NULL;
 }
 
@@ -63,15 +72,56 @@ static bool is_listed(const X509_STORE *store, X509 *cert, X509 *issuer)
     return is_revoked;
 }
 
+/* Whether `other` is another certificate for the same CA, such as a reissued one. */
+static bool is_alternative(const X509 *other, const X509 *ca)
+{
+    return X509_cmp(other, ca) != 0 && X509_subject_name_cmp(other, ca) == 0 &&
+           EVP_PKEY_eq(X509_get0_pubkey(other), X509_get0_pubkey(ca)) == 1;
+}
+
+static bool is_current(const X509 *cert)
+{
+    return X509_cmp_current_time(X509_get0_notBefore(cert)) < 0 &&
+           X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+}
+
+struct walk {
+    const X509_STORE *store;
+    const STACK_OF(X509) * presented;
+    int steps_left; /* CAs that sign each other form a cycle */
+};
+
+static bool is_ca_revoked(struct walk *walk, X509 *ca);
+
+static bool is_path_revoked(struct walk *walk, X509 *ca)
+{
+    if (X509_self_signed(ca, 0) == 1) return is_listed(walk->store, ca, ca);
+    X509 *issuer = find_issuer(walk->store, walk->presented, ca);
+    return is_listed(walk->store, ca, issuer) ||
+           (issuer != NULL && walk->steps_left-- > 0 && is_ca_revoked(walk, issuer));
+}
+
+/* A CA is revoked if one of its certificates is, and no current one is left. */
+static bool is_ca_revoked(struct walk *walk, X509 *ca)
+{
+    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(walk->store);
+    bool is_revoked = is_path_revoked(walk, ca);
+    if (!is_revoked && is_current(ca)) return false;
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        X509 *other = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+        if (other == NULL || !is_alternative(other, ca)) continue;
+        if (is_path_revoked(walk, other))
+            is_revoked = true;
+        else if (is_current(other))
+            return false;
+    }
+    return is_revoked;
+}
+
 bool rk_pem_is_revoked(const X509_STORE *store, X509 *ca)
 {
-    bool is_revoked = false;
     (void)ERR_set_mark();
-    for (int i = 0; !is_revoked && ca != NULL && i < ANCESTORS_MAX; i++) {
-        X509 *issuer = X509_self_signed(ca, 0) == 1 ? ca : stored_issuer(store, ca);
-        is_revoked = is_listed(store, ca, issuer);
-        ca = issuer != ca ? issuer : NULL;
-    }
+    bool is_revoked = is_ca_revoked(&(struct walk){store, NULL, STEPS_MAX}, ca);
     (void)ERR_pop_to_mark();
     return is_revoked;
 }
@@ -82,8 +132,9 @@ static bool has_revoked_certificate(const X509_STORE_CTX *verification)
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
     int anchor = sk_X509_num(chain) - 1;
     RK_ASSERT(anchor >= 0);
-    bool is_revoked = rk_pem_is_revoked(store, sk_X509_value(chain, anchor));
+    struct walk walk = {store, X509_STORE_CTX_get0_untrusted(verification), STEPS_MAX};
     (void)ERR_set_mark();
+    bool is_revoked = is_ca_revoked(&walk, sk_X509_value(chain, anchor));
     for (int i = 0; !is_revoked && i < anchor; i++)
         is_revoked = is_listed(store, sk_X509_value(chain, i), sk_X509_value(chain, i + 1));
     (void)ERR_pop_to_mark();

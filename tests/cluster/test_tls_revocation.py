@@ -4,6 +4,7 @@ import os
 import socket
 import ssl
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 from harness.authority import Authority, Certificate, moment, openssl
@@ -105,6 +106,32 @@ def test_a_revoked_ca_is_not_trusted(company, start, trusted, keeps_its_list):
     assert not company.accepts(node, nested)
     assert company.accepts(node, company.office.client("eve").with_issuer())
     assert problem(node) == ""
+
+
+def test_a_client_can_supply_the_revoked_ca_above_a_trusted_one(company, start):
+    nested = company.shop.client("bob")
+    nested.cert = company.join("bob.pem", nested.cert, company.shop.ca, company.branch.ca)
+    node = start([company.root, company.office, company.shop])
+    assert company.accepts(node, nested)
+    company.revoke_branch()
+    company.install_lists(*company.all)
+    wait_until(lambda: not company.accepts(node, nested), what="the revocation")
+    assert company.accepts(node, company.office.client("eve").with_issuer())
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["appended", "prepended"])
+@pytest.mark.parametrize("end, is_trusted", [(20 * DAY, True), (-DAY, False)],
+                         ids=["current", "expired"])
+def test_a_reissued_ca_outlasts_its_revoked_certificate(company, start, order, end, is_trusted):
+    again = SimpleNamespace(ca=company.branch.folder / "again.pem")
+    openssl("ca", "-batch", "-notext", "-config", company.root.config,
+            "-in", company.branch.folder / "ca.csr", "-out", again.ca, "-extensions", "root",
+            "-startdate", moment(-90 * DAY), "-enddate", moment(end))
+    company.revoke_branch()
+    company.install_lists(*company.all)
+    node = start([company.root, company.office, company.shop, *[company.branch, again][::order]])
+    for issuer in company.branch, company.shop:
+        assert company.accepts(node, issuer.client("ada").with_issuer()) == is_trusted
 
 
 def test_a_node_of_a_revoked_ca_cannot_join(company):
