@@ -27,6 +27,11 @@ RK_MUST_CHECK enum rk_status rk_replay_open(struct rk_replay **out, struct rk_fs
                                             struct rk_storage_error *error);
 void rk_replay_free(struct rk_replay *replay); /* NULL is fine */
 
+/* If the log names a snapshot that is missing, continues the snapshot files that exist. An
+ * archive of a running node can have an older or a newer one. RK_EIO, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_replay_use_stored_snapshots(struct rk_replay *replay,
+                                                            struct rk_storage_error *error);
+
 /* Why batches of the log are lost, or NULL if none is. */
 const char *rk_replay_damage(const struct rk_replay *replay);
 /* The cluster, its history and its number of groups. The other members are zero. */

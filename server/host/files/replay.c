@@ -14,7 +14,7 @@ struct rk_replay {
     struct rk_wal *wal;
     struct rk_wal_recovered found;
     struct rk_node_record node; /* points into found */
-    char snapshot_dir[RK_FS_PATH_MAX];
+    char wal_dir[RK_FS_PATH_MAX], snapshot_dir[RK_FS_PATH_MAX];
     struct rk_wal_losses losses;
     struct rk_storage_error damage; /* why the log had to be salvaged; empty: it had not */
 };
@@ -29,18 +29,19 @@ static enum rk_status snapshot_note(void *context, const char *name)
     return RK_OK;
 }
 
-/* The marks in the log may be lost, so each group continues its newest snapshot file. */
-static enum rk_status log_salvage(struct rk_replay *replay, const char *dir,
+/* Each group continues its newest snapshot file, whichever one the log names. */
+static enum rk_status log_salvage(const struct rk_replay *replay,
+                                  struct rk_wal_recovered *found,
+                                  struct rk_wal_losses *losses,
                                   struct rk_storage_error *error)
 {
     struct rk_snapshot_id newest[RK_WAL_GROUPS_MAX] = {{0}};
-    replay->damage = *error;
     enum rk_status status =
         replay->fs->list(replay->fs, replay->snapshot_dir, snapshot_note, newest);
     if (status == RK_OK || status == RK_ENOENT)
-        status = rk_wal_salvage(&replay->found, &replay->losses, replay->fs, dir, newest);
+        status = rk_wal_salvage(found, losses, replay->fs, replay->wal_dir, newest);
     if (status == RK_OK) return RK_OK;
-    return rk_storage_fail(error, status, "%s: cannot salvage the log: %s", dir,
+    return rk_storage_fail(error, status, "%s: cannot salvage the log: %s", replay->wal_dir,
                            rk_storage_reason(status));
 }
 
@@ -53,7 +54,7 @@ static enum rk_status is_segment(void *context, const char *name)
 static enum rk_status log_open(struct rk_replay *replay, const char *data,
                                struct rk_storage_error *error)
 {
-    char dir[RK_FS_PATH_MAX], id[RK_FS_PATH_MAX];
+    char *dir = replay->wal_dir, id[RK_FS_PATH_MAX];
     struct rk_wal_options options;
     struct rk_file *file = NULL;
     if (rk_fs_join(dir, data, "wal") != RK_OK || rk_fs_join(id, dir, "id") != RK_OK ||
@@ -67,7 +68,10 @@ static enum rk_status log_open(struct rk_replay *replay, const char *data,
     rk_wal_options_init(&options);
     options.id = 1;
     status = rk_wal_open(&replay->wal, replay->fs, dir, &options, &replay->found, error);
-    if (status == RK_ECORRUPT || status == RK_EIO) status = log_salvage(replay, dir, error);
+    if (status == RK_ECORRUPT || status == RK_EIO) {
+        replay->damage = *error;
+        status = log_salvage(replay, &replay->found, &replay->losses, error);
+    }
     if (status != RK_OK) return status == RK_EPROTO ? RK_EUNSUPPORTED : status;
     if (replay->found.node.size != 0)
         status =
@@ -94,6 +98,43 @@ enum rk_status rk_replay_open(struct rk_replay **out, struct rk_fs *fs, const ch
         *out = replay;
     else
         rk_replay_free(replay);
+    return status;
+}
+
+static bool lacks_named_snapshot(const struct rk_replay *replay)
+{
+    bool is_missing = false;
+    for (uint32_t group = 0; !is_missing && group < RK_WAL_GROUPS_MAX; group++) {
+        const struct rk_wal_group *found = &replay->found.groups[group];
+        const struct rk_snapshot_id id = {group, found->mark_index, found->mark_term};
+        struct rk_snapshot_reader *reader = NULL;
+        struct rk_storage_error ignored;
+        is_missing = id.index != 0 &&
+                     rk_snapshot_reader_open(&reader, replay->fs, replay->snapshot_dir, id,
+                                             &ignored) == RK_ENOENT;
+        rk_snapshot_reader_free(reader);
+    }
+    return is_missing;
+}
+
+enum rk_status rk_replay_use_stored_snapshots(struct rk_replay *replay,
+                                              struct rk_storage_error *error)
+{
+    if (!lacks_named_snapshot(replay)) return RK_OK;
+    struct rk_wal_recovered found = {0};
+    struct rk_wal_losses losses = {0};
+    enum rk_status status = log_salvage(replay, &found, &losses, error);
+    /* Without a snapshot, the end of a log is no use. */
+    bool is_usable = status == RK_OK;
+    for (uint32_t group = 0; is_usable && group < RK_WAL_GROUPS_MAX; group++)
+        is_usable = found.groups[group].mark_index != 0 || losses.entry_counts[group] == 0;
+    for (uint32_t group = 0; is_usable && group < RK_WAL_GROUPS_MAX; group++) {
+        struct rk_wal_group named = replay->found.groups[group];
+        replay->found.groups[group] = found.groups[group];
+        found.groups[group] = named;
+        replay->losses.entry_counts[group] = losses.entry_counts[group];
+    }
+    rk_wal_recovered_fini(&found);
     return status;
 }
 

@@ -61,7 +61,8 @@ static enum rk_status loss_check(const struct recovery *recovery, uint32_t group
                            "group %" PRIu32 " has no complete copy: %.200s; add the data "
                            "directory of another node, or pass --drop-corrupt to keep what "
                            "is readable",
-                           group, damage != NULL ? damage : "its snapshot is corrupt");
+                           group,
+                           damage != NULL ? damage : "its snapshot is corrupt or missing");
 }
 
 static enum rk_status group_replay(void *context, struct rk_machine **out, uint64_t *index,

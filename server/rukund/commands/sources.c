@@ -27,7 +27,9 @@ enum rk_status rk_sources_open(struct rk_sources *sources, struct rk_fs *fs,
                                    "%s and %s belong to different clusters",
                                    sources->dirs[0], dirs[i]);
     }
-    return RK_OK;
+    /* With several directories, another node's snapshot replaces a missing one. */
+    return sources->count == 1 ? rk_replay_use_stored_snapshots(sources->replays[0], error)
+                               : RK_OK;
 }
 
 void rk_sources_close(struct rk_sources *sources)
