@@ -83,7 +83,7 @@ endfunction()
 
 # rk_test(NAME SOURCES a.c DEPENDS rk_base [LABELS unit] [TIMEOUT seconds])
 # A cmocka program run by ctest under its target's name. Labels that `./dev test` knows:
-# threads (once more under ThreadSanitizer), fuzz (built by clang), long and bench (with --all).
+# threads (once more under ThreadSanitizer), twin (in the step model), long (in the step seeds).
 add_custom_target(threaded)
 function(rk_test name)
     cmake_parse_arguments(arg "" "TIMEOUT" "SOURCES;DEPENDS;LABELS;ARGS" ${ARGN})
@@ -114,7 +114,13 @@ function(rk_test name)
     endif()
 endfunction()
 
-# rk_long_seeds(NAME PROGRAM FIRST SECONDS [argument ...]): a test of --all that runs seeds from FIRST
+# rk_heavy_tests(NAME ...): unit tests that take minutes under sanitizers or emulation. The gate
+# runs them only in the plain build.
+function(rk_heavy_tests)
+    set_property(TEST ${ARGN} APPEND PROPERTY LABELS heavy)
+endfunction()
+
+# rk_long_seeds(NAME PROGRAM FIRST SECONDS [argument ...]): a nightly test that runs seeds from FIRST
 # on, until it has used SECONDS of CPU time, multiplied by RUKUN_TEST_SCALE.
 function(rk_long_seeds name program first seconds)
     add_test(NAME ${name} COMMAND sh -c

@@ -9,46 +9,49 @@ permissions:
   contents: read
 
 jobs:
+  # Unlike in CI, a flaky test or a step that exceeds its CPU budget fails here.
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # The compatibility tests build earlier releases.
+      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/rukun-container
+          key: builds-${{ github.sha }}
+          restore-keys: builds-
+      - run: .ci/container ./dev test --full --strict
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        if: failure()
+        with:
+          name: logs-gate
+          path: build/log
+
   step:
     name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 210
     strategy:
       fail-fast: false
       matrix:
-        # The steps of --all in tests/steps.sh. Each one runs the builds that it needs.
+        # The nightly steps of tests/steps.sh. The parts of `deploy` need separate machines.
         step:
+          - faults
+          - seeds
+          - sanitizers
+          - matrix
+          - upgrades
+          - deploy/packages
+          - deploy/docker
+          - deploy/kubernetes
+          - deploy/platforms
           - mutants
-          - planted
-          - long
-          - clangall
-          - soak
-          - slow
-          - redis-limits
-          - slow-cluster
-          - million-sets
-          - cluster-redis
-          - allengines
-          - failovers
-          - sdksall
-          - conformanceall
-          - sqsall
-          - sqsclients
-          - upgradesall
-          - raft-traces
-          - releasedall
-          - frameworks
-          - celery
-          - kubernetes
-          - docker
-          - arm64
-          - packages
-          - debian12
-          - debian13
-          - fuzz
-          - placement
+          - stress
         include:
-          - step: docker
+          - step: deploy/docker
             options: --docker
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
@@ -68,7 +71,7 @@ jobs:
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         if: failure()
         with:
-          name: logs-${{ matrix.step }}
+          name: logs-${{ strategy.job-index }}
           path: |
             build/log
             build/test-clang/tests/fuzz/found/*-*

@@ -21,6 +21,7 @@ import links
 import lint
 import lint_sdks
 import style
+import timers
 from tree import Tree
 
 RULES = {
@@ -32,6 +33,7 @@ RULES = {
     "marks": style.check_marks,
     "builds": style.check_builds,
     "scripts": style.check_scripts,
+    "timers": timers.check_timers,
     "pins": downloads.check_pins,
     "links": links.check_links,
     "headers": headers.check_headers,

@@ -215,4 +215,5 @@ def test_a_package_that_another_provides_is_not_installed(dev, tmp_path):
 def test_wrong_use_is_refused(dev):
     assert "unknown command: upp" in dev("upp", status=1)
     assert "unknown option --port" in dev("up", "--port", "1", status=1)
+    assert "needs a whole number of minutes" in dev("test", "--nightly", "faults", status=1)
     assert "unknown step nonsense" in dev("test", "nonsense", status=1)

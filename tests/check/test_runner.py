@@ -1,5 +1,6 @@
 """`./dev test` in a repository with a few small steps."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -14,19 +15,23 @@ from harness.waiting import wait_until
 STEPS = """
 steps() {
     cat <<EOT
-build  60 default front
-back   60 default back  build
-front  60 default front build
-more   ${LIMIT:-60} full front build
-rare   60 all     front
+build      default 60 60
+unit/plain default ${BUDGET:-60} 60
+unit/asan  full    40 60
+more       full    60 ${LIMIT:-60}
+rare       nightly 60 60
+deploy/a   nightly 60 60
+deploy/b   nightly 60 60
 EOT
 }
 ran() { echo "$1" >>build/ran; eval "${!2:-}"; }
 step_build() { ran build BUILD; }
-step_back() { ran back BACK; }
-step_front() { ran front FRONT; }
+step_unit_plain() { ran plain PLAIN; }
+step_unit_asan() { ran asan ASAN; }
 step_more() { ran more MORE; }
 step_rare() { ran rare RARE; }
+step_deploy_a() { ran a A; }
+step_deploy_b() { ran b B; }
 """
 PYTEST = "workers=0 run_pytest test_sample.py"
 HANG = "sleep 600 & echo $! >build/pid.new; mv build/pid.new build/pid; wait"
@@ -79,33 +84,78 @@ def checkout(tmp_path):
 
 
 def test_each_tier_adds_steps(checkout):
-    assert checkout.test("--all") == ["back", "build", "front", "more", "rare"]
-    assert checkout.test("--full") == ["back", "build", "front", "more"]
-    assert checkout.test() == ["back", "build", "front"]
-    assert checkout.section("skipped") == ["steps of --full: more", "steps of --all: rare"]
-    assert checkout.test("more") == ["build", "more"]
+    assert checkout.test("--all") == ["a", "asan", "b", "build", "more", "plain", "rare"]
+    assert checkout.test("--full") == ["asan", "build", "more", "plain"]
+    assert checkout.test() == ["build", "plain"]
+    assert checkout.section("skipped") == ["left to --full: unit/asan more",
+                                           "left to --nightly: rare deploy"]
 
 
-def test_ci_repeats_only_the_build(checkout):
-    assert checkout.test(command=[".ci/run"]) == ["back", "build", "build", "front", "more"]
+@pytest.mark.parametrize("names, ran", [
+    ("more", "more"), ("unit", "plain"), ("--full unit", "asan plain"), ("unit/asan", "asan"),
+    ("deploy", "a b"), ("deploy/b", "b")])
+def test_a_name_selects_a_step_or_a_part(checkout, names, ran):
+    assert checkout.test(*names.split()) == sorted(["build", *ran.split()])
 
 
-def test_the_back_lane_has_the_lowest_priority_in_the_same_session(checkout):
-    checkout.test(FRONT="touch build/go",
-                  BACK="until [[ -e build/go ]]; do sleep 0.05; done; ps -o nice=,sid= $$")
-    assert checkout.section("back")[0].split() == ["19", str(os.getsid(0))]
+def test_ci_runs_each_step_of_full_once(checkout):
+    assert checkout.test(command=[".ci/run"]) == ["asan", "build", "more", "plain"]
 
 
-@pytest.mark.parametrize("step", ["back", "front"])
-def test_a_failed_variant_fails_the_run_and_stops_nothing(checkout, step):
-    checkout.test("--full", status=1, **{step.upper(): "variant a false; variant b echo later"})
-    assert (checkout.verdict(step), checkout.verdict("more")) == ("FAILED", "ok")
-    assert checkout.section("errors")[-2:] == [f"{step}: later", f'{step}: dev: failed: "a"']
+def test_a_failed_variant_fails_the_run_and_stops_nothing(checkout):
+    checkout.test("--full", status=1, PLAIN="variant a false; variant b echo later")
+    assert (checkout.verdict("unit"), checkout.verdict("more")) == ("FAILED", "ok")
+    assert checkout.section("errors")[-2:] == ["unit-plain: later", 'unit-plain: dev: failed: "a"']
+    assert checkout.section("to repeat only what failed") == ["./dev test unit/plain"]
 
 
 def test_no_step_runs_on_a_failed_build(checkout):
     assert checkout.test(status=1, BUILD="false") == ["build"]
-    assert checkout.verdict("front") == "FAILED: needs build"
+    assert checkout.verdict("unit") == "FAILED: needs build"
+
+
+def test_an_overrun_fails_only_a_strict_run(checkout):
+    checkout.test("--full")
+    assert checkout.section("results")[1].endswith(" of 100 CPU seconds)")
+    checkout.test(command=[".ci/run"], BUDGET="0")
+    checkout.test(BUDGET="0")
+    assert checkout.section("results")[1].endswith(" of 0 CPU seconds, over budget)")
+    for option in "--strict", "--all":
+        checkout.test(option, status=1, BUDGET="0")
+        assert checkout.verdict("unit") == "FAILED: over budget"
+
+
+def test_nightly_runs_what_passed_longest_ago_across_commits(checkout):
+    for oldest in "rare", "a", "b", "rare":
+        assert checkout.test("--nightly", "0") == sorted(["build", oldest])
+        checkout.commit()
+    checkout.test("deploy/a")
+    assert checkout.test("--nightly", "0") == ["b", "build"]
+    assert checkout.test("--nightly", "10") == ["a", "b", "build", "rare"]
+
+
+def test_nightly_repeats_a_failure_after_the_parts_that_never_ran(checkout):
+    assert checkout.test("--nightly", "0", status=1, RARE="false") == ["build", "rare"]
+    assert [checkout.test("--nightly", "0") for _ in range(3)] == \
+        [["a", "build"], ["b", "build"], ["build", "rare"]]
+
+
+def test_nightly_skips_a_part_that_does_not_fit_unless_it_is_first(checkout):
+    file = checkout.root / "build/.cache/rukun/nightly.json"
+    file.parent.mkdir(parents=True)
+    file.write_text(json.dumps({"rare": {"passed_at": 1, "seconds": 900},
+                                "deploy/a": {"passed_at": 2, "seconds": 900},
+                                "deploy/b": {"passed_at": 3, "seconds": 1}}))
+    assert checkout.test("--nightly", "10") == ["b", "build", "rare"]
+
+
+def test_only_the_gate_may_rerun_and_the_summary_names_flaky_tests(checkout):
+    flake = '[[ -n $RUKUN_TEST_FLAKY ]]; echo test_a.py::test_a >"$RUKUN_TEST_FLAKY"'
+    checkout.test(PLAIN=flake)
+    assert checkout.section("flaky tests, which failed once and then passed alone three times") == \
+        ["unit/plain: test_a.py::test_a"]
+    checkout.test("--resume", "--strict", status=1, PLAIN=flake)
+    checkout.test("rare", status=1, RARE=flake)
 
 
 def test_all_resumes_only_with_the_same_sources_and_settings(checkout):
@@ -123,22 +173,22 @@ def test_all_resumes_only_with_the_same_sources_and_settings(checkout):
 def test_a_later_failure_replaces_a_pass(checkout):
     checkout.test("--all")
     checkout.test("rare", status=1, RARE="false")
-    assert checkout.test("--all") == ["rare"]
+    assert checkout.test("--all") == ["build", "rare"]
 
 
 def test_an_edit_during_a_step_leaves_no_verdict(checkout):
     checkout.test("rare", RARE="touch source.c")
     (checkout.root / "source.c").unlink()
-    assert checkout.test("rare", "--resume") == ["rare"]
+    assert checkout.test("rare", "--resume") == ["build", "rare"]
 
 
 def test_an_interrupted_run_ends_its_steps_and_resumes(checkout):
-    process = checkout.start("front", "rare", RARE=HANG)
+    process = checkout.start("unit", "rare", RARE=HANG)
     wait_until((checkout.root / "build/pid").exists)
     process.send_signal(signal.SIGTERM)
     assert "did not finish" in process.communicate(timeout=60)[0] and process.returncode == 1
     checkout.wait_for_exit_of_hung_process()
-    assert checkout.test("front", "--resume", "rare") == ["rare"]
+    assert checkout.test("unit", "--resume", "rare") == ["build", "rare"]
 
 
 def test_a_step_ends_at_its_time_limit(checkout):

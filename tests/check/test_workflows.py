@@ -1,4 +1,4 @@
-"""The GitHub workflows agree with the table of steps, and the steps of --all stand alone."""
+"""The GitHub workflows and the test directories agree with the table of steps."""
 
 import os
 import re
@@ -11,22 +11,33 @@ from runner import plan
 
 WORKFLOWS = {path.stem: yaml.safe_load(path.read_text())
              for path in (ROOT / ".github/workflows").glob("*.yml")}
-STEPS = plan.parse(subprocess.check_output(["bash", "-c", ". tests/steps.sh && steps"], cwd=ROOT,
+PARTS = plan.parse(subprocess.check_output(["bash", "-c", ". tests/steps.sh && steps"], cwd=ROOT,
                                            env={"PATH": os.environ["PATH"]}, text=True))
-BUILDS = {step.name for step in STEPS if re.fullmatch("build.*|drivers", step.name)}
+SETUP_MINUTES = 20  # for the packages and the build
 
 
-def test_each_step_of_all_is_a_nightly_job():
-    assert WORKFLOWS["nightly"]["jobs"]["step"]["strategy"]["matrix"]["step"] == \
-        [step.name for step in STEPS if step.tier == "all" and step.name not in BUILDS]
+def limit_minutes(job):
+    return job["timeout-minutes"] - SETUP_MINUTES
 
 
-def test_steps_need_only_builds():
-    assert {name for step in STEPS for name in step.needs} == BUILDS
+def test_each_nightly_part_is_in_one_job_that_outlasts_it():
+    job = WORKFLOWS["nightly"]["jobs"]["step"]
+    groups = [plan.select(PARTS, "default", [name]) for name in job["strategy"]["matrix"]["step"]]
+    assert sum(groups, []) == [part for part in PARTS if part.tier == "nightly"]
+    for parts in groups:
+        assert sum(part.limit_seconds for part in parts) <= 60 * limit_minutes(job)
+    assert job["timeout-minutes"] <= 360  # GitHub stops every job then.
 
 
-def test_a_step_of_all_is_stopped_after_20_minutes():
-    assert max(step.limit_seconds for step in STEPS if step.tier == "all") == 20 * 60
+def test_the_budgets_of_the_gate_fit_its_jobs_on_one_cpu():
+    budget_seconds = sum(part.budget_seconds for part in plan.select(PARTS, "full", []))
+    for job in WORKFLOWS["ci"]["jobs"]["test"], WORKFLOWS["nightly"]["jobs"]["gate"]:
+        assert budget_seconds <= 60 * limit_minutes(job)
+
+
+def test_each_directory_with_python_tests_has_a_step():
+    directories = {path.relative_to(ROOT).parts[1] for path in ROOT.glob("tests/**/test_*.py")}
+    assert directories <= set(re.findall(r"\btests/(\w+)", (ROOT / "tests/steps.sh").read_text()))
 
 
 def test_workflows_use_only_scripts_and_pinned_actions():

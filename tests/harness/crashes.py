@@ -24,12 +24,15 @@ REPORTS = pytest.StashKey[pathlib.Path]()
 _lock = threading.RLock()
 _watched: list[NodeProcess] = []
 _failures: list[str] = []
+started_count = 0  # of nodes
 
 
 class NodeProcess(subprocess.Popen):
     """A node that may exit only after a signal from this object, or as `allow_exit` permits."""
 
     def __init__(self, command, log: pathlib.Path, **options):
+        global started_count
+        started_count += 1
         self._name = log.stem
         self._allowed: set[int] = set()
         self._may_fail = False
@@ -89,6 +92,11 @@ class NodeProcess(subprocess.Popen):
         return None
 
 
+def running_nodes() -> list[NodeProcess]:
+    with _lock:
+        return list(_watched)
+
+
 def take_failures() -> list[str]:
     """Returns the failures of all nodes since the last call."""
     with _lock:
@@ -123,6 +131,8 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_makereport(item: pytest.Item):
     report = (yield).get_result()
     text = "\n\n".join(take_failures() + take_reports(item.config.stash[REPORTS]))
+    if text:
+        report.may_rerun = False
     if text and report.failed:
         report.sections.append(("crashes", text))
     elif text:

@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from harness import gate
 from harness.faults import command
 from harness.rukun_cluster import Cluster
 
@@ -37,6 +38,7 @@ class Mount:
     WITHOUT_LOG = 2  # what was not synced is lost, as with the power
 
     def __init__(self, path, kind, megabytes):
+        gate.forbid("mount a disk of its own")
         self.path, self.kind, self.size = pathlib.Path(path), kind, megabytes
         self.path.mkdir(parents=True, exist_ok=True)
         self.image = self.path.with_suffix(".img")

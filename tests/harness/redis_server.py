@@ -24,6 +24,7 @@ import time
 
 import pytest
 
+from harness import gate
 from harness.paths import BUILD, DATA, ROOT
 from harness.ports import free_ports
 from harness.waiting import SLOW, wait_until
@@ -160,6 +161,10 @@ class Redis:
 
     def kill(self):
         """kill -9. A paused server dies without running again, so it answers nothing more."""
+        gate.forbid("kill a Redis server")
+        self._end()
+
+    def _end(self):
         if self.process.poll() is None:
             self.process.kill()
         self.process.wait()
@@ -200,6 +205,7 @@ class Redis:
         return self.start()
 
     def pause(self):
+        gate.forbid("pause a Redis server")
         self.process.send_signal(signal.SIGSTOP)
 
     def resume(self):
@@ -212,7 +218,7 @@ class Redis:
             return ""
 
     def close(self):
-        self.kill()
+        self._end()
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def __enter__(self):

@@ -22,6 +22,7 @@ import tempfile
 
 import msgpack
 
+from harness import gate
 from harness.crashes import NodeProcess
 from harness.paths import BUILD, DATA, ROOT
 from harness.ports import free_ports
@@ -181,6 +182,12 @@ class Node:
         return self.end(signal.SIGTERM, timeout)
 
     def end(self, number, timeout=20.0):
+        if self.is_running:
+            gate.forbid("kill or stop a node")
+        return self.close(number, timeout)
+
+    def close(self, number=signal.SIGKILL, timeout=20.0):
+        """Ends the process after a test. Unlike `end`, this is no fault."""
         process, self.process = self.process, None
         if process is None:
             return None
@@ -201,6 +208,7 @@ class Node:
         return self.end(signal.SIGKILL)
 
     def pause(self):
+        gate.forbid("pause a node")
         self.process.send_signal(signal.SIGSTOP)
 
     def resume(self):
@@ -286,6 +294,8 @@ class Cluster:
         self.flags = list(flags)
         if "--reserve-bytes" not in self.flags:
             self.flags += ["--reserve-bytes", "1048576"]
+        if gate.is_active and size > 1 and "--election-timeout-ms" not in self.flags:
+            self.flags += ["--election-timeout-ms", str(gate.ELECTION_TIMEOUT_MS)]
         self.redis = None
         if ENGINE != "embedded" and "--engine" not in self.flags:
             self.redis = Store()
@@ -362,7 +372,7 @@ class Cluster:
             if self.redis is not None:
                 steps.callback(self.redis.close)
             for node in self.nodes:
-                steps.callback(node.kill)
+                steps.callback(node.close)
 
     def __enter__(self):
         return self

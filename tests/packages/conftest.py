@@ -1,6 +1,6 @@
 """Each release of Debian: a bare root, one with the sources built in it, and its packages.
 
-The artifacts come from dist/, so run `./dev release` first. The step `packages` does."""
+The artifacts come from dist/, so run `./dev release` first. `deploy/packages` does."""
 
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""The arm64 build of `./dev test arm64` under qemu-user, together with this machine's build."""
+"""The arm64 build of `deploy/platforms` under qemu-user, together with this machine's build."""
 
 import os
 import subprocess

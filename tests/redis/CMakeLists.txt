@@ -13,11 +13,12 @@ if(REDIS_SERVER)
     target_link_libraries(rk_redis_twin PRIVATE rk_flags PUBLIC rk_store rk_state_bench)
     foreach(name queues queue_rules queue_model jobs delivery_options)
         rk_test(test_redis_${name} SOURCES ../unit/state/test_${name}.c
-            DEPENDS rk_redis_twin TIMEOUT 120)
+            DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     endforeach()
-    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c DEPENDS rk_redis_twin TIMEOUT 240)
+    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c
+        DEPENDS rk_redis_twin LABELS twin TIMEOUT 240)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
-        DEPENDS rk_redis_twin rk_cold_bench TIMEOUT 120)
+        DEPENDS rk_redis_twin rk_cold_bench LABELS twin TIMEOUT 120)
 else()
     rk_skipped_test(test_redis_queues "redis-server is not installed")
 endif()

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 HARNESS = {"authority", "binding_paths", "engines", "hangs", "paths", "ports", "postgres",
            "redis_server", "rukun_cluster", "waiting"}
 IGNORED = re.compile(r"sys\.path\b|if 'rukun' not in sys\.modules:"
-                     r"|(pytestmark = )?pytest\.mark\.(full|sanitize|embedded|no_failover)\b")
+                     r"|(pytestmark = )?pytest\.mark\.(full|nightly|sanitize|embedded|no_failover)\b")
 FIXTURE_CALLS = "usefixtures", "getfixturevalue"
 DEFINITIONS = ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef
 #: Stand for the statements that affect every user of a module, and for a whole file.

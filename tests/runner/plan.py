@@ -1,35 +1,47 @@
-"""The table of steps, and which of them a run consists of."""
+"""The table of steps, and which of their parts a run consists of."""
 
 import dataclasses
 
-TIERS = ("default", "full", "all")
+TIERS = ("default", "full", "nightly")
+BUILD = "build"
 
 
 @dataclasses.dataclass(frozen=True)
-class Step:
-    name: str
-    limit_seconds: int
+class Part:
+    name: str  # STEP, or STEP/PART
     tier: str
-    is_background: bool
-    needs: tuple[str, ...]
+    budget_seconds: int  # of CPU time
+    limit_seconds: int
+
+    @property
+    def step(self) -> str:
+        return self.name.partition("/")[0]
+
+    @property
+    def file_name(self) -> str:
+        return self.name.replace("/", "-")
 
 
-def parse(table: str) -> list[Step]:
-    return [Step(name, int(limit), tier, lane == "back", tuple(needs))
-            for name, limit, tier, lane, *needs in map(str.split, table.splitlines())]
+def parse(table: str) -> list[Part]:
+    return [Part(name, tier, int(budget), int(limit))
+            for name, tier, budget, limit in map(str.split, table.splitlines())]
 
 
-def select(steps: list[Step], tier: str, names: list[str]) -> list[Step]:
-    """The named steps or, without names, those up to this tier."""
-    if names:
-        return [step for step in steps if step.name in names]
-    return [step for step in steps if TIERS.index(step.tier) <= TIERS.index(tier)]
+def select(parts: list[Part], tier: str, names: list[str]) -> list[Part]:
+    """The named steps and parts or, without names, all up to this tier. The name of a step does
+    not include the parts that a higher tier adds to it."""
+    def is_selected(part: Part) -> bool:
+        if TIERS.index(part.tier) <= TIERS.index(tier):
+            return not names or part.step in names or part.name in names
+        first = next(one for one in parts if one.step == part.step)
+        return part.name in names or (part.step in names and part.tier == first.tier)
+
+    return list(filter(is_selected, parts))
 
 
-def with_builds(steps: list[Step], selected: list[Step]) -> list[Step]:
-    """Adds the steps that the selected ones need. Those precede them in the table."""
-    names = {step.name for step in selected}
-    for step in reversed(steps):
-        if step.name in names:
-            names.update(step.needs)
-    return [step for step in steps if step.name in names]
+def with_build(parts: list[Part], selected: list[Part]) -> list[Part]:
+    """Every part but those of the step `check` tests the build, which therefore comes first."""
+    if all(part.step == "check" for part in selected):
+        return selected
+    return [part for part in parts if part.name == BUILD] + \
+        [part for part in selected if part.name != BUILD]

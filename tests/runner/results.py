@@ -4,6 +4,8 @@ import dataclasses
 import pathlib
 from xml.etree import ElementTree
 
+FLAKY = "flaky.txt"  # written by harness/reruns.py
+
 
 @dataclasses.dataclass
 class Result:
@@ -35,6 +37,11 @@ def read_runs(directory: pathlib.Path) -> list[list[Result]]:
         except ElementTree.ParseError:
             runs.append([])
     return runs
+
+
+def flaky_tests(directory: pathlib.Path) -> list[str]:
+    """The tests that failed once, and then passed each rerun."""
+    return (directory / FLAKY).read_text().splitlines() if (directory / FLAKY).exists() else []
 
 
 def has_empty_run(directory: pathlib.Path) -> bool:

@@ -8,6 +8,9 @@ import pathlib
 import shutil
 import subprocess
 
+from runner import results
+from runner.plan import Part
+
 OK, EMPTY = "ok", "nothing to run"
 # Variables with these prefixes change what the steps test, except for the neutral ones.
 PREFIXES = ("RUKUN_", "RUKUND_", "PYTEST_ADDOPTS", "ASAN_", "UBSAN_", "TSAN_")
@@ -52,29 +55,34 @@ def revision(root: pathlib.Path) -> str | None:
 
 
 class Store:
-    """build/results/REVISION/STEP has the step's verdict and its JUnit reports."""
+    """build/results/REVISION/STEP-PART has the part's verdict and its JUnit reports."""
 
     def __init__(self, root: pathlib.Path):
         self._root = root
         self._revision = revision(root)
         self.directory = root / "build/results" / (self._revision or "unversioned")
 
-    def begin(self, step: str) -> pathlib.Path:
-        """Discards the step's earlier results, and returns the directory for the new ones."""
-        shutil.rmtree(self.directory / step, ignore_errors=True)
-        (self.directory / step).mkdir(parents=True)
-        return self.directory / step
+    def begin(self, part: Part) -> pathlib.Path:
+        """Discards the part's earlier results, and returns the directory for the new ones."""
+        reports = self.directory / part.file_name
+        shutil.rmtree(reports, ignore_errors=True)
+        reports.mkdir(parents=True)
+        return reports
 
-    def save(self, step: str, verdict: Verdict) -> None:
+    def save(self, part: Part, verdict: Verdict) -> None:
         """Stores nothing more once the sources have changed during the run."""
         if self._revision != revision(self._root):
             self._revision = None
         if self._revision is not None:
-            (self.directory / step / "verdict.json").write_text(json.dumps(vars(verdict)))
+            (self.directory / part.file_name / "verdict.json").write_text(json.dumps(vars(verdict)))
 
-    def passed(self, step: str) -> Verdict | None:
+    def passed(self, part: Part, is_strict: bool) -> Verdict | None:
+        """A strict run does not accept a pass that needed reruns."""
+        reports = self.directory / part.file_name
+        if is_strict and results.flaky_tests(reports):
+            return None
         try:
-            verdict = Verdict(**json.loads((self.directory / step / "verdict.json").read_text()))
+            verdict = Verdict(**json.loads((reports / "verdict.json").read_text()))
         except (OSError, ValueError):
             return None
         return verdict if verdict.text == OK else None

@@ -22,7 +22,7 @@ if(RK_FUZZ)
     set_tests_properties(test_host_starving PROPERTIES ENVIRONMENT RK_STARVE_STEP=61)
 endif()
 # Each allocation; every day some of them, under sanitizers fewer.
-# The step limits the time of long tests, which get little CPU while other steps run.
+# The step limits the time of long tests.
 add_test(NAME test_host_starving_all COMMAND test_host_starving)
 set_tests_properties(test_host_starving_all PROPERTIES
     LABELS long ENVIRONMENT RK_STARVE_STEP=1 TIMEOUT 0)
@@ -38,4 +38,8 @@ foreach(test calls waits faults soak timers)
     rk_test(test_host_${test}_store SOURCES test_${test}.c DEPENDS rk_host_cluster_store)
 endforeach()
 set_tests_properties(test_host_starving test_host_soak_store PROPERTIES COST 500)
+foreach(test member_order starving soak soak_store power members restore snapshots placement
+             transfers backlog_backup backlog_power majority)
+    rk_heavy_tests(test_host_${test})
+endforeach()
 

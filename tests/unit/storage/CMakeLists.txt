@@ -3,6 +3,7 @@ pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 target_link_libraries(rk_storage_driver PRIVATE rk_flags PUBLIC rk_memfs PkgConfig::CMOCKA)
 
 rk_test(storage_wal_crash_test SOURCES test_wal_crash.c DEPENDS rk_storage_driver TIMEOUT 300)
+rk_heavy_tests(storage_wal_crash_test)
 if(RK_FUZZ) # sanitizers take eight times as long
     set_tests_properties(storage_wal_crash_test PROPERTIES ENVIRONMENT RK_SEEDS=1)
 endif()
