@@ -66,4 +66,13 @@ def of_b43979c4(sdks: Build, nodes: Build) -> Iterator[Part]:
     yield part("b43979c4/c", c_program("b43979c4/use.c"), sdks, nodes)
 
 
+def of_39b9cda1(sdks: Build, nodes: Build) -> Iterator[Part]:
+    for name in "typescript", "go":
+        yield part(f"39b9cda1/{name}", python("39b9cda1/extended.py", name, sdks.source), sdks, nodes)
+    yield part("39b9cda1/workflows", python("39b9cda1/workflows.py", nodes.rukund), sdks)
+    yield part("39b9cda1/resty", python("39b9cda1/resty.py", nodes.rukund, sdks.source), sdks)
+    yield part("39b9cda1/lua", ["lua5.4", HERE / "39b9cda1/use.lua"], sdks, nodes)
+    yield part("39b9cda1/c", c_program("39b9cda1/use.c"), sdks, nodes)
+
+
 PROGRAMS = {release: globals()[f"of_{release}"] for release in RELEASES}

@@ -118,6 +118,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     assert [line["message"]["id"] for line in queue.peek(dead=True)] == [early.id]\n""", """    burst()
     assert require.get_result(early.id).status == "FAILED" and not queue.peek(dead=True)\n"""),
     ],
+    "39b9cda1": [],
 }
 
 #: Helpers that a later release only added to. They count as equal when tests are compared.
@@ -150,4 +151,5 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
     },
     "e5ec8546": {},
     "b43979c4": {},
+    "39b9cda1": {},
 }
