@@ -63,6 +63,7 @@ deploy/kubernetes     20
 deploy/platforms      50
 mutants/quick         20
 mutants/slow          20
+mutants/planted       40
 stress/soak           20
 stress/cluster        20
 stress/cluster-redis  20
@@ -392,6 +393,7 @@ step_deploy_platforms() {
 
 step_mutants_quick() { tests/sim/mutants; }
 step_mutants_slow() { tests/sim/mutants --slow; }
+step_mutants_planted() { tests/planted/run; }
 
 # ---- nightly: stress ---------------------------------------------------------------------
 

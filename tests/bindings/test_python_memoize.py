@@ -343,3 +343,8 @@ def test_elections_and_jobs_need_no_executor(endpoint, name):
         await (await queue.take(wait=30))[0].reject("no")
         assert len(await queue.peek(dead=True)) == 1
     in_loop(endpoint, test, connect=False)
+
+
+def test_a_ttl_of_zero_is_rejected(cache):
+    with pytest.raises(ValueError, match="ttl: must be greater than 0, got 0"):
+        cache.memoize(0)(lambda: 1)
