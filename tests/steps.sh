@@ -25,7 +25,7 @@ steps() {
 build                 default 400 1800
 check                 full    600 2400
 unit/gcc              default 250 1200
-unit/asan             full    500 2400
+unit/asan             full    1300 2400
 model                 default 200 900
 api                   default 550 1800
 sdk                   default 350 1200

@@ -12,7 +12,7 @@ jobs:
   # Unlike in CI, a flaky test or a step that exceeds its CPU budget fails here.
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 100
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:

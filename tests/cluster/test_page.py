@@ -49,6 +49,7 @@ def search(node, path, **fields):
     return answers
 
 
+@pytest.mark.nightly  # 2,500 requests at once can miss their deadline on a busy Redis
 def test_searches_go_through_all(cluster):
     node = cluster["n1"]
     with Rpc(node.rpc) as rpc:
