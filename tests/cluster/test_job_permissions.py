@@ -202,3 +202,11 @@ def test_memory_is_shown_only_within_the_permissions(cluster):
     assert "holder" not in without_tokens and {"m/", "n/"} <= set(without_tokens)
     if admin(cluster, "cluster.info")["engine"] == "embedded":
         assert without_tokens[None]["sessions"] >= everyone["holder"]["sessions"] > 0
+
+
+def test_a_token_that_publishes_nowhere_cannot_repair(cluster):
+    operator = caller(cluster, "redriver", "queue.redrive r/")
+    job = admin(cluster, "queue.publish", topic="r/1", data=1)["id"]
+    admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic="r/1")["id"], dead=True)
+    assert lacks(operator("queue.redrive", topic="r/1", ids=[job], data=2), "queue.publish")
+    assert operator("queue.redrive", topic="r/1", ids=[job])["count"] == 1

@@ -100,7 +100,7 @@ test("invalid options are rejected by name", () => {
 test("an unusable certificate is reported with its variable", () => {
   const load = (ca?: string, cert?: string, key?: string) => () =>
     new Credentials({ ca, cert, key });
-  assert.throws(load(`${__dirname}/missing.pem`), /ca: .*missing.pem: ENOENT.*check RUKUN_CA/);
+  assert.throws(load("/nowhere/missing.pem"), /ca: .*missing.pem: ENOENT.*check RUKUN_CA/);
   assert.throws(load(__dirname), /EISDIR.*check RUKUN_CA/);
   assert.throws(load("-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----"),
     /ca: the PEM text: .*check RUKUN_CA/);

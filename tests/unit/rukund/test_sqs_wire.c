@@ -95,6 +95,21 @@ static void decodes_requests(void **state)
     }
 }
 
+static void skips_a_parameter_whose_name_is_too_long_to_be_known(void **state)
+{
+    char body[256] = "QueueUrl=q&";
+    struct rk_sqs_form form = {.action = RK_SLICE_EMPTY};
+    struct rk_sqs_failure failure;
+    struct rk_arena arena;
+    (void)state;
+    memset(body + strlen(body), 'n', 200);
+    rk_arena_init(&arena);
+    assert_true(rk_sqs_form_add(&form, rk_slice_of_string(body), &arena, &failure));
+    assert_int_equal(form.parameters.size, sizeof(struct rk_sqs_parameter));
+    rk_sqs_form_fini(&form);
+    rk_arena_fini(&arena);
+}
+
 static void rejects_bad_requests(void **state)
 {
     static const struct {
@@ -171,6 +186,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decodes_requests),
+        cmocka_unit_test(skips_a_parameter_whose_name_is_too_long_to_be_known),
         cmocka_unit_test(rejects_bad_requests),
         cmocka_unit_test(keeps_text_as_text),
         cmocka_unit_test(encodes_xml),
