@@ -38,6 +38,7 @@ def levels(node: Node, token: str = ADMIN) -> dict[str, str]:
 
 
 @embedded
+@pytest.mark.nightly
 def test_the_fullest_data_group_decides(fresh: Fresh) -> None:
     node = start(fresh)
     for cache, percent, policy in [("roomy", 78, "none"), ("high", 80, "none"),
