@@ -477,7 +477,8 @@ static enum rk_status report(struct recovery *recovery)
 }
 
 /* A node with peers can get a lost end back. Without peers, only a copy may lack it: the
- * original would repeat values that it has acknowledged. */
+ * original would repeat values that it has acknowledged. Even a copy needs all its
+ * segments, because a missing one can hold writes from long before the copy. */
 static enum rk_status find_log(struct recovery *recovery)
 {
     struct rk_wal_scan *scan = recovery->scan;
@@ -486,7 +487,7 @@ static enum rk_status find_log(struct recovery *recovery)
     if (recovery->wal->options.accepts_lost_end) {
         out->is_copy = rk_wal_end_is_copy(scan->fs, scan->dir, &scan->end);
         scan->accepts_lost_end = has_peers || out->is_copy;
-        scan->accepts_truncation = has_peers;
+        scan->accepts_lost_files = has_peers;
     }
     enum rk_status status = rk_wal_scan_chain(scan, recovery->error);
     if (status != RK_OK) return status;

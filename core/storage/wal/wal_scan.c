@@ -295,7 +295,7 @@ static enum rk_status last_oldest(struct rk_wal_scan *scan,
             &scan->loss, RK_ECORRUPT,
             "%s: offset %zu: the file is truncated; it had at least %" PRIu64 " bytes",
             file->path, buf->size, allocated);
-        return judge_loss(scan, scan->accepts_truncation, error);
+        return judge_loss(scan, scan->accepts_lost_files, error);
     }
     if (*out == 0 || cursor.next > batch || has_later_batch(&cursor)) return RK_OK;
     (void)rk_storage_fail(&scan->loss, RK_ECORRUPT,
@@ -425,7 +425,7 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
     }
     if (end.segment > newest->head.sequence) {
         (void)newest_lost(scan, to, end.segment, &scan->loss);
-        status = judge_loss(scan, scan->accepts_lost_end, error);
+        status = judge_loss(scan, scan->accepts_lost_files, error);
     }
     if (end.segment == 0) status = check_stubs(scan, error);
     if (status != RK_OK) goto out;

@@ -29,7 +29,7 @@ struct rk_wal_scan {
     struct rk_wal_end end; /* from "newest" */
     /* Set these before rk_wal_scan_chain, which then notes such a loss instead of failing.
      */
-    bool accepts_lost_end, accepts_truncation;
+    bool accepts_lost_end, accepts_lost_files;
     struct rk_storage_error loss; /* "": none */
 };
 
