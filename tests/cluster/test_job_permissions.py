@@ -205,8 +205,9 @@ def test_memory_is_shown_only_within_the_permissions(cluster):
 
 
 def test_a_token_that_publishes_nowhere_cannot_repair(cluster):
-    operator = caller(cluster, "redriver", "queue.redrive r/")
-    job = admin(cluster, "queue.publish", topic="r/1", data=1)["id"]
-    admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic="r/1")["id"], dead=True)
-    assert lacks(operator("queue.redrive", topic="r/1", ids=[job], data=2), "queue.publish")
-    assert operator("queue.redrive", topic="r/1", ids=[job])["count"] == 1
+    operator = caller(cluster, "repairer", "queue.redrive repair/")
+    topic = "repair/1"
+    job = admin(cluster, "queue.publish", topic=topic, data=1)["id"]
+    admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic=topic)["id"], dead=True)
+    assert lacks(operator("queue.redrive", topic=topic, ids=[job], data=2), "queue.publish")
+    assert operator("queue.redrive", topic=topic, ids=[job])["count"] == 1
