@@ -10,7 +10,7 @@ import pytest
 from harness.rukun_cluster import ENGINE, JSON, MSGPACK, RAW, RpcError, wait_until
 
 NODES = ["n1", "n2", "n3"]
-counter = itertools.count(1)
+counter = itertools.count(100_000)  # Names count as bytes, so they all get the same length.
 
 
 def unique(stem):
