@@ -1,5 +1,5 @@
 # A toolchain file that cross-compiles for arm64 on Debian, and runs the results under qemu-user:
-#     tests/platforms/sysroot build/sysroot-arm64
+#     tests/deploy/platforms/sysroot build/sysroot-arm64
 #     cmake -S . -B build/arm64 --toolchain cmake/arm64.cmake
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)

@@ -97,7 +97,7 @@ def profile() -> None:
         "-DRK_BINDINGS=OFF", "-DRK_WERROR=OFF", "-DRK_LTO=OFF", f"-DRK_PROFILE={PROFILE}",
         "-DRK_PROFILE_GENERATE=ON")
     run("cmake", "--build", build, "--target", "rukund", "bench_load")
-    run("env", f"RUKUN_BUILD={build}", "PYTHONPATH=tests", "tests/bench/train")
+    run("env", f"RUKUN_BUILD={build}", "PYTHONPATH=tests/support", "tests/bench/train")
     if not any(PROFILE.glob("*iteration*.gcda")):
         raise Failure(f"the training run wrote no profile of rukund to {PROFILE}")
     os.environ["RUKUN_PROFILE"] = str(PROFILE)

@@ -1,4 +1,5 @@
-foreach(tier support unit golden script sim generative fuzz client cluster redis page)
+foreach(tier support unit compat/golden model/script model/sim model/generative model/fuzz
+        model/twin sdk/client faults api/redis unit/page)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${tier}/CMakeLists.txt)
         add_subdirectory(${tier})
     endif()

@@ -1,4 +1,4 @@
-# The steps of `./dev test`, read by `dev`. tests/runner runs them and reports the results.
+# The steps of `./dev test`, read by `dev`. tests/support/runner runs them and reports the results.
 
 tsan=$root/build/test-tsan
 clang=$root/build/test-clang
@@ -10,7 +10,7 @@ scale=${RUKUN_TEST_SCALE:-1}
 # The tests of one file share a cluster, so they go to one worker. Steps with long tests use
 # `loadgroup`, which spreads them.
 dist=loadfile
-drivers=$build/tests/conformance-drivers
+drivers=$build/tests/sdk/conformance-drivers
 reports=${RUKUN_TEST_REPORTS:-$log}
 
 # What a sanitizer finds ends the process, so that no test passes over it.
@@ -101,7 +101,7 @@ variant() {
 }
 
 # run_on ENGINE[+tls] [ARGUMENT ...]: a variant that runs pytest on an engine of
-# tests/harness/stores.py. With +tls, the conformance and SQS tests use TLS and tokens.
+# tests/support/harness/stores.py. With +tls, the conformance and SQS tests use TLS and tokens.
 run_on() {
     local is_secure=
     [[ $1 != *+tls ]] || is_secure=1
@@ -110,24 +110,28 @@ run_on() {
 
 # ---- the gate ----------------------------------------------------------------------------
 
-# tests/harness/kinds.py gives each Python test one of the markers gate, smoke, faults and slow.
+# tests/support/harness/kinds.py gives each Python test one of the markers gate, smoke, faults and slow.
+
+# The tests of nodes that run on both engines, and those that start Redis themselves.
+node_tests=(tests/api tests/faults --ignore=tests/api/{redis,sqs,cli} --ignore=tests/faults/redis)
+redis_tests=(tests/api/redis tests/faults/redis)
 
 main_drivers=c,python,go,typescript
 # They share the core of librukun with C and Python. Only the step `matrix` adds OpenResty.
 other_drivers=asyncio,lua
-basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py)
+basic_conformance=(tests/sdk/conformance/test_{locks,queues,caches,late_grants}.py)
 
 step_build() {
     configure_product
     compile "$build"
     rm -rf "$drivers"
     RUKUN_BUILD=$build RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers \
-        env -C tests "$python" -m harness.conformance "$drivers"
+        env -C tests/support "$python" -m harness.conformance "$drivers"
 }
 
 step_check() {
     variant rules cmd_check
-    variant 'tests of the tools' run_pytest tests/check
+    variant 'tests of the tools' run_pytest tests/check --ignore tests/check/docs
 }
 
 not_unit='long|bench|fuzz|sim|generative|twin|traces'
@@ -149,32 +153,32 @@ step_model() { run_ctest "$build" -L 'sim|generative|twin'; }
 step_api() {
     local engine
     for engine in embedded redis; do
-        run_on "$engine" tests/cluster -m gate
-        run_on "$engine" tests/sqs -m gate
+        run_on "$engine" "${node_tests[@]}" -m gate
+        run_on "$engine" tests/api/sqs -m gate
     done
-    run_on embedded tests/redis -m gate
-    run_on embedded tests/cli -m gate
+    run_on embedded "${redis_tests[@]}" -m gate
+    run_on embedded tests/api/cli -m gate
 }
 
 step_sdk() {
-    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/conformance -m gate
+    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers workers=3 \
         run_on redis "${basic_conformance[@]}" -m gate
-    run_on embedded tests/bindings -m gate
-    workers=3 run_on embedded tests/sdk -m gate
+    run_on embedded tests/sdk/bindings -m gate
+    workers=3 run_on embedded tests/sdk/native -m gate
 }
 
 step_compat() {
     variant symbols "$python" -B tests/check/symbols.py "$build"
-    variant releases tests/released/run "$build"
+    variant releases tests/compat/released/run "$build"
 }
 
 step_smoke() {
-    workers=0 run_on embedded tests/cluster/test_restarts.py -m smoke
-    workers=0 run_on redis tests/cluster/test_restarts.py -m smoke
+    workers=0 run_on embedded tests/faults/test_restarts.py -m smoke
+    workers=0 run_on redis tests/faults/test_restarts.py -m smoke
 }
 
-step_docs() { workers=0 run_pytest tests/docs; }
+step_docs() { workers=0 run_pytest tests/check/docs; }
 
 # ---- nightly: faults ---------------------------------------------------------------------
 
@@ -182,29 +186,29 @@ build_bench() { compile "$build" tests/bench/all; }
 
 step_faults_cluster() {
     build_bench
-    workers=$fewer_workers run_on embedded tests/cluster -m faults
+    workers=$fewer_workers run_on embedded "${node_tests[@]}" -m faults
 }
 
 step_faults_cluster-redis() {
     build_bench
-    run_on redis tests/cluster -m faults
+    run_on redis "${node_tests[@]}" -m faults
 }
 
 step_faults_redis() {
     build_bench
-    workers=$fewer_workers run_on embedded tests/redis -m faults
+    workers=$fewer_workers run_on embedded "${redis_tests[@]}" -m faults
 }
 
 step_faults_sqs-cli() {
-    run_on embedded tests/sqs -m faults
-    run_on redis tests/sqs -m faults
-    run_on embedded tests/cli -m faults
+    run_on embedded tests/api/sqs -m faults
+    run_on redis tests/api/sqs -m faults
+    run_on embedded tests/api/cli -m faults
 }
 
 step_faults_sdk() {
     local workers=$fewer_workers
-    RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers run_on embedded tests/conformance -m faults
-    run_on embedded tests/bindings -m faults
+    RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers run_on embedded tests/sdk/conformance -m faults
+    run_on embedded tests/sdk/bindings -m faults
 }
 
 # The fault tests, while a Sentinel group fails over or the slots of a Cluster move.
@@ -212,7 +216,8 @@ step_faults_failovers() {
     local engine
     for engine in redis-sentinel redis-cluster; do
         RUKUN_TEST_FAULTS=1 RUKUN_READS=1000 run_on "$engine" \
-            tests/cluster/test_{fan_out_faults,limits_faults,lost_locks,promises,client,digest}.py
+            tests/faults/test_fan_out_faults.py tests/api/limits/test_limits_faults.py \
+            tests/api/locks tests/api/protocols/test_client.py tests/api/docs/test_digest.py
     done
 }
 
@@ -220,14 +225,14 @@ step_faults_failovers() {
 
 step_seeds_long() { run_ctest "$build" -L long; }
 
-# Failing inputs are kept in build/test-clang/tests/fuzz/found.
+# Failing inputs are kept in build/test-clang/tests/model/fuzz/found.
 step_seeds_fuzz() {
     build_clang
-    tests/fuzz/run --build "$clang/tests/fuzz" --seconds $((10 * scale)) --jobs "$jobs"
+    tests/model/fuzz/run --build "$clang/tests/model/fuzz" --seconds $((10 * scale)) --jobs "$jobs"
 }
 
 fetch_traces() {
-    [[ -n ${RUKUN_CONFORMANCE_DIR:-} || -d build/conformance/etcd-raft ]] || tests/script/fetch || true
+    [[ -n ${RUKUN_CONFORMANCE_DIR:-} || -d build/conformance/etcd-raft ]] || tests/model/script/fetch || true
 }
 
 # If the download fails, the test is skipped, and a step that runs no test fails in CI.
@@ -252,39 +257,43 @@ step_sanitizers_tsan() {
     run_ctest "$tsan" -L threads
 }
 
-# run_sanitized BUILD FOLDER: its tests marked `sanitize`, against nodes of that build.
+# run_sanitized BUILD PATH ...: the tests marked `sanitize`, against nodes of that build.
 run_sanitized() {
     build=$1 rukund=$1/server/rukund/rukund tool_dir=$1/clients/cli workers=$jobs \
-        run_pytest "$2" -m sanitize
+        run_pytest "${@:2}" -m sanitize
 }
 
 # The Redis client has one thread, so TSan has nothing to find in it.
 step_sanitizers_nodes() {
     build_clang
     build_tsan
-    variant 'Redis with ASan' run_sanitized "$clang" tests/redis
-    variant 'cluster with ASan' run_sanitized "$clang" tests/cluster
-    variant 'cluster with TSan' run_sanitized "$tsan" tests/cluster
+    variant 'Redis with ASan' run_sanitized "$clang" "${redis_tests[@]}"
+    variant 'cluster with ASan' run_sanitized "$clang" "${node_tests[@]}"
+    variant 'cluster with TSan' run_sanitized "$tsan" "${node_tests[@]}"
 }
 
 # ---- nightly: matrix ---------------------------------------------------------------------
 
-basic_sqs=(tests/sqs -m 'not slow'
+basic_sqs=(tests/api/sqs -m 'not slow'
     -k 'test_guide or restart_of_all or (json and (test_messages or test_queues))')
 
 # A Cluster restricts which keys a script can use, so it gets every feature. The other deployments
 # differ only in how nodes connect and wait, and each gets one protocol beside the API tests.
 step_matrix_deployments() {
-    local api=(tests/cluster/test_{api,api_errors,full_redis}.py tests/bindings/test_python_cluster.py)
-    local smoke=(tests/bindings/test_smoke.py
-        --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing)
+    local api=(tests/api/protocols/test_{api,api_errors}.py tests/faults/test_full_redis.py
+        tests/sdk/bindings/test_python_cluster.py)
+    local smoke=(tests/sdk/bindings/test_smoke.py
+        --deselect tests/sdk/bindings/test_smoke.py::test_c_leaks_nothing)
     RUKUN_READS=1000 run_on redis-cluster \
-        tests/cluster/test_{api,api_calls,lost_locks,promises,digest,metrics,event_stream}.py \
-        tests/cluster/test_{quotas,several_topics,abandoned_consumes,fairness,fan_out,schedules}.py \
-        tests/cluster/test_{rate_limiter,drop,rights,isolation,tokens_in_use,full_redis}.py \
-        tests/cluster/test_{openapi,trace,readable_messages,role_changes,slow_fills,job_controls}.py \
-        tests/cluster/test_{cluster_document,dead_letters,diagnosis,job_permissions,near}.py \
-        tests/cluster/test_job_{sets,sets_operations,endings,history}.py "${smoke[@]}" -m 'not slow'
+        tests/api/protocols/test_{api,api_calls,event_stream,openapi,trace}.py tests/api/locks \
+        tests/api/queues/test_{several_topics,abandoned_consumes,fairness,fan_out,schedules}.py \
+        tests/api/queues/test_{drop,readable_messages,dead_letters}.py \
+        tests/api/queues/test_job_{controls,endings,history}.py \
+        tests/api/access/test_{rights,isolation,tokens_in_use,role_changes,job_permissions}.py \
+        tests/api/caches/test_{rate_limiter,slow_fills,near}.py tests/api/limits/test_quotas.py \
+        tests/api/monitoring/test_{metrics,diagnosis}.py tests/api/nodes/test_cluster_document.py \
+        tests/api/sets/test_job_{sets,sets_operations}.py tests/api/docs/test_digest.py \
+        tests/faults/test_full_redis.py "${smoke[@]}" -m 'not slow'
     run_on redis-cluster "${basic_conformance[@]}" -m 'not slow'
     run_on redis "${smoke[@]}"
     run_on redis-sentinel "${api[@]}"
@@ -295,8 +304,8 @@ step_matrix_deployments() {
 
 step_matrix_sdks() {
     local workers=$fewer_workers
-    RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/conformance -m gate
-    RUKUN_TEST_DRIVERS=openresty run_on embedded tests/conformance -m 'not slow'
+    RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/sdk/conformance -m gate
+    RUKUN_TEST_DRIVERS=openresty run_on embedded tests/sdk/conformance -m 'not slow'
 }
 
 # With the other steps, each scenario and each SDK meets both engines, and runs with and without
@@ -305,12 +314,12 @@ step_matrix_tls() {
     local workers=$fewer_workers
     export RUKUN_SLOW=${RUKUN_SLOW:-2}
     export RUKUN_TEST_OUTAGES=0,9,18,27,28,5,14,23 # each fault, duration and connection
-    run_on redis+tls tests/conformance --ignore tests/conformance/test_planted_bugs.py
-    run_on embedded+tls tests/conformance -m embedded
+    run_on redis+tls tests/sdk/conformance --ignore tests/sdk/conformance/test_planted_bugs.py
+    run_on embedded+tls tests/sdk/conformance -m embedded
 }
 
 step_matrix_sqs() {
-    local own=(tests/sqs --ignore tests/sqs/external)
+    local own=(tests/api/sqs --ignore tests/api/sqs/external)
     run_on embedded "${own[@]}" -m slow
     run_on redis "${own[@]}" -m slow
     run_on redis-cluster+tls "${own[@]}" -m 'not slow'
@@ -318,19 +327,19 @@ step_matrix_sqs() {
 }
 
 step_matrix_sqs-clients() {
-    workers=0 run_on embedded tests/sqs/external
-    workers=0 run_on redis tests/sqs/external
+    workers=0 run_on embedded tests/api/sqs/external
+    workers=0 run_on redis tests/api/sqs/external
 }
 
 frameworks=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks}
-celery_suite=tests/frameworks/test_suites.py::test_celery
+celery_suite=tests/deploy/frameworks/test_suites.py::test_celery
 
 step_matrix_celery() {
     RUKUN_FRAMEWORKS_DIR=$frameworks dist=loadgroup run_pytest "$celery_suite"
 }
 
 step_matrix_frameworks() {
-    RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/frameworks --deselect "$celery_suite"
+    RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/deploy/frameworks --deselect "$celery_suite"
 }
 
 # Prints each run of pytest and ctest instead of starting it. A step that calls a run_ function
@@ -353,31 +362,31 @@ list_runs() (
 step_matrix_inventory() {
     eval "$(print_env)"
     unset PYTHONDONTWRITEBYTECODE
-    list_runs | PYTHONPATH=$root/tests:$PYTHONPATH "$python" tests/check/inventory.py
+    list_runs | PYTHONPATH=$root/tests/support:$PYTHONPATH "$python" tests/check/inventory.py
 }
 
 # ---- nightly: upgrades, deploy and mutants -----------------------------------------------
 
-step_upgrades_rolling() { tests/released/upgrades "$build" --all; }
+step_upgrades_rolling() { tests/compat/released/upgrades "$build" --all; }
 
 step_upgrades_suites() {
-    RUKUN_FRAMEWORKS_DIR=$frameworks tests/released/suites "$build" --changed --jobs "$workers"
+    RUKUN_FRAMEWORKS_DIR=$frameworks tests/compat/released/suites "$build" --changed --jobs "$workers"
 }
 
 build_dist() { cmd_release; }
 
 step_deploy_packages() {
     build_dist
-    workers=2 variant 'this machine' run_pytest tests/packages -k 'not bookworm and not trixie'
-    workers=0 variant 'Debian 12' run_pytest tests/packages -k bookworm
-    workers=0 variant 'Debian 13' run_pytest tests/packages -k trixie
+    workers=2 variant 'this machine' run_pytest tests/deploy/packages -k 'not bookworm and not trixie'
+    workers=0 variant 'Debian 12' run_pytest tests/deploy/packages -k bookworm
+    workers=0 variant 'Debian 13' run_pytest tests/deploy/packages -k trixie
 }
 
-step_deploy_docker() { workers=0 run_pytest tests/docker; }
-step_deploy_kubernetes() { workers=0 run_pytest tests/kubernetes; }
+step_deploy_docker() { workers=0 run_pytest tests/deploy/docker; }
+step_deploy_kubernetes() { workers=0 run_pytest tests/deploy/kubernetes; }
 
 build_arm64() {
-    tests/platforms/sysroot build/sysroot-arm64
+    tests/deploy/platforms/sysroot build/sysroot-arm64
     configure "$arm64" aarch64-linux-gnu-gcc --toolchain "$root/cmake/arm64.cmake" \
         -DRK_BINDINGS=OFF -DRK_LTO=OFF -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1
     compile "$arm64"
@@ -385,22 +394,22 @@ build_arm64() {
 
 # arm64 runs under qemu-user, which is too slow for the heavy unit tests.
 step_deploy_platforms() {
-    workers=0 variant distributions run_pytest tests/platforms/test_distributions.py
+    workers=0 variant distributions run_pytest tests/deploy/platforms/test_distributions.py
     build_arm64
     variant 'unit on arm64' run_ctest "$arm64" -LE "$not_unit|heavy"
-    workers=0 variant 'cluster with arm64' run_pytest tests/platforms/test_arm64.py
+    workers=0 variant 'cluster with arm64' run_pytest tests/deploy/platforms/test_arm64.py
 }
 
-step_mutants_quick() { tests/sim/mutants; }
-step_mutants_slow() { tests/sim/mutants --slow; }
-step_mutants_planted() { tests/planted/run; }
+step_mutants_quick() { tests/model/sim/mutants; }
+step_mutants_slow() { tests/model/sim/mutants --slow; }
+step_mutants_planted() { tests/check/planted/run; }
 
 # ---- nightly: stress ---------------------------------------------------------------------
 
-soak_suites=(tests/cluster/test_{overload,backlog,memory,full_cluster}.py)
-limits_suites=(tests/redis/test_{memory_bound,resizing,shard_faults}.py)
-sets_suite=tests/cluster/test_job_set_memory.py
-placement_test=tests/cluster/test_placement.py
+soak_suites=(tests/faults/test_{overload,backlog,memory,full_cluster}.py)
+limits_suites=(tests/faults/redis/test_{memory_bound,resizing,shard_faults}.py)
+sets_suite=tests/api/sets/test_job_set_memory.py
+placement_test=tests/api/nodes/test_placement.py
 
 # run_slow ENGINE [ARGUMENT ...]
 run_slow() { workers=$fewer_workers dist=loadgroup run_on "$@" -m slow; }
@@ -412,13 +421,13 @@ step_stress_soak() {
 
 step_stress_cluster() {
     build_bench
-    run_slow embedded tests/cluster --ignore "$placement_test" --ignore "$sets_suite" \
+    run_slow embedded "${node_tests[@]}" --ignore "$placement_test" --ignore "$sets_suite" \
         "${soak_suites[@]/#/--ignore=}"
 }
 
 step_stress_cluster-redis() {
     build_bench
-    run_slow redis tests/cluster --ignore "$sets_suite"
+    run_slow redis "${node_tests[@]}" --ignore "$sets_suite"
 }
 
 step_stress_redis-limits() {
@@ -428,10 +437,11 @@ step_stress_redis-limits() {
 
 step_stress_clients() {
     local directory
-    for directory in redis cli bindings conformance; do
-        run_slow embedded "tests/$directory" "${limits_suites[@]/#/--ignore=}"
+    run_slow embedded "${redis_tests[@]}" "${limits_suites[@]/#/--ignore=}"
+    for directory in api/cli sdk/bindings sdk/conformance; do
+        run_slow embedded "tests/$directory"
     done
-    fewer_workers=2 run_slow embedded tests/sdk
+    fewer_workers=2 run_slow embedded tests/sdk/native
 }
 
 step_stress_million-sets() {
@@ -442,9 +452,9 @@ step_stress_million-sets() {
 # A test of the gate that fails here depends on timing.
 step_stress_pauses() {
     export RUKUN_TEST_PAUSES=1
-    run_on embedded tests/cluster -m gate
-    run_on embedded tests/sqs -m gate
-    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/conformance -m gate
+    run_on embedded "${node_tests[@]}" -m gate
+    run_on embedded tests/api/sqs -m gate
+    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate
 }
 
 # Leaders spread only if the machine has idle CPUs, so this test runs alone.
@@ -501,5 +511,5 @@ cmd_test() {
     [[ "$tier ${tiers[*]}" != *nightly* ]] || sections+=(test-full test-all release)
     need_packages "${sections[@]}"
     mkdir -p "$log"
-    exec env -C tests "$python" -B -m runner --tier "$tier" "${options[@]}" < <(steps)
+    exec env -C tests/support "$python" -B -m runner --tier "$tier" "${options[@]}" < <(steps)
 }

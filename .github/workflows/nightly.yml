@@ -74,5 +74,5 @@ jobs:
           name: logs-${{ strategy.job-index }}
           path: |
             build/log
-            build/test-clang/tests/fuzz/found/*-*
+            build/test-clang/tests/model/fuzz/found/*-*
             clients/go/**/testdata/fuzz

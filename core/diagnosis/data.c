@@ -293,7 +293,7 @@ static uint64_t own_dead_letters(struct rk_scan *scan, const struct rk_topic_lin
     return stats->dead;
 }
 
-/* tests/redis/test_memory_bound.py checks that no message grows by more. */
+/* tests/faults/redis/test_memory_bound.py checks that no message grows by more. */
 static void count_growth(struct rk_scan *scan, const struct rk_topic_stats *stats)
 {
     enum { MESSAGE_SIZE = 700, JOB_SIZE = 560, LETTER_SIZE = 420 };

@@ -1,6 +1,6 @@
 # Fails the build if a Lua file uses a name that neither it nor its includes define. Redis would
 # report that only when the line runs. The build needs no Lua, so this check reads tokens and ignores
-# the scopes within one file. tests/redis/test_includes.py checks those with luacheck.
+# the scopes within one file. tests/api/redis/test_includes.py checks those with luacheck.
 set(lua_builtins
     and break do else elseif end false for function if in local nil not or repeat return then true
     until while ARGV KEYS assert bit cmsgpack error ipairs math next pairs pcall redis select

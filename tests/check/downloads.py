@@ -1,6 +1,6 @@
-"""Every package that a test or a build names has an exact version in tests/pins.
+"""Every package that a test or a build names has an exact version in tests/support/pins.
 
-tests/pins/update adds the dependencies of those packages."""
+tests/support/pins/update adds the dependencies of those packages."""
 
 import ast
 import json
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from tree import Finding, Tree
 
-PIP, CONDA = "tests/pins/pip.txt", "tests/pins/conda.txt"
+PIP, CONDA = "tests/support/pins/pip.txt", "tests/support/pins/conda.txt"
 REQUIREMENT = re.compile(r"([A-Za-z][\w.-]*)(\[.*\])?\s*([=<>~!;].*)?")
 PIN = re.compile(r"([\w.-]+)==\d[\w.+!]*(; .*)?")
 SHELL_PIP = re.compile(r'^[^#]*\bpip3?"? (?:-\S+ )*(?:install|download) (.*)')
@@ -71,7 +71,7 @@ def check_pins(tree: Tree) -> Iterator[Finding]:
             for found in filter(None, map(REQUIREMENT.fullmatch, words)):
                 if re.sub(r"[-_.]+", "-", found[1]).lower() not in pinned:
                     yield Finding(path, number, f"{found[1]} is not pinned; add it to "
-                                                "tests/pins/update, and run that")
+                                                "tests/support/pins/update, and run that")
         if re.search(r'micromamba\W+(create|install)', text) and "conda.txt" not in text:
             yield Finding(path, 1, f"micromamba does not install from {CONDA}")
     for path in tree.select("package.json"):

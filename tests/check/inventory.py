@@ -22,6 +22,8 @@ import pytest
 from harness.engine_markers import ENGINES, reason_to_skip
 from harness.paths import BUILD
 
+ON_BOTH_ENGINES = re.compile(r"tests/(api|faults)/(?!redis/|sqs/|cli/)")
+
 
 @dataclasses.dataclass
 class Test:
@@ -65,7 +67,7 @@ def collect(arguments: tuple[str, ...]) -> list[Test]:
 
 
 def check_pytest(files: list[pathlib.Path], runs: list[Run]) -> Iterator[str]:
-    directories = sorted({(f"tests/{path.parts[1]}",) for path in files})
+    directories = sorted({(str(pathlib.Path(*path.parent.parts[:3])),) for path in files})
     selections = list(dict.fromkeys(directories + [run.arguments for run in runs]))
     with multiprocessing.Pool(maxtasksperchild=1) as pool:
         collected = dict(zip(selections, pool.map(collect, selections, chunksize=1)))
@@ -81,7 +83,7 @@ def check_pytest(files: list[pathlib.Path], runs: list[Run]) -> Iterator[str]:
             continue  # This SDK lacks a capability, and another one runs the scenario.
         if test.name not in engines:
             yield f"{test.name}: no step runs this test"
-        elif test.name.startswith("tests/cluster/") and \
+        elif ON_BOTH_ENGINES.match(test.name) and \
                 engines[test.name] == {"embedded"} != test.engines:
             yield f"{test.name}: no step runs this test on Redis, and it is not marked `embedded`"
     for path in sorted(set(map(str, files)) - {test.name.partition("::")[0] for test in tests}):

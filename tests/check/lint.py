@@ -15,11 +15,11 @@ from headers import INCLUDED, _package_flags
 from tree import Finding, Tree
 
 OLDER = "tests/check/unlinted.txt"
-DATA = ("tests/released/api/rukun-0.1.0.h",)  # a copy of what was released
+DATA = ("tests/compat/released/api/rukun-0.1.0.h",)  # a copy of what was released
 #: What CMake passes to single files.
 OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
              "tests/unit/api/test_operations.c": ("-DRELEASED_VERSION=1",),
-             "tests/conformance/drivers/lua/read_input.c": ("-I/usr/include/lua5.4",)}
+             "tests/sdk/conformance/drivers/lua/read_input.c": ("-I/usr/include/lua5.4",)}
 LINE = re.compile(r"^(?P<path>[^:\s]+):(?P<line>\d+):(?:\d+:)?\s*(?P<text>.*)$")
 PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",
             "luacheck": "lua-check", "clang-tidy-14": "clang-tidy-14"}
@@ -73,7 +73,7 @@ def commands(tree: Tree) -> Iterator[list[str]]:
             yield ["clang-tidy-14", "--quiet", path, "--", *OWN_FLAGS.get(path, ()), *flags,
                    f"-I{os.path.dirname(path)}", '-DRK_TEST_DIR="."',
                    "-DRUKUN_HEADER=<rukun.h>", '-DRK_VERSION="0"', '-DRUKUN_VERSION_TEXT="0"',
-                   "-Itests", "-Itests/unit"]
+                   "-Itests", "-Itests/model", "-Itests/unit"]
 
 
 def run(tree: Tree, command: list[str]) -> list[Finding]:

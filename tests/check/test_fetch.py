@@ -1,4 +1,4 @@
-"""tests/script/fetch, against repositories and archives made here."""
+"""tests/model/script/fetch, against repositories and archives made here."""
 
 import hashlib
 import os
@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FETCH = ROOT / "tests/script/fetch"
+FETCH = ROOT / "tests/model/script/fetch"
 FILES = {"LICENSE": "free\n", "testdata/a.txt": "one\n", "quorum/testdata/b.txt": "two\n"}
 AS_SOMEBODY = {"GIT_AUTHOR_NAME": "a", "GIT_AUTHOR_EMAIL": "a@example.org",
                "GIT_COMMITTER_NAME": "a", "GIT_COMMITTER_EMAIL": "a@example.org",
@@ -116,7 +116,7 @@ def test_a_missing_commit_is_told(tmp_path):
 
 
 def test_the_real_list_is_whole():
-    lines = [line.split() for line in (ROOT / "tests/script/etcd-raft.sha256")
+    lines = [line.split() for line in (ROOT / "tests/model/script/etcd-raft.sha256")
              .read_text().splitlines() if not line.startswith("#")]
     assert all(len(digest) == 64 for digest, _ in lines)
     names = [name for _, name in lines]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from released import fingerprints
+from compat.released import fingerprints
 
 FILES = {
     "tests/suite/conftest.py": "def client(node): return 'FIXTURE'\ndef node(): pass",

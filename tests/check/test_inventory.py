@@ -8,7 +8,7 @@ import pytest
 
 from harness.paths import ROOT, TESTS, script_environment
 
-EMBEDDED = "pytest\tembedded\t\ttests/cluster\t-m\tnot slow\n"
+EMBEDDED = "pytest\tembedded\t\ttests/faults\t-m\tnot slow\n"
 REDIS = EMBEDDED.replace("embedded", "redis")
 CTEST = "ctest\tbuild\t-R\ttest_wal\n"
 EVERYTHING = CTEST + EMBEDDED + REDIS
@@ -30,8 +30,8 @@ UNUSED = "test_a.py::test_a: no step runs this test"
     ("ENGINE = 1\n@pytest.mark.skipif(ENGINE == 1, reason='r')", EVERYTHING, "for this skip"),
 ], ids=lambda value: "")
 def test_findings(tmp_path, before, runs, finding):
-    (tmp_path / "tests/cluster").mkdir(parents=True)
-    (tmp_path / "tests/cluster/test_a.py").write_text(f"import pytest\n{before}\ndef test_a(): ...")
+    (tmp_path / "tests/faults").mkdir(parents=True)
+    (tmp_path / "tests/faults/test_a.py").write_text(f"import pytest\n{before}\ndef test_a(): ...")
     (tmp_path / "CTestTestfile.cmake").write_text("add_test(test_wal true)\n")
     shutil.copy(ROOT / "pytest.ini", tmp_path)
     done = subprocess.run([sys.executable, TESTS / "check/inventory.py"], cwd=tmp_path, input=runs,

@@ -35,18 +35,18 @@ def server(tmp_path):
 class Project:
     def __init__(self, root: pathlib.Path) -> None:
         self.root = root
-        (root / "tests/cluster").mkdir(parents=True)
+        (root / "tests/faults").mkdir(parents=True)
         shutil.copy(ROOT / "pytest.ini", root)
         shutil.copy(TESTS / "conftest.py", root / "tests")
 
     def write(self, source: str, name: str = "test_a.py") -> pathlib.Path:
-        file = self.root / "tests/cluster" / name
+        file = self.root / "tests/faults" / name
         file.write_text(HEADER + textwrap.dedent(source))
         return file
 
     def pytest(self, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            [sys.executable, "-B", "-m", "pytest", "-q", "tests/cluster", *arguments],
+            [sys.executable, "-B", "-m", "pytest", "-q", "tests/faults", *arguments],
             cwd=self.root, capture_output=True, text=True, timeout=300,
             env=script_environment() | variables | {"RUKUN_TEST_FLAKY": str(self.root / "flaky")})
 
@@ -101,7 +101,7 @@ def test_a_new_test_with_a_timer_needs_a_marker(project: Project) -> None:
         def test_marked(): time.sleep(1)
         """)
     (project.root / "tests/check").mkdir()
-    (project.root / timers.OLDER).write_text("tests/cluster/test_a.py::test_old\n")
+    (project.root / timers.OLDER).write_text("tests/faults/test_a.py::test_old\n")
     assert [finding.text for finding in timers.check_timers(Tree(project.root))] == \
         [f"test_new {timers.ADVICE}"]
 
@@ -136,7 +136,7 @@ def test_a_flaky_process_test_passes_and_is_named(project: Project, workers: str
     project.write("def test_a(server): assert runs() > 1")
     done = project.pytest("-m", "gate", "-n", workers)
     assert (done.returncode, project.runs()) == (0, 4), done.stdout
-    assert (project.root / "flaky").read_text() == "tests/cluster/test_a.py::test_a\n"
+    assert (project.root / "flaky").read_text() == "tests/faults/test_a.py::test_a\n"
 
 
 FIRST = "def test_a(server):\n if runs() == 1: "

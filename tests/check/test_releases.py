@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 from harness.paths import ROOT
-from released import releases
+from compat.released import releases
 
-KIT = ROOT / "tests/released"
+KIT = ROOT / "tests/compat/released"
 
 
 def newest(constants, name):
@@ -34,7 +34,7 @@ def test_the_table_has_every_release_of_the_changelog():
 def test_a_release_has_recorded_names_data_and_golden_logs(commit):
     assert (KIT / commit / "recorded").is_dir() and (KIT / commit / "data").is_dir()
     assert f'"{commit}/data"' in (KIT / "run").read_text()
-    assert (ROOT / "tests/golden" / releases.TABLE[commit].version / "expected").is_file()
+    assert (ROOT / "tests/compat/golden" / releases.TABLE[commit].version / "expected").is_file()
 
 
 def test_every_machine_version_has_recorded_data():

@@ -40,7 +40,7 @@ HANG = "sleep 600 & echo $! >build/pid.new; mv build/pid.new build/pid; wait"
 class Checkout:
     def __init__(self, root):
         self.root = root
-        shutil.copytree(ROOT / "tests/runner", root / "tests/runner")
+        shutil.copytree(ROOT / "tests/support/runner", root / "tests/support/runner")
         shutil.copy(ROOT / "dev", root)
         shutil.copytree(ROOT / ".ci", root / ".ci")
         (root / "tests/steps.sh").write_text((ROOT / "tests/steps.sh").read_text() + STEPS)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from tree import Finding, Tree
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 from harness import races  # noqa: E402
 
 OLDER = "tests/check/timed.txt"

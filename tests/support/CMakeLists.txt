@@ -10,5 +10,6 @@ rk_library(rk_memory_store SOURCES memory_store.c DEPENDS rk_state)
 rk_library(rk_jobset_check SOURCES jobset_check.c DEPENDS rk_state)
 
 foreach(library rk_memfs rk_raft_describe rk_memory_store rk_jobset_check)
-    target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+    target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR}/tests
+        ${PROJECT_SOURCE_DIR}/tests/model)
 endforeach()

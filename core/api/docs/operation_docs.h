@@ -11,7 +11,7 @@
  *
  * documents.def describes the responses that are not printed from struct rk_reply.
  * tests/unit/api/test_docs.c fails if a field has no row or a row has no field, and
- * tests/cluster/test_api_examples.py runs the examples. */
+ * tests/api/protocols/test_api_examples.py runs the examples. */
 #ifndef RK_API_OPERATION_DOCS_H
 #define RK_API_OPERATION_DOCS_H
 

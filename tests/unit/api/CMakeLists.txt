@@ -29,7 +29,7 @@ add_test(NAME test_api_bad_rows
 set_tests_properties(test_api_bad_rows PROPERTIES LABELS unit)
 
 # The state machine version of the last release.
-set(releases ${PROJECT_SOURCE_DIR}/tests/released/releases.txt)
+set(releases ${PROJECT_SOURCE_DIR}/tests/compat/released/releases.txt)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${releases})
 file(STRINGS ${releases} rows)
 list(GET rows -1 last_release)

@@ -5,7 +5,7 @@
 #include "api/request_parts.h"
 #include "api/rights.h"
 
-#ifndef RELEASED_VERSION /* of the last row in tests/released/releases.txt */
+#ifndef RELEASED_VERSION /* of the last row in tests/compat/released/releases.txt */
 #error "RELEASED_VERSION must be the state machine version of the last release"
 #endif
 

@@ -1,5 +1,5 @@
 /* Nodes that start from older copies of their disks. These disks record no positions, so no
- * peer reports a rollback. tests/sim/restores.c covers those reports. */
+ * peer reports a rollback. tests/model/sim/restores.c covers those reports. */
 #include "load.h"
 
 #include <setjmp.h>

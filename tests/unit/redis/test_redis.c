@@ -1,5 +1,5 @@
 /* The client against a server that answers what the test likes: broken, late, in pieces,
- * not at all. Real servers are in tests/redis. */
+ * not at all. Real servers are in tests/api/redis. */
 #include "client_world.h"
 
 #include <stdarg.h>

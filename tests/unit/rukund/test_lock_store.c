@@ -1,5 +1,5 @@
 /* The store of locks against a server that answers what the test likes. A real Redis is in
- * tests/redis. */
+ * tests/api/redis. */
 #include "rukund/engine/lock_store.h"
 
 #include "client_world.h"

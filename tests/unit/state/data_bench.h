@@ -33,7 +33,7 @@ struct bench {
 };
 
 /* Another engine that is given every call too, and compares its answers with the machine's:
- * see tests/redis/twin.c. */
+ * see tests/model/twin/twin.c. */
 struct bench_twin {
     void (*open)(struct bench *bench);
     void (*close)(struct bench *bench);

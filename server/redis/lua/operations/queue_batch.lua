@@ -13,7 +13,7 @@
 -- its summary, `waiters`, and whether job waits depend on it. It returns the same response as the
 -- general script, whether it has changed the summary, and the `short` of record_store. Or it returns
 -- nil without any effect. RK_ONLY lists the arguments that it handles.
--- tests/redis/test_batch_script.py compares the two paths.
+-- tests/api/redis/test_batch_script.py compares the two paths.
 --- @include "lib/records.lua"
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"

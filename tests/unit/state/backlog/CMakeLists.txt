@@ -1,4 +1,4 @@
-# Cold messages. tests/generative/backlog compares their behavior with that of hot ones.
+# Cold messages. tests/model/generative/backlog compares their behavior with that of hot ones.
 rk_test_library(rk_cold_bench SOURCES cold_bench.c DEPENDS rk_state_bench rk_memory_store)
 
 foreach(name IN ITEMS faults memory segments)

@@ -1,0 +1,74 @@
+"""What workers may still write when their backlog has filled a quota, a node or Redis."""
+
+import pytest
+from sdk.conformance.shortages import PARAMETERS, SHORTAGES, site_for
+from harness.conformance.deployment import Certificates
+from api.limits.test_quotas import accepted, new_quota, rejection, rpc, usage  # noqa: F401
+
+
+def count_accepted(rpc, operation, fields_of):  # noqa: F811
+    return sum(accepted(rpc, rpc.send(operation, **fields_of(number))) for number in range(30))
+
+
+@pytest.mark.parametrize("unit, limit", [("objects", 5), ("bytes", 5000)])
+def test_locks_compete_only_with_locks(rpc, unit, limit):  # noqa: F811
+    prefix = new_quota(rpc)
+    rpc.call("queue.publish", topic=prefix + "jobs", messages=[{"data": "x" * 1000}] * 30)
+    rpc.call("quota.set", prefix=prefix, **{f"{unit}_max": limit})  # far below the backlog
+    backlog = usage(rpc, prefix)
+    assert count_accepted(rpc, "lock.acquire",
+                          lambda number: {"resource": f"{prefix}{number}", "owner": "o"}) >= 4
+    objects, size = (after - before for after, before in zip(usage(rpc, prefix), backlog))
+    assert {"objects": objects, "bytes": size}[unit] <= limit
+    text = rejection(rpc, "lock.acquire", resource=prefix + "more", owner="o")
+    assert f"{unit} are in use by locks" in text and "release locks" in text
+
+    rpc.call("lock.release", resource=prefix + "0", owner="o")
+    rpc.call("lock.acquire", resource=prefix + "9", owner="o")
+    rpc.call("queue.purge", topic=prefix + "jobs")
+    rejection(rpc, "queue.publish", topic=prefix + "jobs", data="x" * 1000)  # the locks count
+
+
+@pytest.mark.parametrize("operation, fields_of", [
+    ("queue.publish", lambda name: {"topic": name, "data": 1}),
+    ("cache.put", lambda name: {"key": name, "value": 1}),
+    ("cache.add", lambda name: {"key": name, "delta": 1})])
+def test_use_reserve_doubles_the_limit(rpc, operation, fields_of):  # noqa: F811
+    prefix = new_quota(rpc, objects_max=5)
+    assert count_accepted(rpc, operation, lambda n: fields_of(f"{prefix}a{n}")) == 5
+    assert count_accepted(rpc, operation,
+                          lambda n: fields_of(f"{prefix}b{n}") | {"use_reserve": True}) == 5
+    rejection(rpc, operation, **fields_of(prefix + "c"))
+
+
+@pytest.mark.parametrize("shortage", [one for one in PARAMETERS
+                                      if one.id in ("memory", "redis", "redis_overdrawn")])
+def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
+    with site_for(shortage, Certificates(tmp_path / "ca")) as site:
+        site.call("queue.publish", topic="old", data=1)
+        shortage.fill(site, [])
+        assert not site.accepts("queue.publish", topic="old", data="x" * 100_000)
+        for topic in "old", "new":
+            assert site.accepts("queue.publish", topic=topic, data="x" * 100_000,
+                                use_reserve=True) == shortage.admits_follow_ups
+        assert ("'new'" in str(site.call("queue.list"))) == shortage.admits_follow_ups
+        assert not site.accepts("cache.put", key="k", value="x" * 100_000, use_reserve=True)
+        if shortage.is_on_redis:  # The embedded engine moves the messages to disk.
+            assert not all(site.accepts("queue.publish", topic="old", data="x" * 100_000,
+                                        use_reserve=True) for _ in range(30))
+
+
+@pytest.mark.embedded("Redis is reached without a leader")
+def test_a_forwarded_publish_keeps_its_reserve(tmp_path):
+    shortage = next(one for one in SHORTAGES if one.name == "memory")
+    with site_for(shortage, Certificates(tmp_path / "ca"), size=3) as site:
+        shortage.fill(site, [])
+        for number in range(100):  # Each leader judges on its own, so fill every data group.
+            site.accepts("cache.put", cache="ballast", key=f"more/{number}", value="x" * 20_000)
+        for node in site.deployment.nodes:
+            with node.connect(token=site.deployment.admin_token) as connection:
+                for number in range(3):
+                    fields = {"topic": f"{node.name}-{number}", "data": "x" * 100_000,
+                              "forward": True}
+                    rejection(connection, "queue.publish", **fields)
+                    connection.call("queue.publish", **fields, use_reserve=True)

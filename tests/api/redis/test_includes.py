@@ -1,0 +1,55 @@
+"""The build assembles each script from the includes that its files declare, and rejects names that
+none of them defines."""
+import pathlib
+import re
+import subprocess
+
+import pytest
+from api.redis.script_bench import LUA, embedded
+
+SANDBOX = "redis KEYS ARGV bit cmsgpack struct".split()
+
+
+def assembled(directory: pathlib.Path, **files: str) -> str:
+    """Assembles main.lua. `+name` on a line of its own includes that file."""
+    for name, text in files.items():
+        text = re.sub(r"^\+(\w+)$", rf'--- @include "{directory}/\1.lua"', text, flags=re.MULTILINE)
+        (directory / f"{name}.lua").write_text(text)
+    return embedded(directory / "main.lua")
+
+
+def test_a_file_follows_its_includes_and_appears_once(tmp_path: pathlib.Path) -> None:
+    assert assembled(tmp_path, main="+b\n+c\nreturn a + b + c\n", a="local a = 1\n",
+                     b="+a\nlocal b = a\n", c="+a\nlocal c = a\n") == (
+        "local a = 1\nlocal b = a\nlocal c = a\nreturn a + b + c\n")
+
+
+@pytest.mark.parametrize("files, message", [
+    ({"main": "+a\nreturn helpr(1)\n", "a": "local function helper() end\n"}, "define: helpr"),
+    ({"main": "return 'a' .. suffix\n"}, "define: suffix"),
+    ({"main": "count = 1\n"}, "define: count"),
+    ({"main": "+a\n+b\n", "a": "local a = 1\n", "b": "local b = {key = a}\n"}, "define: a"),
+    ({"main": "+a\nreturn inner\n", "a": "do\n    local inner\nend\n"}, "define: inner"),
+    ({"main": "+a\nreturn later().x\n", "a": "\nlocal other, later\n"}, "the module later"),
+    ({"main": "+a\n"}, "does not exist"),
+    ({"main": "+a\n", "a": "+main\n"}, "includes itself"),
+    ({"main": '--- @inclde "a.lua"\n'}, "invalid declaration")])
+def test_a_mistake_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str],
+                                   files: dict[str, str], message: str) -> None:
+    with pytest.raises(subprocess.CalledProcessError):
+        assembled(tmp_path, **files)
+    assert message in " ".join(capfd.readouterr().err.split())
+
+
+@pytest.mark.full
+def test_every_name_is_in_scope(tmp_path: pathlib.Path) -> None:
+    """Of every file that no other one includes."""
+    sources = {str(path.relative_to(LUA)): path.read_text() for path in LUA.rglob("*.lua")}
+    included = set(re.findall(r'^--- @.* "(.*)"$', "".join(sources.values()), re.MULTILINE))
+    scripts = sorted(set(sources) - included)
+    assert len(scripts) > 25
+    for name in scripts:
+        (tmp_path / name.replace("/", "_")).write_text(embedded(name))
+    done = subprocess.run(["luacheck", tmp_path, "--no-config", "--std", "lua51", "--only", "11",
+                           "--read-globals", *SANDBOX], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout

@@ -1,7 +1,0 @@
-module conformance.invalid/driver
-
-go 1.19
-
-require rukun.invalid/rukun v0.0.0
-
-replace rukun.invalid/rukun => ../../../../clients/go

@@ -1,0 +1,1 @@
+from api.conftest import cluster, fresh  # noqa: F401

@@ -1,0 +1,1 @@
+from api.redis.conftest import redis, tools  # noqa: F401

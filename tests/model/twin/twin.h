@@ -1,0 +1,29 @@
+/* twin.h - what twin*.c share. */
+#ifndef RK_TESTS_TWIN_H
+#define RK_TESTS_TWIN_H
+
+#include "../../unit/state/data_bench.h"
+
+/* Records that the two IDs name the same message, and fails if one of them named another.
+ */
+void twin_learn(struct rk_slice machine, struct rk_slice store);
+
+void twin_outbox_reset(void);
+/* Replaces the machine's seq in a request with that of the store. */
+void twin_outbox_request(struct rk_request *request);
+/* Rewrites what has to differ in a response of the store: IDs of relayed messages, seqs,
+ * streams, and the sizes of dead letters. */
+void twin_outbox_reply(const struct rk_reply *expected, struct rk_reply *reply,
+                       struct rk_arena *arena);
+
+void twin_sets_reset(void);
+/* The store's incarnation for that of the machine. */
+uint64_t twin_incarnation(uint64_t machine);
+/* The same in the header of a member, which is changed in place. */
+/* Appends the store's form of a step in a notice. False: the number is that of a job. */
+bool twin_step_token(struct rk_buf *out, uint64_t number);
+void twin_tag_across(struct rk_headers headers, struct rk_arena *arena);
+/* Rewrites the incarnations and the IDs of members in a response of the store. */
+void twin_sets_reply(const struct rk_reply *expected, struct rk_reply *reply,
+                     struct rk_arena *arena);
+#endif

@@ -1,0 +1,96 @@
+"""Calls that only Python or Lua have work with the roles that sufficed in the releases.
+
+tests/sdk/conformance/test_roles.py has the calls of all SDKs. Never add a rule to these roles."""
+
+import hashlib
+import itertools
+import pathlib
+import sqlite3
+import subprocess
+import threading
+from collections.abc import Iterator
+
+import pytest
+import rukun
+import rukun.outbox
+import rukun.worker
+from harness.roles import Roles
+from harness.rukun_cluster import Cluster, wait_until
+from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
+
+
+@pytest.fixture(scope="module")
+def roles() -> Iterator[Roles]:
+    with Cluster(1) as cluster, Roles(cluster.wait_ready().nodes[0].rpc) as made:
+        yield made
+
+
+@pytest.mark.parametrize("near", [False, True])
+def test_memoize_sees_an_old_forget_without_cache_delete(roles: Roles, near: bool) -> None:
+    name, runs = f"memo-{near}", itertools.count(1)
+    with roles.client(f"cache.get {name}/price/", f"cache.put {name}/price/") as client:
+        price = client.cache(name, near=near).memoize(600, name="price")(
+            lambda currency="EUR": next(runs))
+        assert price() == price() == 1
+        assert roles.admin.cache(name).delete("price/" + hashlib.sha256(b"[[], {}]").hexdigest())
+        assert wait_until(lambda: price() == 2, 60, "the new value") and price() == 2
+
+
+def test_memoize_without_access_to_the_version_1_key(roles: Roles) -> None:
+    runs = itertools.count(1)
+
+    def price() -> int:
+        return next(runs)
+    price.__qualname__ = "<locals>.price"
+    prefix = f"memo/{__name__}.<locals>.price#"
+    with roles.client(f"cache.get {prefix}", f"cache.put {prefix}") as client:
+        memoized = client.cache("memo").memoize(600)(price)
+        assert memoized() == memoized() == 1
+
+
+def test_forget(roles: Roles) -> None:
+    assert roles.admin.cache("forget").memoize(600, name="f")(lambda a=1: a)() == 1
+    with roles.client("cache.delete forget/f/") as client:
+        assert client.cache("forget").memoize(600, name="f")(lambda a=1: a).forget()
+
+
+def test_outbox_relay(roles: Roles, tmp_path: pathlib.Path) -> None:
+    outbox = rukun.outbox.Outbox()
+    with sqlite3.connect(tmp_path / "db") as database:
+        outbox.create_table(database)
+        outbox.enqueue(database, "outbox", 1)
+    with roles.client("queue.publish outbox") as client:
+        assert outbox.relay(f"sqlite:///{tmp_path}/db", client, once=True) == 1
+
+
+def test_worker(roles: Roles) -> None:
+    stop = threading.Event()
+    roles.admin.queue("work").publish(1)
+    with roles.client("queue.consume work", "queue.ack work") as client:
+        app = rukun.worker.Worker(client)
+        app.handler("work")(lambda job: stop.set())
+        assert app.run(stop=stop)
+    assert roles.admin.queue("work").stats()["acked"] == 1
+
+
+@pytest.mark.parametrize("may_extend", [False, True])
+def test_lua_run_without_queue_info(roles: Roles, may_extend: bool) -> None:
+    """A job that cannot be extended keeps the topic's visibility timeout, as in bb09a4f."""
+    topic = f"lua-{may_extend}"
+    roles.admin.queue(topic).configure(visibility_ms=3_600_000)
+    roles.admin.queue(topic).publish(1)
+    token = roles.token(*(f"queue.{operation} {topic}" for operation in
+                          ["consume", "ack", *["extend"] * may_extend]))
+    printed = subprocess.check_output(["lua5.4", "-", roles.address, token, topic], text=True,
+                                      env=LUA_ENVIRONMENT, timeout=60, input="""
+        local core, address, token, topic = require "rukun.calls", ...
+        local consume = core.queue_consume
+        function core.queue_consume(client, name, options)
+            print(options.visibility_ms, options.keepalive or false)
+            return consume(client, name, options)
+        end
+        assert(require("rukun").connect({ endpoints = address, token = token }):queue(topic)
+            :run(function() return false end))
+        """)
+    assert printed.split() == (["30000", "true"] if may_extend else ["nil", "false"])
+    assert roles.admin.queue(topic).stats()["acked"] == 1

@@ -1,0 +1,10 @@
+# What the page does with texts, in Node.js alone; tests/api/ui/test_page.py has the rest.
+find_program(NODE node)
+if(NODE)
+    add_test(NAME page COMMAND ${NODE} ${CMAKE_CURRENT_SOURCE_DIR}/test.js)
+    add_test(NAME page_scan COMMAND ${NODE} ${CMAKE_CURRENT_SOURCE_DIR}/scan.js)
+    add_test(NAME page_tasks COMMAND ${NODE} ${CMAKE_CURRENT_SOURCE_DIR}/tasks.js)
+    set_tests_properties(page page_scan page_tasks PROPERTIES TIMEOUT 60)
+else()
+    rk_skipped_test(page "Node.js is not installed")
+endif()
