@@ -12,8 +12,8 @@ import pytest
 
 from api.protocols import test_http_clients as scenarios
 from harness.rukun_cluster import ROOT, Node, free_ports, wait_until
-from api.protocols.test_http_clients import (Curl, accepted, authority, name, node, request # noqa:
-                                             F401)
+from api.protocols.test_http_clients import (  # noqa: F401
+    Curl, accepted, authority, name, node, request)
 
 pytestmark = pytest.mark.slow
 
