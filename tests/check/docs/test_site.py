@@ -15,7 +15,7 @@ from harness.browser import CHROMIUM, Browser
 from harness.paths import ROOT
 
 SITE = ROOT / "build/site"
-sys.path.insert(0, str(ROOT / "manual"))
+sys.path.insert(0, str(ROOT / "docs/site"))
 import pages  # noqa: E402
 
 

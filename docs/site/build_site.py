@@ -16,7 +16,7 @@ import c_reference
 import pages
 
 HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parent
+ROOT = HERE.parents[1]
 WORK = ROOT / "build/site-source"
 #: Pages outside docs/, and their places in the site.
 ROOT_PAGES = {"README.md": "quick-start.md", "CHANGELOG.md": "changelog.md",
@@ -79,7 +79,7 @@ def navigation(index: str, references: dict[str, str]) -> list[object]:
 
 def write_sources(docs: pathlib.Path) -> list[object]:
     """Returns the navigation."""
-    shutil.copytree(ROOT / "docs", docs, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copytree(ROOT / "docs", docs, ignore=shutil.ignore_patterns("__pycache__", HERE.name))
     shutil.copy(HERE / "manual.css", docs)
     sources = [str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")]
     for source in (*ROOT_PAGES, *sources):
