@@ -13,6 +13,7 @@ import subprocess
 import sys
 
 import c_reference
+import go_reference
 import pages
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -79,7 +80,8 @@ def navigation(index: str, references: dict[str, str]) -> list[object]:
 
 def write_sources(docs: pathlib.Path) -> list[object]:
     """Returns the navigation."""
-    shutil.copytree(ROOT / "docs", docs, ignore=shutil.ignore_patterns("__pycache__", HERE.name))
+    shutil.copytree(ROOT / "docs", docs,
+                    ignore=shutil.ignore_patterns("__pycache__", HERE.name))
     shutil.copy(HERE / "manual.css", docs)
     sources = [str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")]
     for source in (*ROOT_PAGES, *sources):
@@ -91,7 +93,9 @@ def write_sources(docs: pathlib.Path) -> list[object]:
     (docs / VALUES_PAGE).write_text(
         f"# Helm chart values\n\n```yaml\n{(ROOT / VALUES).read_text()}```\n")
     references = {}
-    for title, text in (("Python", python_reference()), ("TypeScript", typescript_reference()),
+    for title, text in (("Python", python_reference()),
+                        ("Go", go_reference.page(ROOT / "clients/go")),
+                        ("TypeScript", typescript_reference()),
                         ("C", c_reference.page(ROOT / "clients/c/include"))):
         references[title] = f"reference/{title.lower()}.md"
         (docs / references[title]).write_text(text)

@@ -61,9 +61,19 @@ def test_the_c_reference_has_every_function(site):
     assert len(functions) > 100 and functions <= anchors(site[SITE / "reference/c.html"])
 
 
+def test_the_go_reference_has_every_function(site):
+    sources = "".join(path.read_text() for path in (ROOT / "clients/go").glob("*.go")
+                      if not path.name.endswith("_test.go"))
+    functions = re.findall(r"^func (?:\(\w+ \*?([A-Z]\w*)\) )?([A-Z]\w*)", sources, re.MULTILINE)
+    names = {(receiver + name).lower() for receiver, name in functions}
+    assert len(names) > 100 and names <= anchors(site[SITE / "reference/go.html"])
+
+
 @pytest.mark.parametrize("page, anchor, text", [
     ("python", "rukun.client.Client.lock", "Durations|wait"),
     ("python", "rukun.worker.Worker", "handler"),
+    ("go", "cachefill", "one caller in the cluster runs compute"),
+    ("go", "nodereset", "Reset restarts the node without data"),
     ("typescript", "clientlock", "Keeps trying unreachable endpoints"),
     ("c", "rukun_lock_opts", "RUKUN_EDEADLOCK: waiting would close a cycle")])
 def test_the_references_have_signatures_and_comments(site, page, anchor, text):
