@@ -56,7 +56,7 @@ def test_python_and_the_wheels_are_enough(bare, wheels):
         shutil.copy(path, home)
     run(python, "-m", "pip", "-q", "download", "-d", home / "index", "pytest")
     (home / "readme.py").write_text(examples("README.md", "python")[0])
-    conftest, tests = examples("docs/recipes/testing.md", "python")
+    conftest, tests = examples("docs/recipes/testing.md", "python")[:2]
     (home / "conftest.py").write_text(conftest)
     (home / "test_orders.py").write_text(tests)
     (home / "loopback.py").write_text(LOOPBACK_UP)

@@ -65,7 +65,7 @@ def test_testing_example(tmp_path):
         (tmp_path / block.split()[1]).write_text(block)  # The first line names the file.
     done = subprocess.run([sys.executable, "-B", "-m", "pytest", "-q"], cwd=tmp_path,
                           env=ENVIRONMENT, capture_output=True, text=True, timeout=60, check=False)
-    assert "3 passed" in done.stdout, done.stdout + done.stderr
+    assert "5 passed" in done.stdout, done.stdout + done.stderr
 
 
 def test_a_singleton_job_stops_when_it_loses_the_lock(client):
