@@ -70,7 +70,7 @@ def typescript_reference() -> str:
 
 def navigation(index: str, references: dict[str, str]) -> list[object]:
     """The sections of the index page, each with the pages in its table."""
-    sections: list[object] = [{"Contents": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]}]
+    sections: list[object] = [{"Home": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]}]
     for section in index.split("\n## ")[1:]:
         rows = re.findall(r"^\| \[(.*?)\]\((.*?)\) \|", section, re.MULTILINE)
         sections.append({section.partition("\n")[0]: [{title: page} for title, page in rows]})
