@@ -1,9 +1,10 @@
 /* continuity.c - keeps a group's timers running through short interruptions.
  *
  * Only an election restarts timers. A gap in the leader's own clock postpones them, and so
- * does a leadership transfer while it blocks proposals. After a transfer, the former leader
- * sends their remaining time. Its successor restarts them as usual, and shortens them when
- * the list arrives, so a list that is lost or late does no harm. */
+ * do a stall of the commits and a leadership transfer while it blocks proposals. After a
+ * transfer, the former leader sends their remaining time. Its successor restarts them as
+ * usual, and shortens them when the list arrives, so a list that is lost or late does no
+ * harm. */
 #include "host/shard/lock_store/keeper.h"
 
 #include "base/mutant.h"
@@ -51,6 +52,23 @@ void rk_group_transfer_tick(struct rk_group *group)
 {
     if (rk_raft_transferee(group->raft) != RK_RAFT_NONE)
         postpone(group, (struct rk_pause){.lost_ms = group->loop->tick_ms});
+}
+
+/* A follower whose disk hangs still responds, so the leader stays in office. The renewals
+ * that wait for it carry old timestamps, which the grace makes up for. */
+void rk_group_commit_tick(struct rk_group *group)
+{
+    const struct rk_loop *loop = group->loop;
+    uint64_t committed = rk_raft_committed(group->raft);
+    bool is_stalled = group->is_serving && committed == group->last_committed &&
+                      committed < rk_raft_last_index(group->raft);
+    group->last_committed = committed;
+    group->uncommitted_ms = is_stalled ? group->uncommitted_ms + loop->tick_ms : 0;
+    if (group->uncommitted_ms <= loop->election_timeout_ms || RK_MUTANT(stall_counted))
+        return;
+    postpone(group, (struct rk_pause){.lost_ms = loop->tick_ms,
+                                      .grace_ms = group->uncommitted_ms -
+                                                  loop->election_timeout_ms});
 }
 
 /* --- transfers ----------------------------------------------------------------------- */

@@ -105,6 +105,8 @@ void sim_holders_start(struct sim *sim, struct sim_holder holders[SIM_HOLDERS],
 static void renewed(void *context, const struct rk_reply *reply)
 {
     struct sim_holder *holder = context;
+    if (holder->awaits_responses)
+        holder->next_us = holder->sim->now_us + 1000 * holder->length_ms / 3;
     if (reply->status != RK_OK) return;
     holder->renewed_us = holder->sim->now_us;
     /* The request may have been applied long before this response. */
@@ -134,7 +136,9 @@ static void renew(struct sim_holder *holder)
         RK_SET(&request, VISIBILITY_MS);
     }
     holder->at = (holder->at + 1) % sim->config.nodes;
-    holder->next_us = sim->now_us + RETRY_US;
+    holder->next_us = holder->awaits_responses && sim_node_is_up(&sim->nodes[holder->at])
+                          ? UINT64_MAX
+                          : sim->now_us + RETRY_US;
     sim_stalls_send(&sim->nodes[holder->at], &request, renewed, holder);
 }
 

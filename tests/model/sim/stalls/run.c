@@ -48,12 +48,20 @@ struct run {
     struct sim_holder holders[SIM_HOLDERS];
 };
 
+/* Every other seed with stalls in turn. */
+static bool has_bare_majority(const struct sim *sim)
+{
+    return sim->seed % FAULTS == STALL &&
+           sim->seed / FAULTS % (2 * (uint64_t)SCOPES) == SCOPES + IN_TURN;
+}
+
 void sim_stalls_config(struct sim *sim)
 {
     struct sim_config *config = &sim->config;
     bool is_paused = sim->seed % FAULTS == PAUSE;
     config->is_stalls = true;
     config->nodes = is_paused && sim_chance(sim, 20) ? 1 : sim_chance(sim, 80) ? 3 : 5;
+    if (has_bare_majority(sim)) config->nodes = 3;
     config->slots = config->nodes;
     config->faults = config->uncommitted_bytes = 0;
     config->isolates_leaders = false;
@@ -182,6 +190,21 @@ static void plan(struct run *run)
             scope_names[run->scope], run->at + 1, run->delay_us / 1000);
 }
 
+/* One node is down, so a stall of another one blocks every commit for longer than a lease.
+ */
+static void plan_bare_majority(struct run *run)
+{
+    struct sim *sim = run->sim;
+    uint32_t leader_at = leader_of(sim, 0)->at;
+    sim_node_kill(&sim->nodes[(leader_at + 1) % 3], RK_MEMFS_CRASH_KEEP_ALL, false);
+    run->at = (leader_at + 2) % 3;
+    run->begin_us += 3 * SECOND_US;
+    run->length_us = 1000 * sim_between(sim, SIM_LEASE_MAX_MS, 2 * SIM_LEASE_MAX_MS);
+    run->period_us = run->length_us + 5 * SECOND_US;
+    for (uint32_t i = 0; i < SIM_HOLDERS; i++)
+        run->holders[i].awaits_responses = true;
+}
+
 static void fault_set(const struct run *run, struct sim_node *node, bool is_on)
 {
     struct sim *sim = run->sim;
@@ -208,7 +231,8 @@ static void faults_toggle(struct run *run)
             fault_set(run, &sim->nodes[i], run->is_faulty);
     if (run->is_faulty) return;
     run->begin_us += run->period_us;
-    if (run->scope == IN_TURN) run->at = (run->at + 1) % sim->config.nodes;
+    if (run->scope == IN_TURN && !has_bare_majority(sim))
+        run->at = (run->at + 1) % sim->config.nodes;
 }
 
 /* An operator moves a group between healthy nodes, more often than any lease lasts. */
@@ -280,7 +304,10 @@ void sim_stalls_run(struct sim *sim)
     writers_start(&run);
     sim_run_until(sim, sim->now_us + 4 * STEP_US); /* until every node shows the holders */
     plan(&run);
+    if (has_bare_majority(sim)) plan_bare_majority(&run);
     run_for(&run, FAULTS_MS);
+    while (run.is_faulty && has_bare_majority(sim)) /* a stall cannot be cut short */
+        step(&run);
     if (run.is_faulty) faults_toggle(&run);
     run.begin_us = run.transfer_us = UINT64_MAX;
     for (uint32_t seconds = 0; !have_dead_holders_expired(&run); seconds++) {

@@ -1,7 +1,8 @@
 /* stalls.h - sim --stalls: faults that recur for the whole run, as on cloud disks and VMs.
  *
  * A seed picks a fault (disk stalls, slow disks, pauses or slow links) and the nodes that
- * have it (one, each in turn, or all). Three properties must hold:
+ * have it (one, each in turn, or all). Some also have one node down. Three properties must
+ * hold:
  *
  * 1. With one faulty node, a dead holder's lease or delivery ends within twice its length
  *    plus 5 s.
@@ -34,6 +35,7 @@ struct sim_holder {
     uint32_t at;         /* the node of its last attempt */
     bool is_done;        /* the last request of its setup has succeeded */
     bool has_expired;
+    bool awaits_responses; /* it sends no renewal while one is in flight */
 };
 
 void sim_stalls_config(struct sim *sim);
