@@ -27,12 +27,12 @@ const (
 // A lock that is acquired with Call is not kept alive or watched, and stays held if the call is
 // cancelled just after the grant.
 func (c *Client) Call(ctx context.Context, request api.Request, response any) error {
-	return c.invoke(ctx, request, response, callOptions{})
+	return c.invoke(ctx, request, response, callOptions{isRaw: true})
 }
 
 // CallMethod is like Call, for an operation that is given by name, such as "queue.stats".
 func (c *Client) CallMethod(ctx context.Context, method string, fields map[string]any, response any) error {
-	return c.invoke(ctx, namedRequest{method, fields}, response, callOptions{})
+	return c.invoke(ctx, namedRequest{method, fields}, response, callOptions{isRaw: true})
 }
 
 type namedRequest struct {
@@ -51,6 +51,8 @@ type callOptions struct {
 	final func(*Error) bool
 	// counted marks the release of a hold that the cluster has counted separately.
 	counted bool
+	// isRaw marks a request of Call or CallMethod. No Lock tracks a grant that it gets.
+	isRaw bool
 	// hasFallback ends the call as soon as the client is unavailable.
 	hasFallback bool
 	// flag names a field that is sent as true if the cluster has jobControlVersion.

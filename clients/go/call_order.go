@@ -60,6 +60,7 @@ type positions struct {
 	indexes map[int]uint64
 	grants  uint64         // the number of locks acquired so far
 	covered map[int]uint64 // how many of them the index of each group covers
+	raw     int            // the grants of Call and CallMethod, less their releases
 }
 
 // barrier is a linearizable read in a group that began after this many grants. 0 grants: none.
@@ -68,17 +69,31 @@ type barrier struct {
 	grants uint64
 }
 
-func (p *positions) granted() {
+func (p *positions) granted(isRaw bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.grants++
+	if isRaw {
+		p.raw++
+	}
 }
 
-// barrierFor returns the barrier that the next cache read in a group has to pass, if any.
-func (p *positions) barrierFor(group int) barrier {
+func (p *positions) releasedRaw() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.covered[group] == p.grants {
+	if p.raw > 0 {
+		p.raw--
+	}
+}
+
+// barrierFor returns the barrier that the next cache read in a group has to pass, if any. That
+// read needs a quorum, so a client that holds no lock postpones it during an outage.
+func (c *Client) barrierFor(group int) barrier {
+	mayPostpone := c.cluster.InTrouble() && !c.locks.holdsAny()
+	p := &c.positions
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.covered[group] == p.grants || mayPostpone && p.raw == 0 {
 		return barrier{}
 	}
 	return barrier{group, p.grants}

@@ -64,7 +64,9 @@ func (k *call) run(ctx context.Context, response any) *Error {
 	k.unsure = 0
 	k.client.positions.merge(result)
 	if k.request.Method == (api.LockAcquireRequest{}).Method() {
-		k.client.positions.granted()
+		k.client.positions.granted(k.options.isRaw)
+	} else if k.options.isRaw && k.request.Method == (api.LockReleaseRequest{}).Method() {
+		k.client.positions.releasedRaw()
 	} else if k.barrier.grants > 0 && !k.given.consistency {
 		k.client.positions.pass(k.barrier)
 	}
@@ -185,7 +187,7 @@ func (k *call) commonFields(route *cluster.Route) transport.Fields {
 	}
 	if !k.isWrite && !k.given.position {
 		if k.request.Method == (api.CacheGetRequest{}).Method() {
-			k.barrier = k.client.positions.barrierFor(route.Group)
+			k.barrier = k.client.barrierFor(route.Group)
 		}
 		if position := k.client.positions.of(route.Group); position != "" && k.barrier.grants == 0 {
 			fields.AddString("position", position)

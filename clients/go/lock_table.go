@@ -263,6 +263,17 @@ func (t *lockTable) markReleased(l *Lock) (api.LockReleaseRequest, callOptions, 
 	return request, callOptions{counted: l.counted}, nil
 }
 
+func (t *lockTable) holdsAny() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for l := range t.locks {
+		if !l.released && l.lossReason == "" {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *lockTable) remove(l *Lock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -100,6 +100,7 @@ static void call_created(struct rk_call *call, const struct rk_request *request)
 
 static bool call_prepare(struct rk_call *call)
 {
+    rk_barrier_prepare(call);
     bool is_ready =
         call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
     return is_ready && rk_acquire_prepare(call);

@@ -4,8 +4,13 @@
  * cache may not have them yet. So the first read in each group after a grant sends no read
  * position, which makes it linearizable, and the position that it returns covers the grant.
  * Near caches serve no hits until their stream has caught up. A grant itself sends nothing.
- */
+ *
+ * A linearizable read needs a quorum. During an outage, a client that holds no lock
+ * therefore postpones the barrier, and reads as if it had never taken one. */
 #include "cache/near.h"
+
+#include "lock/locks.h"
+#include "topology/health.h"
 
 void rk_barrier_call_begin(struct rk_call *call, const struct rk_request *request)
 {
@@ -15,6 +20,16 @@ void rk_barrier_call_begin(struct rk_call *call, const struct rk_request *reques
         return;
     if (call->group >= RK_GROUPS_MAX || calls->covered[call->group] < calls->grant_count)
         call->barrier = calls->grant_count;
+}
+
+void rk_barrier_prepare(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    if (call->barrier == 0 || client->health->trouble_ms == 0) return;
+    pthread_mutex_lock(&client->lock);
+    if (client->calls->raw_grants == 0 && rk_list_is_empty(&client->locks->holds.due))
+        call->barrier = 0;
+    pthread_mutex_unlock(&client->lock);
 }
 
 /* (lock) */
@@ -32,11 +47,16 @@ void rk_barrier_note(const struct rk_call *call, const struct rk_reply *reply)
 {
     struct rukun_client *client = call->client;
     bool is_grant = call->op == RK_OP_LOCK_ACQUIRE;
-    if (reply->status != RK_OK || (!is_grant && call->barrier == 0)) return;
+    bool is_raw_release = call->is_raw && call->op == RK_OP_LOCK_RELEASE;
+    if (reply->status != RK_OK || (!is_grant && !is_raw_release && call->barrier == 0))
+        return;
     pthread_mutex_lock(&client->lock);
     if (is_grant) {
         client->calls->grant_count++;
+        client->calls->raw_grants += call->is_raw;
         close_near_caches(client);
+    } else if (is_raw_release) {
+        client->calls->raw_grants -= client->calls->raw_grants > 0;
     } else if (call->group < RK_GROUPS_MAX && reply->position_group == call->group &&
                reply->position_index != 0 &&
                client->calls->covered[call->group] < call->barrier) {

@@ -70,6 +70,7 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply);
 
 /* barrier.c: features->created (lock) and features->decoded. */
 void rk_barrier_call_begin(struct rk_call *call, const struct rk_request *request);
+void rk_barrier_prepare(struct rk_call *call); /* (io) before each attempt */
 void rk_barrier_note(const struct rk_call *call, const struct rk_reply *reply);
 
 /* near_stream.c (io) */

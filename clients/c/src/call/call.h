@@ -72,6 +72,7 @@ struct rk_call {
     enum rk_op op;
     bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
+    bool is_raw;       /* made by name, so no handle tracks a lock that it acquires */
     bool is_wait;      /* its answer may take as long as it asks for */
     bool may_name_grant; /* an acquire of a handle whose owner may hold the lock */
     bool is_batched;     /* an ack that can share a request */
@@ -171,6 +172,7 @@ struct rk_calls {
     /* The read barrier of cache/barrier.c: the number of grants so far, and how many of
      * them the position of each group covers. */
     uint64_t grant_count, covered[RK_GROUPS_MAX];
+    uint64_t raw_grants; /* of calls with is_raw, less their releases */
     /* The memory of a large response that was freed. The allocator would return it to the
      * system, and the page faults of the next one would cost more than receiving it. */
     struct rk_buf spare_body;

@@ -49,6 +49,7 @@ enum rk_status rk_named_call(struct rk_call **out, struct rukun_client *client,
                                   &problem);
     if (status == RK_OK) {
         status = rk_lease_call_new(out, client, &request, wait_of(&request), 0, err);
+        if (status == RK_OK) (*out)->is_raw = true;
     } else {
         problem.status = status;
         (void)rk_error_of_api(err, &problem);

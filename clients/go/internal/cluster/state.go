@@ -36,6 +36,9 @@ func (c *Cluster) resetUnavailable() {
 	c.unavailable.Store(&unavailable)
 }
 
+// InTrouble reports whether the cluster has failed to serve the client, and has not served it since.
+func (c *Cluster) InTrouble() bool { return c.inTrouble.Load() }
+
 // Trouble describes why the cluster last failed to serve the client.
 func (c *Cluster) Trouble() string {
 	c.mu.Lock()

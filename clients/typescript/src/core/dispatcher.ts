@@ -68,6 +68,8 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   readonly name: string;
   readonly deadlineMs: number;
   readonly cluster: Cluster;
+  /** Whether the client may hold a lock. The locks replace this function. */
+  holdsLock = (): boolean => false;
   readonly anchor: ProcessAnchor;
   private readonly closer = new AbortController();
   readonly closing = this.closer.signal;
@@ -287,7 +289,9 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     if (time > call.startedAt) call.shortenWait(time);
     if (call.flag && this.hasVersion(JOB_CONTROL_VERSION)) call.addFlag(call.flag);
     if (call.obeysBarrier && call.group !== undefined) {
-      call.barrier = this.positions.barrierFor(call.group);
+      // That read needs a quorum, so a client that holds no lock postpones it during an outage.
+      const mayPostpone = this.cluster.health.isTroubled && !this.holdsLock();
+      call.barrier = mayPostpone ? 0 : this.positions.barrierFor(call.group);
     }
     const error = connection.send(call, {
       deadlineMs: Math.min(Math.max(Math.ceil(call.deadlineAt - time), 1), WAIT_MAX_MS),

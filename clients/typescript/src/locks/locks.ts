@@ -38,6 +38,8 @@ export class Locks extends Opaque {
   readonly reissues: Reissues;
   /** How long cleanup is retried. An outage that lasts longer ends the session anyway. */
   readonly cleanupMs: number;
+  /** The grants of `request`, which no hold tracks, less their releases. */
+  private rawGrants = 0;
 
   constructor(readonly dispatcher: Dispatcher) {
     super();
@@ -53,6 +55,7 @@ export class Locks extends Opaque {
     this.reissues = new Reissues(this.ledger, this.monitor, (grant) => {
       this.sendRelease(grant, true, { background: true, deadlineMs: this.cleanupMs }).catch(ignore);
     });
+    dispatcher.holdsLock = () => this.rawGrants > 0 || this.ledger.holds.size > 0;
     dispatcher.cluster.events = {
       onEvent: (event, from) => this.monitor.onEvent(event, from),
       onChange: () => this.monitor.onChange(),
@@ -79,7 +82,11 @@ export class Locks extends Opaque {
       return this.dispatcher.submit(call);
     }
     const change = this.beginChange(call, grant);
-    return this.dispatcher.submit(call).finally(() => this.ledger.end(change));
+    return this.dispatcher.submit(call).then((response) => {
+      if (method === "lock.acquire") this.rawGrants++;
+      if (method === "lock.release" && this.rawGrants > 0) this.rawGrants--;
+      return response;
+    }).finally(() => this.ledger.end(change));
   }
 
   /**
