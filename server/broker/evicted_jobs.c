@@ -1,4 +1,5 @@
-/* queue.job and queue.delete for a job in a dead_topic whose record was evicted.
+/* queue.job, queue.delete and a late queue.ack for a job in a dead_topic whose record was
+ * evicted.
  *
  * The engine does not find such a job, because its dead letter can be in another group or
  * slot. This module withholds that response, asks the job's topic where its evicted jobs
@@ -6,9 +7,11 @@
 #include "broker/held.h"
 
 #include "api/delivery_id.h"
+#include "api/contracts/dead_letter.h"
 #include "api/contracts/message_clock.h"
 #include "api/rights.h"
 #include "base/slot.h"
+#include "state/routes.h"
 
 struct lookup {
     struct rk_held held;   /* first */
@@ -21,9 +24,10 @@ struct lookup {
     struct rk_delivery_id complete;
 };
 
+/* An ack deletes the dead letter too. */
 static bool is_delete(const struct lookup *lookup)
 {
-    return lookup->held.request.op == RK_OP_QUEUE_DELETE;
+    return lookup->held.request.op != RK_OP_QUEUE_JOB;
 }
 
 /* A delete may have removed other messages, and "unavailable" promises the opposite. */
@@ -43,10 +47,10 @@ static void finish(struct lookup *lookup)
     struct rk_reply *reply = &lookup->reply;
     bool is_all = true;
     for (uint32_t i = 0; i < lookup->result_count; i++)
-        is_all &= lookup->results[i].deleted;
+        is_all &= lookup->results[i].status == RK_OK;
     if (is_all && reply->status != RK_OK) *reply = (struct rk_reply){.op = reply->op};
     if (reply->status == RK_OK) {
-        reply->deleted = is_all;
+        reply->deleted = reply->ack = is_all;
         reply->results = lookup->results;
         reply->result_count = lookup->result_count;
     }
@@ -151,10 +155,20 @@ static void on_deleted(void *context, const struct rk_reply *reply)
 /* The permissions are those for the job's own topic, as with a record. */
 static bool may_use(const struct rk_request *asked, struct rk_slice source)
 {
-    if (asked->op == RK_OP_QUEUE_DELETE) return rk_scope_has_topic(asked->scope, source);
-    /* Access control checks the topic in the response. */
+    /* For queue.job, access control checks the topic in the response. */
+    if (asked->op != RK_OP_QUEUE_JOB && !rk_scope_has_topic(asked->scope, source))
+        return false;
+    if (asked->op == RK_OP_QUEUE_DELETE) return true;
     return asked->topic.size == 0 ||
            rk_slice_is_equal(rk_topic_base(asked->topic), rk_topic_base(source));
+}
+
+/* Only the last delivery can be acked, and only if it timed out. */
+static bool may_ack(struct rk_slice delivery, const struct rk_job_out *job)
+{
+    struct rk_delivery_id id;
+    return rk_delivery_id_parse(&id, delivery) == RK_OK && id.attempt == job->attempts &&
+           rk_slice_is_equal(job->reason, RK_REASON_TIMEOUT);
 }
 
 static void on_letter(void *context, const struct rk_reply *reply)
@@ -165,6 +179,9 @@ static void on_letter(void *context, const struct rk_reply *reply)
         fail(lookup, reply);
     } else if (reply->job == NULL || !may_use(asked, reply->job->topic)) {
         ask_next_dead_topic(lookup);
+    } else if (asked->op == RK_OP_QUEUE_ACK &&
+               !may_ack(lookup->results[lookup->at].id, reply->job)) {
+        look_up_from(lookup, lookup->at + 1);
     } else if (!is_delete(lookup)) {
         struct rk_reply found = *reply;
         found.op = RK_OP_QUEUE_JOB;
@@ -187,7 +204,10 @@ static bool has_missed(const struct lookup *lookup, const struct rk_reply *reply
     if (!is_delete(lookup)) return reply->status == RK_ENOENT;
     if (reply->status != RK_OK)
         return reply->status == RK_EGONE && lookup->held.request.ids.count == 1;
-    return !reply->deleted && reply->result_count == lookup->held.request.ids.count;
+    if (reply->result_count != lookup->held.request.ids.count) return false;
+    for (uint32_t i = 0; i < reply->result_count; i++)
+        if (reply->results[i].status == RK_EGONE) return true;
+    return false;
 }
 
 /* False: there is no memory. */
@@ -215,11 +235,33 @@ static bool keep_reply(struct lookup *lookup, const struct rk_reply *reply)
     return true;
 }
 
+/* A follow-up must be published together with its ack, which a lookup cannot do. The check
+ * for routes spares clusters without a dead_topic the copy of each ack. */
+static bool may_be_late(const struct rk_broker *broker, const struct rk_request *ack)
+{
+    struct rk_routes_view any;
+    return !ack->if_in_flight && ack->message_count == 0 &&
+           rk_machine_routes_next(rk_broker_definitions(broker), RK_SLICE_EMPTY, &any);
+}
+
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
     struct rk_held_set *set = state;
-    return rk_broker_version(set->broker) >= RK_IDENTITY_VERSION &&
-           rk_held_new(set, number, request, sizeof(struct lookup)) == NULL;
+    if (rk_broker_version(set->broker) < RK_IDENTITY_VERSION) return false;
+    if (request->op != RK_OP_QUEUE_ACK)
+        return rk_held_new(set, number, request, sizeof(struct lookup)) == NULL;
+    if (!may_be_late(set->broker, request)) return false;
+    /* Without its results, which a job without a record does not keep. */
+    struct rk_request ack;
+    rk_request_init(&ack, RK_OP_QUEUE_ACK);
+    ack.ids = request->ids;
+    ack.is_bulk = true;
+    ack.scope = request->scope;
+    ack.deadline_ms = request->deadline_ms;
+    ack.topic = request->topic;
+    RK_SET(&ack, IDS);
+    if (ack.topic.size != 0) RK_SET(&ack, TOPIC);
+    return rk_held_new(set, number, &ack, sizeof(struct lookup)) == NULL;
 }
 
 static bool intercept_response(void *state, uint64_t number, const struct rk_reply *reply)
@@ -241,7 +283,8 @@ static bool intercept_response(void *state, uint64_t number, const struct rk_rep
 const struct rk_broker_module rk_evicted_jobs_module = {
     .open = rk_held_open,
     .close = rk_held_close,
-    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_JOB, RK_OP_QUEUE_DELETE),
+    .operations =
+        RK_BROKER_OPERATIONS(RK_OP_QUEUE_JOB, RK_OP_QUEUE_DELETE, RK_OP_QUEUE_ACK),
     .intercept = intercept,
     .intercept_response = intercept_response,
     .dropped = rk_held_dropped,

@@ -15,8 +15,8 @@
  *
  * From version 18 on, the dead letter also carries what the record knows, so the record is
  * the first thing to go when memory is short. The source then keeps one forwarding for each
- * dead_topic, with the highest evicted number. The broker follows it for queue.job and
- * queue.delete, and a returning dead letter gets the ID back by itself.
+ * dead_topic, with the highest evicted number. The broker follows it for queue.job,
+ * queue.delete and queue.ack, and a returning dead letter gets the ID back by itself.
  *
  * From version 20 on, a purge or drop of a dead_topic delivers the dead letters that wait
  * for it in outboxes with RK_OUTBOX_TTL_EXPIRED. The topic only sends their notices.

@@ -53,6 +53,7 @@ def evicted(request):
                 node.post("/cache/put", {"key": f"k{number}", "value": "v" * 120_000},
                           headers=admin)
             assert is_evicted()
+        node.late_id = late["id"]
         yield node, rpc, jobs
 
 
@@ -76,6 +77,22 @@ def test_it_can_be_deleted(evicted):
     results = rpc.call("queue.delete", ids=[second, first, third])["results"]
     assert [result["deleted"] for result in results] == [True, False, True]
     assert rpc.call("queue.info", topic="failed")["ready"] == letters - 3
+
+
+def test_a_late_ack_removes_its_dead_letter(evicted):
+    node, rpc, jobs = evicted
+    late, nacked = node.late_id, jobs[9][1]
+    letters = rpc.call("queue.info", topic="failed")["ready"]
+    rpc.call("role.set", name="elsewhere", rules=["queue.* failed"])
+    token = rpc.call("token.create", name="elsewhere", role="elsewhere")["token"]
+    with node.connect(token=token) as other:
+        assert code_of(other, "queue.ack", id=late) in ("forbidden", "gone")
+    assert code_of(rpc, "queue.ack", id=late, if_in_flight=True) == "gone"
+    assert code_of(rpc, "queue.ack", id=nacked) == "gone"
+    results = rpc.call("queue.ack", ids=[nacked, late])["results"]
+    assert [result["ack"] for result in results] == [False, True]
+    assert code_of(rpc, "queue.ack", id=late) == "gone"
+    assert rpc.call("queue.info", topic="failed")["ready"] == letters - 1
 
 
 def test_it_needs_permission_for_its_own_topic(evicted):
