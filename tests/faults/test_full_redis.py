@@ -42,11 +42,12 @@ class Pipeline:
 
     def call(self, method, **fields):
         """Like a request with an Idempotency-Key: no later one confirms its response. An overdrawn
-        Redis rejects the key."""
+        Redis rejects the key, except from a consumer."""
         try:
             return self.rpc.call(method, client=f"key{next(keys)}", seq=1, **fields)
         except RpcError as error:
-            if "without an Idempotency-Key" not in str(error):
+            if "without an Idempotency-Key" not in str(error) or \
+                    method in ("queue.consume", "queue.ack"):
                 raise
         return self.rpc.call(method, **fields)
 

@@ -32,9 +32,13 @@ end
 local records
 
 -- The rejection of a new request whose record does not fit, or nil. A client that confirms its
--- responses reuses its space, so it can drain Redis however full that is.
+-- responses reuses its space. Any other consumer keeps its records only for a minute, as on the SQS
+-- port. So both can drain Redis however full that is.
 local function lacks_record_room()
     if not ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_UNCONFIRMED, 1, true) or not is_overdrawn() then
+        return nil
+    elseif ({consume = true, ack = true, nack = true, extend = true})[ARGV[RK_ARG_OP]] then
+        if not records.kept then ARGV[RK_ARG_KEEP_MS] = '60000' end
         return nil
     end
     return refuse(RK_EFULL, '', 'Redis is full (maxmemory) and cannot store the idempotency ' ..
