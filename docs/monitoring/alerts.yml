@@ -193,24 +193,49 @@ groups:
           summary: "The last Rukun backup is over 36 hours old"
           description: >-
             Run the backup job by hand and read its error. Check its token and its free space.
+      # The diagnosis names the ten topics with the most dead letters. The other terms name a topic
+      # for five minutes after it has gained one.
       - alert: RukunDeadLetters
         expr: >-
           max by (job, cluster, namespace, service, topic)
           (max_over_time(rukun_diagnosis_findings{check="dead_letters"}[2m]))
+          or max by (job, cluster, namespace, service, topic) (rukun_topic_dead_messages{rest=""})
+          > min by (job, cluster, namespace, service, topic)
+          (min_over_time(rukun_topic_dead_messages[5m]))
+          or max by (job, cluster, namespace, service, topic)
+          (rukun_topic_ready_messages and rukun_topic_is_dead_topic)
+          > min by (job, cluster, namespace, service, topic)
+          (min_over_time(rukun_topic_ready_messages[5m]))
+          or (max by (job, cluster, namespace, service, topic) (rukun_topic_dead_messages > 0
+          or (rukun_topic_ready_messages > 0 and rukun_topic_is_dead_topic))
+          unless on (job, cluster, namespace, service, topic)
+          last_over_time(rukun_topic_dead_messages[1h] offset 5m))
         labels: {severity: ticket}
         annotations:
           summary: "Rukun has dead letters{{ with $labels.topic }} in topic {{ . }}{{ end }}"
           description: >-
             Inspect them with "rukun queue failures TOPIC", fix the consumer, then run "rukun queue
             redrive TOPIC". The alert ends when they are redriven or deleted.
+      # The diagnosis knows the topic, and the relay knows the reason. Either one is enough.
       - alert: RukunRelayBlocked
         expr: >-
+          max by (job, cluster, namespace, service, topic, reason)
+          (max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="outboxes", level="error"}[2m]))
+          * on (job, cluster, namespace, service) group_left (reason)
+          (max by (job, cluster, namespace, service, reason)
+          (max_over_time(rukun_relay_blocked_lanes{reason="full"}[2m]) > 0)
+          or on (job, cluster, namespace, service) max by (job, cluster, namespace, service, reason)
+          (max_over_time(rukun_relay_blocked_lanes{reason="unavailable"}[2m]) > 0)))
+          or on (job, cluster, namespace, service, topic)
           max by (job, cluster, namespace, service, topic)
           (max_over_time(rukun_diagnosis_findings{check="outboxes", level="error"}[2m]))
+          or on (job, cluster, namespace, service, reason)
+          sum by (job, cluster, namespace, service, reason) (rukun_relay_blocked_lanes) > 0
         for: 4m
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun cannot move messages{{ with $labels.topic }} from topic {{ . }}{{ end }} to their destination"
+          summary: "Rukun cannot move messages{{ with $labels.topic }} from topic {{ . }}{{ end }} to their destination{{ with $labels.reason }} ({{ . }}){{ end }}"
           description: >-
             Run "rukun doctor", which names the destination. Then add consumers there, or raise its
             limit or quota.

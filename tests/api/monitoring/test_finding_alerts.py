@@ -97,3 +97,23 @@ def test_every_rule_and_panel_keeps_clusters_apart() -> None:
     selector = "{" + ",".join(f'{name}="${name}"' for name in labels)
     selectors = re.findall(r"\b(?:rukun_\w+|up)\b(\S*)", queries)
     assert selectors and all(one.startswith(selector) for one in selectors)
+
+
+def test_a_new_dead_letter_names_its_topic_beside_larger_ones() -> None:
+    series = {f'{FINDING}{{check="dead_letters",level="warning",topic="old"}}': "1x20",
+              'rukun_topic_dead_messages{topic="old"}': "9x20",
+              'rukun_topic_dead_messages{topic="payments"}': "0x17 1x2"}
+    expect_alerts(series, 20, *({"alertname": "RukunDeadLetters", "topic": topic}
+                                for topic in ("old", "payments")), among="RukunDeadLetters")
+
+
+@pytest.mark.parametrize("labels", [{"topic": "t", "reason": "full"}, {"reason": "full"},
+                                    {"topic": "t", "reason": "unavailable"}, {"topic": "t"}])
+def test_a_blocked_relay_has_its_topic_and_its_reason(labels: dict[str, str]) -> None:
+    series = {f'rukun_relay_blocked_lanes{{reason="{reason}"}}':
+              "2x9" if reason == labels.get("reason") else "0x9"
+              for reason in ("full", "unavailable")}
+    if "topic" in labels:
+        series[f'{FINDING}{{check="outboxes",level="error",topic="t"}}'] = "1x9"
+    expect_alerts(series, 9, {"alertname": "RukunRelayBlocked", **labels},
+                  among="RukunRelayBlocked", also_by="reason")

@@ -26,9 +26,9 @@ def unchanging(pages: dict[str, str], minutes: int) -> dict[str, str]:
 
 
 def expect_alerts(series: dict[str, str], minutes: int, *alerts: dict[str, str],
-                  among: str = ".*") -> None:
+                  among: str = ".*", also_by: str = "") -> None:
     """`series` has one sample per minute. An alert is given by its name and object labels."""
-    labels = "alertname, cluster, check, member, topic, cache, lock, prefix, token"
+    labels = f"alertname, cluster, check, member, topic, cache, lock, prefix, token, {also_by}"
     expected = [",".join(f"{name}={json.dumps(value)}" for name, value in alert.items())
                 for alert in alerts]
     test = {"interval": "1m",
