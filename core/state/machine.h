@@ -12,15 +12,16 @@
 #include "state/command.h"
 
 enum {
-    RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 21,      /* the newest behaviour that this build knows */
-    RK_COPIES_VERSION = 21,       /* a leader raises the fencing tokens to its clock */
-    RK_PREFIXES_VERSION = 20,     /* an invalidation affects only its prefix */
-    RK_SET_KEYS_VERSION = 20,     /* job sets know their members by key, and can abort */
-    RK_ABANDONED_VERSION = 20,    /* lock lists report waits that ended without a grant */
-    RK_CONTAINMENT_VERSION = 19,  /* see its row in CONTRIBUTING.md */
-    RK_IDENTITY_VERSION = 18,     /* a dead letter carries its job's identity */
-    RK_JOBSETS_VERSION = 17,      /* job sets, and notices of ended dead letters */
+    RK_MACHINE_VERSION_FIRST = 1,     /* with which every history begins, for ever */
+    RK_MACHINE_VERSION = 21,          /* the newest behaviour that this build knows */
+    RK_PUBLISHED_RIGHTS_VERSION = 21, /* permission changes are stored in Redis too */
+    RK_COPIES_VERSION = 21,           /* a leader raises the fencing tokens to its clock */
+    RK_PREFIXES_VERSION = 20,         /* an invalidation affects only its prefix */
+    RK_SET_KEYS_VERSION = 20,    /* job sets know their members by key, and can abort */
+    RK_ABANDONED_VERSION = 20,   /* lock lists report waits that ended without a grant */
+    RK_CONTAINMENT_VERSION = 19, /* see its row in CONTRIBUTING.md */
+    RK_IDENTITY_VERSION = 18,    /* a dead letter carries its job's identity */
+    RK_JOBSETS_VERSION = 17,     /* job sets, and notices of ended dead letters */
     RK_LIFECYCLE_VERSION = 16, /* jobs keep their IDs, and unreceived ones their attempts */
     RK_TABLES_VERSION = 15,    /* the Redis engine may store tables and reserves */
     RK_PACKED_VERSION = 14,    /* the Redis engine may store its packed format */

@@ -32,6 +32,7 @@ struct rk_token_view {
     uint32_t secret;       /* number of the present secret; the former one's is 1 less */
     const uint8_t *hash;   /* of it, RK_TOKEN_HASH_SIZE bytes */
     const uint8_t *former; /* NULL: no other is good */
+    uint64_t former_until;
 };
 
 /* False: there is none. */

@@ -20,6 +20,8 @@ enum {
 struct rk_permissions_status {
     uint64_t until_ms; /* boot time at which the confirmation expires; 0: there is none */
     bool has_asked;    /* this call sent a request, which the next flush carries */
+    uint64_t index;    /* the copy has every change up to this index of group 0 */
+    uint64_t members_index; /* and so has every member, by its last report */
     /* The rest is false until the confirmation has expired. */
     bool is_behind;   /* the leader responds, but the copy does not catch up */
     bool is_hopeless; /* no confirmation is to be expected soon */

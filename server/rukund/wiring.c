@@ -76,10 +76,11 @@ static struct rk_slice awaited_topic(void *context, const struct rk_call *call)
                                    call->number);
 }
 
-static bool store_requires_tokens(void *context)
+static void exchange_permissions(struct rk_stored_permissions *out, void *context,
+                                 uint64_t index)
 {
     struct rk_engine *engine = &((struct rk_worker *)context)->engine;
-    return engine->ops->requires_tokens(engine);
+    engine->ops->exchange_permissions(out, engine, index);
 }
 
 static void topic_emptied(void *context, struct rk_slice topic)
@@ -122,7 +123,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .reject = reject,
         .restrict_calls = restrict_calls,
         .awaited_topic = awaited_topic,
-        .store_requires_tokens = store_requires_tokens,
+        .exchange_permissions = exchange_permissions,
     };
     const struct rk_broker_options broker = {
         .host = worker->host,

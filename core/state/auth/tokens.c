@@ -49,6 +49,7 @@ bool rk_machine_token(const struct rk_machine *machine, struct rk_slice name,
         .secret = token->secret,
         .hash = token->hash,
         .former = token->former_until != 0 ? token->former : NULL,
+        .former_until = token->former_until,
     };
     return true;
 }

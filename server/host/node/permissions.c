@@ -134,6 +134,17 @@ static bool is_isolated(struct rk_node *node)
     return true;
 }
 
+static uint64_t members_index(const struct rk_node *node)
+{
+    uint64_t index = rk_permissions_index(node);
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (member != node->self && member->number != 0)
+            index = rk_smaller(index, member->permissions_index);
+    }
+    return index;
+}
+
 struct rk_permissions_status rk_permissions_check(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
@@ -144,6 +155,8 @@ struct rk_permissions_status rk_permissions_check(struct rk_node *node)
     if (rk_machine_history(machine_of(node)) != 0) extend(node);
     status.has_asked = !node->is_removed && renew(node);
     status.until_ms = own->until_ms;
+    status.index = rk_permissions_index(node);
+    status.members_index = members_index(node);
     bool is_valid = rk_loop_now(loop) < own->until_ms;
     for (uint32_t id = 0; id <= loop->group_count && (is_valid || !own->has_committed);
          id++)

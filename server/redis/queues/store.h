@@ -11,6 +11,7 @@
 #define RK_REDIS_STORE_H
 
 #include "api/api.h"
+#include "api/contracts/stored_permissions.h"
 #include "api/delivery_id.h"
 #include "redis/client/redis.h"
 
@@ -136,8 +137,9 @@ void rk_store_server(struct rk_store *store, const struct rk_redis_server *serve
 /* Why calls are refused although Redis answers: it holds another cluster's data, or a newer
  * format. "" if they are not. */
 const char *rk_store_refusal(const struct rk_store *store);
-/* Whether a heartbeat has found that io.has_tokens was true on some node. */
-bool rk_store_has_tokens(const struct rk_store *store);
+/* Makes every master store that a permission changed at this index of group 0. */
+void rk_store_permissions_publish(struct rk_store *store, uint64_t index);
+void rk_store_permissions(struct rk_stored_permissions *out, const struct rk_store *store);
 /* Whether Redis said that it holds this cluster's data. Not while it is asked anew. */
 bool rk_store_is_known(const struct rk_store *store);
 /* Calls back once, when that is known, or refused, or was not heard for long: perhaps

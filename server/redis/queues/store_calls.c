@@ -518,6 +518,9 @@ void rk_store_call(struct rk_store *store, uint64_t number,
 {
     RK_ASSERT(number != 0);
     store->stats.calls++;
+    if (request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_QUEUE_EXTEND ||
+        request->op == RK_OP_QUEUE_ACK || request->op == RK_OP_QUEUE_NACK)
+        store->consumed_ms = rk_store_now();
     if (request->client.size > RK_STORE_CLIENT_SIZE) {
         refuse(store, number, request, RK_ERANGE, "client: must be at most %d bytes long",
                RK_STORE_CLIENT_SIZE);

@@ -6,7 +6,10 @@
  *
  * A request can wait in a queue or a socket for the whole outage, and then run before the
  * next heartbeat. It therefore also carries the Redis time until which that result is
- * valid. A script that runs later postpones visibility timeouts briefly. */
+ * valid. A script that runs later postpones visibility timeouts briefly.
+ *
+ * The heartbeat also exchanges the index of the last permission change, which lets a node
+ * confirm its permissions without a quorum. */
 #include "redis/queues/queues_internal.h"
 
 #include <inttypes.h>
@@ -28,6 +31,26 @@ static bool is_missing(const struct rk_grace *grace)
            NULL;
 }
 
+static void note_permissions(struct rk_grace *grace, const struct redisReply *reply)
+{
+    struct rk_stored_permissions *known = &grace->store->permissions;
+    if (rk_answer_number(reply, RK_BEAT_OUT_IS_FOREIGN) != 0) {
+        grace->stored_index = grace->stored_ms = 0;
+        known->since_ms = rk_store_now();
+        return;
+    }
+    uint64_t index = rk_answer_number(reply, RK_BEAT_OUT_PERMISSIONS);
+    if (index < grace->stored_index) known->since_ms = rk_store_now();
+    if (index > known->newest) known->newest = index;
+    known->has_tokens |= rk_answer_number(reply, RK_BEAT_OUT_HAS_TOKENS) != 0;
+    grace->stored_index = index;
+    grace->stored_ms = grace->sent_ms;
+    if (grace->sent_index < grace->store->changed_index) {
+        grace->next_ms = 0;
+        rk_store_tick_by(grace->store, rk_store_now());
+    }
+}
+
 static void beat_heard(void *context, const struct rk_redis_result *result)
 {
     struct rk_grace *grace = context;
@@ -43,8 +66,7 @@ static void beat_heard(void *context, const struct rk_redis_result *result)
             grace->is_at_limit = true;
         return;
     }
-    store->has_tokens |= rk_answer_number(reply, RK_BEAT_OUT_HAS_TOKENS) != 0 &&
-                         rk_answer_number(reply, RK_BEAT_OUT_IS_FOREIGN) == 0;
+    note_permissions(grace, reply);
     long long left_ms = reply->element[RK_BEAT_OUT_LEFT_MS]->integer;
     if (left_ms > 0 && grace->ends_ms <= now)
         rk_store_log(store, RK_REDIS_INFO,
@@ -78,12 +100,18 @@ static void beat(struct rk_grace *grace, struct rk_slice key)
     bool is_ready = grace->sent_ms < store->ready_until_ms && !is_missing(grace);
     bool has_tokens =
         store->io.has_tokens != NULL && store->io.has_tokens(store->io.context);
-    const uint64_t numbers[] = {[RK_BEAT_HISTORY] = store->last_history,
-                                [RK_BEAT_IS_READY] = is_ready,
-                                [RK_BEAT_GAP_MS] = GAP_MS,
-                                [RK_BEAT_GRACE_MS] = GRACE_MS,
-                                [RK_BEAT_LIMIT_MS] = LIMIT_MS,
-                                [RK_BEAT_HAS_TOKENS] = has_tokens};
+    bool has_consumers =
+        store->stats.parked > 0 || grace->sent_ms < store->consumed_ms + GRACE_MS;
+    grace->sent_index = store->changed_index;
+    const uint64_t numbers[] = {
+        [RK_BEAT_HISTORY] = store->last_history,
+        [RK_BEAT_IS_READY] = is_ready,
+        [RK_BEAT_GAP_MS] = GAP_MS,
+        [RK_BEAT_GRACE_MS] = GRACE_MS,
+        [RK_BEAT_LIMIT_MS] = LIMIT_MS,
+        [RK_BEAT_HAS_TOKENS] = has_tokens,
+        [RK_BEAT_PERMISSIONS] = grace->sent_index,
+        [RK_BEAT_IS_IDLE] = grace->sent_ms >= store->ready_until_ms && !has_consumers};
     enum { COUNT = sizeof(numbers) / sizeof(numbers[0]) };
     char texts[COUNT][24];
     struct rk_slice args[COUNT];
@@ -117,7 +145,11 @@ void rk_grace_tick(struct rk_store *store, uint64_t now)
             rk_redis_is_cluster(store->redis)
                 ? rk_redis_shard_key(text, store->redis, number, store->meta_mirror.name)
                 : rk_buf_slice(&store->meta_key);
-        if (key.size == 0) continue;
+        if (key.size == 0) { /* not a master, or one without slots */
+            rk_redis_forget(store->redis, grace->beat_id);
+            *grace = (struct rk_grace){0};
+            continue;
+        }
         if (grace->store == NULL || grace->slot != rk_redis_slot(key)) {
             rk_redis_forget(store->redis, grace->beat_id);
             *grace = (struct rk_grace){
@@ -129,13 +161,31 @@ void rk_grace_tick(struct rk_store *store, uint64_t now)
     }
 }
 
-bool rk_store_has_tokens(const struct rk_store *store)
+void rk_store_permissions_publish(struct rk_store *store, uint64_t index)
 {
-    return store->has_tokens;
+    if (index <= store->changed_index) return;
+    store->changed_index = index;
+    for (uint32_t number = 1; number <= rk_redis_node_count(store->redis); number++)
+        store->graces[number].next_ms = 0;
+    rk_store_tick_by(store, rk_store_now());
+}
+
+void rk_store_permissions(struct rk_stored_permissions *out, const struct rk_store *store)
+{
+    *out = store->permissions;
+    out->published = out->asked_ms = UINT64_MAX;
+    for (uint32_t number = 1; number <= rk_redis_node_count(store->redis); number++) {
+        const struct rk_grace *grace = &store->graces[number];
+        if (grace->store == NULL) continue;
+        if (grace->stored_index < out->published) out->published = grace->stored_index;
+        if (grace->stored_ms < out->asked_ms) out->asked_ms = grace->stored_ms;
+    }
+    if (out->asked_ms == UINT64_MAX) out->published = out->asked_ms = 0;
 }
 
 void rk_grace_connected(struct rk_store *store)
 {
+    store->permissions.since_ms = rk_store_now();
     for (uint32_t number = 1; number <= rk_redis_node_count(store->redis); number++) {
         store->graces[number].is_at_limit = false;
         store->graces[number].heard_ms = rk_store_now();

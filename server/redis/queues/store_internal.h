@@ -139,6 +139,8 @@ struct rk_grace {
     bool is_at_limit;     /* timeouts expire although the outages continue */
     uint64_t next_ms, sent_ms, heard_ms; /* of heartbeats */
     uint64_t beat_id;                    /* of the heartbeat in flight */
+    uint64_t sent_index;                 /* the permission change that it carries */
+    uint64_t stored_index, stored_ms; /* the master's last change, and when it was asked */
 };
 
 struct rk_queue_store; /* queues_internal.h */
@@ -166,12 +168,14 @@ struct rk_store {
     uint32_t *free_lanes;
     uint32_t lane_count, free_lane_count;
     char lane_name[32];
-    struct rk_buf meta_key; /* of rukun:meta, with the prefix */
-    uint64_t history;       /* 0: the meta data is not known */
-    uint64_t last_history;  /* before that */
-    bool has_tokens;        /* see rk_store_has_tokens */
-    uint64_t format;        /* in rukun:meta */
-    uint64_t meta_id;       /* its command under way */
+    struct rk_buf meta_key;                   /* of rukun:meta, with the prefix */
+    uint64_t history;                         /* 0: the meta data is not known */
+    uint64_t last_history;                    /* before that */
+    struct rk_stored_permissions permissions; /* without what `graces` has */
+    uint64_t changed_index;                   /* see rk_store_permissions_publish */
+    uint64_t consumed_ms; /* of the last request that took, renewed or settled a delivery */
+    uint64_t format;      /* in rukun:meta */
+    uint64_t meta_id;     /* its command under way */
     struct rk_redis_mirror meta_mirror;
     bool is_meta_stale;    /* a check is due */
     bool are_copies_stale; /* the next check writes them */

@@ -6,6 +6,7 @@
 #ifndef RK_RUKUND_ACCESS_H
 #define RK_RUKUND_ACCESS_H
 
+#include "api/contracts/stored_permissions.h"
 #include "api/rights.h"
 #include "base/containers/list.h"
 #include "base/containers/map.h"
@@ -95,17 +96,18 @@ struct rk_access_options { /* all pointers are borrowed */
     void (*restrict_calls)(void *context, uint64_t until_ms);
     /* The topic of the job that a call waits for; empty if it is not known yet. */
     struct rk_slice (*awaited_topic)(void *context, const struct rk_call *call);
-    /* Without has_messages: whether the store knows that authentication is enabled. */
-    bool (*store_requires_tokens)(void *context);
+    /* Without has_messages: see struct rk_engine_ops. */
+    void (*exchange_permissions)(struct rk_stored_permissions *out, void *context,
+                                 uint64_t index);
 };
 
 /* How far this node can rely on its copy of the tokens and roles. */
 enum rk_age {
     RK_AGE_CURRENT,
-    /* The copy needs no token, but the node may have missed the first one. New requests
-     * wait for a confirmation, and those in flight continue. */
-    RK_AGE_UNCONFIRMED,
-    RK_AGE_EXPIRED, /* no request may change or read anything */
+    RK_AGE_OPEN,        /* the copy needs no token, but may lack the first one */
+    RK_AGE_UNCONFIRMED, /* the copy may lack a change; a confirmation can still arrive */
+    RK_AGE_EXPIRED,     /* the copy lags, or the store cannot wait for a confirmation */
+    RK_AGE_COUNT,
 };
 
 /* RK_EINVAL: the settings do not work, the log says why. RK_ENOMEM. */
@@ -122,8 +124,11 @@ enum rk_age rk_access_age(const struct rk_access *access, const struct rk_login 
 /* For a copy that is not current; see struct rk_permissions_status. */
 bool rk_access_is_isolated(const struct rk_access *access);
 bool rk_access_is_hopeless(const struct rk_access *access);
-/* The boot time from which the age is RK_AGE_UNCONFIRMED. 0: it does not get that age. */
-uint64_t rk_access_unconfirmed_from(const struct rk_access *access);
+/* The boot time from which the host must hold its clients' writes. 0: never. */
+uint64_t rk_access_hold_from(const struct rk_access *access);
+/* With an external store: sends it the permission change with this index of group 0.
+ * Returns whether the store or every member has the change by now. */
+bool rk_access_publish(struct rk_access *access, uint64_t index);
 /* Writes the error for a request that such a copy cannot authorize. */
 void rk_access_reject_age(const struct rk_access *access, enum rk_op op,
                           struct rk_reply *reply);

@@ -1,6 +1,29 @@
-/* Decides whether this node's copy of the permissions is recent enough to act on. The host
- * confirms the copy; see host/permissions.h. */
+/* Decides whether this node's copy of the permissions is recent enough to act on. The
+ * leader confirms the copy; see host/permissions.h. An external store can confirm it too,
+ * because a change is acknowledged only once the store or every member has it. */
 #include "rukund/auth/access_internal.h"
+
+#include "base/assert.h"
+
+/* Every member publishes its changes, and the leader has confirmed the copy since the store
+ * could last have lost one. */
+static bool store_can_confirm(const struct rk_access *access)
+{
+    const struct rk_machine *machine = rk_access_machine(access);
+    return !access->options.has_messages && machine != NULL &&
+           rk_machine_version(machine) >= RK_PUBLISHED_RIGHTS_VERSION &&
+           access->confirmation.until_ms >=
+               access->stored.since_ms + RK_PERMISSIONS_TTL_MS &&
+           access->confirmation.index >= access->stored.newest;
+}
+
+bool rk_access_publish(struct rk_access *access, uint64_t index)
+{
+    RK_ASSERT(!access->options.has_messages);
+    if (access->is_optional) return true;
+    access->options.exchange_permissions(&access->stored, access->options.context, index);
+    return access->stored.published >= index || access->confirmation.members_index >= index;
+}
 
 bool rk_access_age_run(struct rk_access *access)
 {
@@ -8,40 +31,63 @@ bool rk_access_age_run(struct rk_access *access)
     /* In this mode every caller has full access, so there is nothing to revoke. */
     if (access->is_optional) return false;
     access->confirmation = rk_host_permissions_check(host);
-    uint64_t now_ms = rk_host_now(host).boot_ms, until_ms = access->confirmation.until_ms;
-    access->confirmed_until_us =
-        until_ms > now_ms ? access->options.reactor->start_us + (until_ms - now_ms) * 1000
-                          : 0;
+    access->checked_ms = rk_host_now(host).boot_ms;
+    access->checked_us = access->options.reactor->start_us;
+    if (!access->options.has_messages)
+        (void)rk_access_publish(access, rk_access_is_open(access) ? 0 : access->version);
+    access->stored_until_ms = store_can_confirm(access) && access->stored.asked_ms != 0
+                                  ? access->stored.asked_ms + RK_PERMISSIONS_TTL_MS
+                                  : 0;
     return access->confirmation.has_asked;
 }
 
 /* The host's clock includes a suspend, but stands still during an iteration, in which the
  * process may be frozen. */
-static bool is_confirmed(const struct rk_access *access)
+static bool is_before(const struct rk_access *access, uint64_t until_ms)
 {
-    return rk_clock_read_us(CLOCK_MONOTONIC_COARSE) < access->confirmed_until_us &&
-           rk_host_now(access->options.host).boot_ms < access->confirmation.until_ms;
+    return rk_host_now(access->options.host).boot_ms < until_ms &&
+           rk_clock_read_us(CLOCK_MONOTONIC_COARSE) <
+               access->checked_us + (until_ms - access->checked_ms) * 1000;
+}
+
+/* Only a leader can end a token or a former secret, so the store never learns of that. */
+static bool is_overdue(const struct rk_access *access, const struct rk_login *login)
+{
+    struct rk_token_view token;
+    if (login == NULL ||
+        !rk_machine_token(rk_access_machine(access), login->who->node.key, &token))
+        return false;
+    uint64_t now = rk_host_group_time(access->options.host, 0);
+    bool uses_former = login->secret != token.secret && !login->is_certified;
+    return (token.expires_at != 0 && token.expires_at <= now) ||
+           (uses_former && token.former_until <= now);
 }
 
 enum rk_age rk_access_age(const struct rk_access *access, const struct rk_login *login)
 {
-    const struct rk_access_options *options = &access->options;
     /* A node without groups serves nothing, and says why. */
-    if (is_confirmed(access) || access->is_optional || rk_access_machine(access) == NULL ||
+    if (is_before(access, access->confirmation.until_ms) || access->is_optional ||
+        rk_access_machine(access) == NULL ||
         (login != NULL && login->who == &access->of_file))
         return RK_AGE_CURRENT;
-    if (!rk_access_is_open(access) || access->confirmation.is_behind) return RK_AGE_EXPIRED;
-    if (options->has_messages) return RK_AGE_UNCONFIRMED;
-    /* Redis works without a quorum, and knows whether authentication was enabled. */
-    return options->store_requires_tokens(options->context) ? RK_AGE_EXPIRED
-                                                            : RK_AGE_CURRENT;
+    if (access->confirmation.is_behind) return RK_AGE_EXPIRED;
+    if (access->options.has_messages)
+        return rk_access_is_open(access) ? RK_AGE_OPEN : RK_AGE_UNCONFIRMED;
+    if (rk_access_is_open(access))
+        return access->stored.has_tokens ? RK_AGE_EXPIRED : RK_AGE_CURRENT;
+    if (!store_can_confirm(access) || is_overdue(access, login)) return RK_AGE_EXPIRED;
+    return is_before(access, access->stored_until_ms) ? RK_AGE_CURRENT : RK_AGE_UNCONFIRMED;
 }
 
-uint64_t rk_access_unconfirmed_from(const struct rk_access *access)
+uint64_t rk_access_hold_from(const struct rk_access *access)
 {
-    if (access->is_optional || !access->options.has_messages || !rk_access_is_open(access))
+    /* A node that lags has ended all writes but those of the admin token's file. */
+    if (access->is_optional || access->confirmation.is_behind ||
+        (!access->options.has_messages && rk_access_is_open(access)))
         return 0;
-    return access->confirmation.until_ms != 0 ? access->confirmation.until_ms : 1;
+    uint64_t until_ms = access->confirmation.until_ms;
+    if (access->stored_until_ms > until_ms) until_ms = access->stored_until_ms;
+    return until_ms != 0 ? until_ms : 1;
 }
 
 bool rk_access_is_isolated(const struct rk_access *access)

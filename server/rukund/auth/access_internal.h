@@ -30,13 +30,15 @@ struct rk_access {
     struct rk_who of_file;      /* the token of the setting admin-token */
     uint64_t version;           /* of the rights that were last looked at */
     uint64_t refresh_count;
-    struct rk_permissions_status confirmation;
-    uint64_t confirmed_until_us; /* its expiry by rk_clock_us */
-    bool is_optional;            /* --auth-mode optional */
-    struct rk_list doubts;       /* struct rk_doubt, the oldest first */
-    struct rk_list secrets;      /* struct secret: made for calls that are under way */
-    struct rk_list notes;        /* struct note: of calls that are under way, or done */
-    struct rk_call first;        /* that makes the first token */
+    struct rk_permissions_status confirmation; /* by the leader */
+    struct rk_stored_permissions stored;
+    uint64_t stored_until_ms; /* boot time at which the store's confirmation expires */
+    uint64_t checked_ms, checked_us; /* both of these were read; also by rk_clock_us */
+    bool is_optional;                /* --auth-mode optional */
+    struct rk_list doubts;           /* struct rk_doubt, the oldest first */
+    struct rk_list secrets;          /* struct secret: made for calls that are under way */
+    struct rk_list notes;            /* struct note: of calls that are under way, or done */
+    struct rk_call first;            /* that makes the first token */
     struct rk_login first_login;
     uint64_t first_us; /* before which it is not tried again */
     struct rk_failures failures[RK_FAILURES];

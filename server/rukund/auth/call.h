@@ -45,11 +45,12 @@ struct rk_call {
     struct rk_wait *wait;          /* see rk_access_watch, or NULL */
     struct rk_consumer *consumer;  /* of a queue.consume, or NULL */
     struct rk_error_context error_context;
-    uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */
-    bool is_filtered;  /* the response passes through rk_access_filter */
-    bool has_next;     /* another rule follows */
-    bool is_withheld;  /* `held` waits for current permissions */
-    bool is_wait;      /* a long poll */
+    uint16_t narrowed;   /* a list narrowed to the role's rule with this number, from 1 */
+    bool is_filtered;    /* the response passes through rk_access_filter */
+    bool has_next;       /* another rule follows */
+    bool is_withheld;    /* `held` waits for current permissions */
+    bool is_unpublished; /* `held` is that of rk_calls_hold_change */
+    bool is_wait;        /* a long poll */
     uint8_t op;
 };
 

@@ -14,6 +14,7 @@
 #include "rukund/sys/log.h"
 
 struct rk_feed;
+struct rk_stored_permissions;
 
 /* The owner sets everything except `state` before it calls ops->open. */
 struct rk_engine {
@@ -75,8 +76,10 @@ struct rk_engine_ops {
     void (*flush)(struct rk_engine *engine);
     /* Why the engine cannot serve although the nodes have a quorum, or "". */
     const char *(*reason)(struct rk_engine *engine);
-    /* Whether some node has told the store that the cluster has tokens. */
-    bool (*requires_tokens)(struct rk_engine *engine);
+    /* Sends the index of the last permission change to the store, unless that is done
+     * already. Returns what the store has reported so far. */
+    void (*exchange_permissions)(struct rk_stored_permissions *out,
+                                 struct rk_engine *engine, uint64_t index);
     void (*store_memory)(struct rk_store_memory *out, struct rk_engine *engine);
     void (*missing_shards)(struct rk_engine *engine, rk_missing_shard_visit *visit,
                            void *context);

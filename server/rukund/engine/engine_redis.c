@@ -140,9 +140,12 @@ static const char *reason(struct rk_engine *base)
                  "belongs to this cluster";
 }
 
-static bool requires_tokens(struct rk_engine *base)
+static void exchange_permissions(struct rk_stored_permissions *out, struct rk_engine *base,
+                                 uint64_t index)
 {
-    return rk_store_has_tokens(rk_redis_engine_of(base)->store);
+    struct rk_store *store = rk_redis_engine_of(base)->store;
+    rk_store_permissions_publish(store, index);
+    rk_store_permissions(out, store);
 }
 
 static void store_memory(struct rk_store_memory *out, struct rk_engine *base)
@@ -249,7 +252,7 @@ const struct rk_engine_ops rk_engine_redis = {
     .call = call,
     .drop = drop,
     .reason = reason,
-    .requires_tokens = requires_tokens,
+    .exchange_permissions = exchange_permissions,
     .store_memory = store_memory,
     .missing_shards = missing_shards,
     .print_durability = print_durability,

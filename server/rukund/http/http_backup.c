@@ -57,7 +57,8 @@ static void on_narrowed(struct rk_login *login)
 static bool is_recent(const struct http_request *in, struct rk_reply *reply)
 {
     const struct rk_access *access = in->http->services->access;
-    if (rk_access_age(access, &in->login) != RK_AGE_EXPIRED) return true;
+    enum rk_age age = rk_access_age(access, &in->login);
+    if (age == RK_AGE_CURRENT || age == RK_AGE_OPEN) return true;
     rk_access_reject_age(access, RK_OP_NONE, reply);
     return false;
 }

@@ -44,15 +44,35 @@ static void set_busy_count(struct rpc_connection *connection, uint32_t count)
     connection->base.stream.expects_output = count > 0;
 }
 
-void rk_rpc_drop_calls(struct rpc_connection *connection)
+static void drop_calls(struct rpc_connection *connection, bool keeps_changes)
 {
+    connection->in_flight = 0;
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
+        if (keeps_changes && call->call.is_unpublished) {
+            connection->in_flight++;
+            continue;
+        }
         rk_calls_drop(connection->rpc->services->calls, &call->call);
         free_call(connection->rpc, call);
     }
-    connection->in_flight = 0;
-    set_busy_count(connection, 0);
+    set_busy_count(connection, connection->in_flight);
+}
+
+static void finish_if_logged_out(struct rpc_connection *connection)
+{
+    if (connection->is_logged_out && connection->in_flight == 0 &&
+        !connection->base.is_closing)
+        rk_connection_finish(&connection->base, RK_LINGER_MS);
+}
+
+/* The response to a rotation of the connection's own token has the only copy of the secret.
+ */
+void rk_rpc_log_out(struct rpc_connection *connection)
+{
+    drop_calls(connection, true);
+    connection->is_logged_out = true;
+    finish_if_logged_out(connection);
 }
 
 static struct rpc_connection *connection_of(struct rk_connection *base)
@@ -64,7 +84,7 @@ static void on_closed(struct rk_connection *base, bool is_lost)
 {
     struct rpc_connection *connection = connection_of(base);
     rk_rpc_rights_end(connection, is_lost);
-    rk_rpc_drop_calls(connection);
+    drop_calls(connection, false);
     for (int i = 0; i < RK_RPC_STREAMS; i++)
         rk_events_end(&connection->rpc->events, &connection->streams[i].listener);
     rk_list_remove(&connection->ready);
@@ -133,6 +153,7 @@ static void end_call(struct rpc_call *call)
     connection->in_flight--;
     if (!call->is_wait) set_busy_count(connection, connection->base.busy_count - 1);
     free_call(connection->rpc, call);
+    finish_if_logged_out(connection);
     rk_connection_update(&connection->base);
 }
 

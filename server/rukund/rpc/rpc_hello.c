@@ -43,10 +43,9 @@ static void on_logged_out(struct rk_login *login)
 {
     struct rpc_connection *connection =
         RK_CONTAINER(login, struct rpc_connection, base.login);
-    rk_rpc_drop_calls(connection);
     for (int i = 0; i < RK_RPC_STREAMS; i++)
         rk_events_end(&connection->rpc->events, &connection->streams[i].listener);
-    if (!connection->base.is_closing) rk_connection_finish(&connection->base, RK_LINGER_MS);
+    rk_rpc_log_out(connection);
 }
 
 /* A near cache must not keep entries whose invalidations it no longer receives. */

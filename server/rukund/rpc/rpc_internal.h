@@ -47,7 +47,8 @@ struct rpc_connection {
     struct rk_msgpack_scan scan; /* of the message that is coming in */
     struct rpc_reading *reading; /* a large one, or NULL */
     bool is_greeted;
-    bool has_json; /* its client knows "<name>_json" */
+    bool is_logged_out; /* it closes after the last response */
+    bool has_json;      /* its client knows "<name>_json" */
     struct rk_rpc_stream streams[RK_RPC_STREAMS];
 };
 
@@ -76,7 +77,8 @@ void rk_rpc_count_refused(struct rpc_connection *connection);
 
 /* --- rpc.c */
 
-void rk_rpc_drop_calls(struct rpc_connection *connection); /* enters the host */
+/* Drops the calls, which enters the host, and closes the connection. */
+void rk_rpc_log_out(struct rpc_connection *connection);
 void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t id,
                         const struct rk_reply *reply);
 

@@ -29,6 +29,7 @@ void rk_calls_init(struct rk_calls *calls, const struct rk_services *services)
     *calls = (struct rk_calls){.services = services, .sweep_ms = UINT64_MAX};
     rk_list_init(&calls->paused);
     rk_list_init(&calls->withheld);
+    rk_list_init(&calls->unpublished);
     rk_list_init(&calls->held);
     rk_consumers_init(&calls->consumers);
 }
@@ -97,7 +98,7 @@ void rk_calls_remove(struct rk_calls *calls, struct rk_call *call)
     calls->services->buffers->under_way -= call->size;
     rk_held_answer_free(call->held);
     call->held = NULL;
-    call->is_withheld = false;
+    call->is_withheld = call->is_unpublished = false;
     rk_paused_call_free(call->paused);
     call->paused = NULL;
     call->end_ms = 0;
@@ -366,7 +367,7 @@ void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_re
     struct rk_call *call = find(calls, number);
     if ((uint32_t)number == RK_HISTORY_PLACE) rk_history_take(&calls->history, reply);
     if (call != NULL && rk_calls_age_answer(calls, call, reply) &&
-        !rk_calls_hold(calls, call, reply))
+        !rk_calls_hold_change(calls, call, reply) && !rk_calls_hold(calls, call, reply))
         rk_calls_finish(calls, call, reply);
 }
 
@@ -374,6 +375,7 @@ void rk_calls_prepare(struct rk_calls *calls)
 {
     const struct rk_services *services = calls->services;
     rk_calls_age_run(calls);
+    rk_calls_release_published(calls);
     if (services->reactor->is_stopping) return;
     rk_consumers_run(&calls->consumers, services->host, now_ms(calls));
     rk_history_run(&calls->history, services, now_ms(calls));

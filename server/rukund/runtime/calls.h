@@ -7,7 +7,7 @@
 #define RK_RUKUND_CALLS_H
 
 #include "base/containers/array.h"
-#include "rukund/auth/call.h"
+#include "rukund/auth/access.h"
 #include "rukund/metrics/metrics.h"
 #include "rukund/runtime/consumers.h"
 #include "rukund/runtime/history.h"
@@ -19,13 +19,14 @@ struct rk_calls {
     struct rk_array slots; /* by number: low 32 bits are the place + 1 */
     uint32_t slot_count;
     uint32_t free_count;
-    uint32_t first_free;     /* a place, if free_count is not 0 */
-    struct rk_list held;     /* struct rk_held_answer */
-    struct rk_list withheld; /* the same, until the permissions are current */
-    struct rk_list paused;   /* struct rk_paused_call, oldest first */
-    uint64_t sweep_ms;       /* the earliest end_ms of a call, or less */
-    bool is_swept;           /* no call has started since the permissions expired */
-    uint64_t told;           /* calls that nobody waits for */
+    uint32_t first_free;        /* a place, if free_count is not 0 */
+    struct rk_list held;        /* struct rk_held_answer */
+    struct rk_list withheld;    /* the same, until the permissions are current */
+    struct rk_list unpublished; /* the same; until other nodes can learn of a change */
+    struct rk_list paused;      /* struct rk_paused_call, oldest first */
+    uint64_t sweep_ms;          /* the earliest end_ms of a call, or less */
+    enum rk_age age;            /* of the permissions, in the last iteration */
+    uint64_t told;              /* calls that nobody waits for */
     struct rk_consumers consumers;
     struct rk_history history;
 };
@@ -84,6 +85,11 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
 bool rk_calls_withhold(struct rk_calls *calls, struct rk_call *call,
                        const struct rk_reply *reply);
 void rk_calls_release_withheld(struct rk_calls *calls);
+/* With an external store, a response that acknowledges the loss of a permission waits for
+ * rk_access_publish. True: the call was kept or has failed. */
+bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,
+                          const struct rk_reply *reply);
+void rk_calls_release_published(struct rk_calls *calls);
 
 /* Between calls.c and calls_age.c. */
 struct rk_call *rk_calls_at(const struct rk_calls *calls, uint32_t place); /* or NULL */

@@ -1,9 +1,11 @@
-/* Answers with large values that wait for room among the buffers, in the order in which
- * they came. Until then they cost next to nothing: the values stay where they are. */
+/* Responses that are sent later: large ones that wait for buffer space, in the order of
+ * their arrival, and those that wait for the permissions. Their values are not copied. */
 #include "rukund/runtime/calls.h"
 
 #include "api/log/kept.h"
 #include "base/alloc.h"
+#include "base/assert.h"
+#include "host/permissions.h"
 #include "rukund/runtime/services.h"
 
 enum { LOOKS_MAX = 128 }; /* in a turn */
@@ -54,6 +56,46 @@ void rk_calls_release_withheld(struct rk_calls *calls)
     rk_list_each (link, &calls->withheld)
         RK_CONTAINER(link, struct rk_held_answer, link)->call->is_withheld = false;
     rk_list_splice_back(&calls->held, &calls->withheld);
+}
+
+static void fail_change(struct rk_calls *calls, struct rk_call *call)
+{
+    struct rk_reply reply;
+    rk_reply_problem(
+        &reply, (enum rk_op)call->op, RK_EUNAVAILABLE, NULL, "%s",
+        "the change was applied, but Redis and a node are both unreachable, so "
+        "that node may still use the old permissions; restore one of them");
+    rk_call_mark_interrupted(call, &reply);
+    rk_calls_finish(calls, call, &reply);
+}
+
+bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,
+                          const struct rk_reply *reply)
+{
+    const struct rk_services *services = calls->services;
+    bool may_remove = call->op == RK_OP_TOKEN_REVOKE || call->op == RK_OP_TOKEN_ROTATE ||
+                      call->op == RK_OP_ROLE_SET;
+    if (!may_remove || reply->status != RK_OK || services->engine->ops->has_host_data)
+        return false;
+    RK_ASSERT(reply->position_group == 0 && reply->position_index != 0);
+    if (rk_access_publish(services->access, reply->position_index)) return false;
+    call->is_unpublished = keep(&calls->unpublished, call, reply);
+    call->end_ms = rk_host_now(services->host).boot_ms + RK_PERMISSIONS_TTL_MS;
+    if (!call->is_unpublished) fail_change(calls, call);
+    return true;
+}
+
+void rk_calls_release_published(struct rk_calls *calls)
+{
+    rk_list_each_safe (link, &calls->unpublished) {
+        struct rk_held_answer *held = RK_CONTAINER(link, struct rk_held_answer, link);
+        if (rk_access_publish(calls->services->access, held->position_index)) {
+            rk_list_remove(link);
+            rk_list_push_back(&calls->held, link);
+        } else if (rk_host_now(calls->services->host).boot_ms >= held->call->end_ms) {
+            fail_change(calls, held->call);
+        }
+    }
 }
 
 void rk_held_answer_free(struct rk_held_answer *held)

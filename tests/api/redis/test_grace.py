@@ -16,11 +16,12 @@ OUTAGE_S = 5
 # --- the scripts
 
 class GraceTopics(Topics):
-    def beat(self, after_ms, is_ready=True, history=7):
+    def beat(self, after_ms, is_ready=True, history=7, is_idle=False):
         """Returns the rest of the grace period."""
         self.at(self.now + after_ms)
         return self.evaluate(script("store/grace.lua"), ["rukun:meta"],
-                             [history, int(is_ready), GAP_MS, GRACE_MS, LIMIT_MS])[1]
+                             [history, int(is_ready), GAP_MS, GRACE_MS, LIMIT_MS, 0, 0,
+                              int(is_idle)])[1]
 
 
 @pytest.fixture
@@ -51,6 +52,19 @@ def test_a_long_outage_ends_with_a_grace_period(topics):
     assert [topics.beat(1000, is_ready=False) for _ in range(70)][-1] == -1
     assert topics.beat(1000) == GRACE_MS
     assert topics.beat(3_600_000) == GRACE_MS
+
+
+def test_an_outage_without_consumers_has_no_limit(topics):
+    topics.beat(0)
+    assert [topics.beat(1000, is_ready=False, is_idle=True) for _ in range(200)][-1] == GRACE_MS
+
+
+def test_the_index_of_the_permissions_only_rises(topics):
+    def exchange(index, history=7):
+        return topics.evaluate(script("store/grace.lua"), ["rukun:meta"],
+                               [history, 1, GAP_MS, GRACE_MS, LIMIT_MS, 1, index, 0])[5]
+    assert [exchange(0), exchange(40), exchange(12), exchange(99, history=8), exchange(41)] == \
+        [0, 40, 40, 40, 41]
 
 
 def test_a_full_redis_accepts_heartbeats(topics):

@@ -8,6 +8,7 @@ from harness.signing import Signed, make_token, pair_of, secure_flags, start
 
 
 @pytest.mark.full
+@pytest.mark.embedded("Redis confirms the permissions")
 def test_a_signature_needs_confirmed_permissions(fresh, tmp_path):
     nodes = start(fresh(flags=secure_flags(tmp_path)))
     node = nodes["n1"]

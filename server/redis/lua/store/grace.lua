@@ -5,16 +5,17 @@ local is_ready, gap_ms = ARGV[RK_BEAT_IS_READY] == '1', ARGV[RK_BEAT_GAP_MS] + 0
 local grace_ms, limit_ms = ARGV[RK_BEAT_GRACE_MS] + 0, ARGV[RK_BEAT_LIMIT_MS] + 0
 local out = {[RK_BEAT_OUT_NOW] = now, [RK_BEAT_OUT_LEFT_MS] = 0, [RK_BEAT_OUT_ENDS_AT] = 0}
 
-local held = call('HMGET', KEYS[1], 'history', 'heartbeat', 'tokens')
+local held = call('HMGET', KEYS[1], 'history', 'heartbeat', 'tokens', 'permissions')
 out[RK_BEAT_OUT_HAS_TOKENS] = held[3] and 1 or 0
+out[RK_BEAT_OUT_PERMISSIONS] = tonumber(held[4]) or 0
 out[RK_BEAT_OUT_IS_FOREIGN] = held[1] ~= ARGV[RK_BEAT_HISTORY] and 1 or 0
 if held[1] ~= ARGV[RK_BEAT_HISTORY] or not (held[2] or is_ready) then return out end
 local ready_at, called_at, ends_at, spent_ms = (held[2] or ''):match('^(%d+) (%d+) (%d+) (%d+)$')
 ready_at, called_at = tonumber(ready_at) or now, tonumber(called_at) or now
 ends_at, spent_ms = tonumber(ends_at) or 0, tonumber(spent_ms) or 0
 
--- A grace period counts towards the limit only while nodes reach Redis.
-if called_at < ends_at then
+-- A grace period counts towards the limit only while a consumer could renew its delivery.
+if called_at < ends_at and ARGV[RK_BEAT_IS_IDLE] ~= '1' then
     spent_ms = spent_ms + math.max(math.min(now - called_at, gap_ms), 0)
 end
 if now - ready_at > gap_ms then
@@ -26,8 +27,12 @@ end
 ends_at = math.min(ends_at, now + grace_ms) -- the clock may have gone back
 
 call('HDEL', KEYS[1], '') -- a full Redis checks only the first write
--- A node without a quorum learns here that authentication was enabled.
+-- A node without a quorum learns here that authentication was enabled, or a permission changed.
 if ARGV[RK_BEAT_HAS_TOKENS] == '1' and not held[3] then call('HSET', KEYS[1], 'tokens', 1) end
+if (tonumber(ARGV[RK_BEAT_PERMISSIONS]) or 0) > out[RK_BEAT_OUT_PERMISSIONS] then
+    call('HSET', KEYS[1], 'permissions', ARGV[RK_BEAT_PERMISSIONS])
+    out[RK_BEAT_OUT_PERMISSIONS] = ARGV[RK_BEAT_PERMISSIONS] + 0
+end
 call('HSET', KEYS[1], 'heartbeat',
     string.format('%.0f %.0f %.0f %.0f', is_ready and now or ready_at, now, ends_at, spent_ms))
 out[RK_BEAT_OUT_LEFT_MS] = spent_ms >= limit_ms and -1 or math.max(ends_at - now, 0)
