@@ -55,6 +55,7 @@ matrix/sqs-clients    20
 matrix/frameworks     20
 matrix/celery         20
 matrix/inventory      10
+upgrades/comparison   20
 upgrades/rolling      50
 upgrades/suites       30
 deploy/packages       100
@@ -367,6 +368,7 @@ step_matrix_inventory() {
 
 # ---- nightly: upgrades, deploy and mutants -----------------------------------------------
 
+step_upgrades_comparison() { tests/compat/released/compare "$build" --jobs "$workers"; }
 step_upgrades_rolling() { tests/compat/released/upgrades "$build" --all; }
 
 step_upgrades_suites() {
