@@ -82,15 +82,12 @@ def full_cache(world):
 
 
 def full_redis(world):
-    """A backlog fills Redis, and its jobs then fail, which takes Redis above its limit."""
-    world.redis("CONFIG", "SET", "maxmemory", int(world.redis.info("used_memory")) + 3_000_000)
+    """A backlog has taken Redis above its limit, as it does when its jobs fail."""
+    for _ in range(100):
+        world.admin("queue.publish", topic="app/backlog", data="x" * 30_000)
+    world.redis("CONFIG", "SET", "maxmemory", int(int(world.redis.info("used_memory")) / 1.3))
+    world.fill("queue.publish", lambda n: {"topic": "app/backlog", "data": 1})
     time.sleep(3)
-    for _ in range(15):
-        world.admin("queue.publish", topic="app/backlog", messages=[{"data": "x" * 50}] * 100)
-    world.fill("queue.publish", lambda n: {"topic": "app/backlog", "data": "x" * 20_000})
-    for _ in range(15):
-        jobs = world.admin("queue.consume", topic="app/backlog", max=100)["messages"]
-        world.admin("queue.nack", ids=[job["id"] for job in jobs], delay_ms=600_000, reason="down")
     yield
     world.redis("CONFIG", "SET", "maxmemory", 0)
 
