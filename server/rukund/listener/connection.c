@@ -329,6 +329,7 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
     const struct rk_gate *gate =
         is_admitted ? &listener->listeners->secure.clients : &closed_gate;
     rk_socket_tune(fd, protocol->user_timeout_ms);
+    rk_socket_probe_idle(fd);
     if ((!is_admitted && listener->listeners->rejected_count == REJECTED_MAX) ||
         rk_stream_open(&connection->stream, services->streams, fd, gate, &handler) !=
             RK_OK) {

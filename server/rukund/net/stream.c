@@ -591,6 +591,15 @@ bool rk_socket_is_gone(int fd)
     return poll(&state, 1, 0) == 1;
 }
 
+void rk_socket_probe_idle(int fd)
+{
+    /* With TCP_USER_TIMEOUT, Linux ignores TCP_KEEPCNT, and closes the connection once that
+     * time has passed without a response. */
+    int idle_s = 15, interval_s = 5;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
+}
+
 void rk_socket_tune(int fd, unsigned user_timeout_ms)
 {
     int yes = 1;

@@ -150,4 +150,7 @@ bool rk_socket_is_gone(int fd);
 
 /* TCP_NODELAY, and the connection fails when sent bytes stay unanswered for so long. */
 void rk_socket_tune(int fd, unsigned user_timeout_ms);
+/* Makes that timeout apply to an idle connection too. The kernel of a paused client
+ * responds. */
+void rk_socket_probe_idle(int fd);
 #endif
