@@ -7091,6 +7091,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of earlier waits."
+              newest_ms:
+                type: "integer"
+                format: "int64"
+                description: "With several holders: milliseconds since the newest one's grant."
             required:
               - "resource"
               - "mode"
@@ -7307,6 +7311,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of earlier waits."
+              newest_ms:
+                type: "integer"
+                format: "int64"
+                description: "With several holders: milliseconds since the newest one's grant."
             required:
               - "resource"
               - "mode"
@@ -15767,6 +15775,18 @@ components:
         tls_problem:
           type: "string"
           description: "With TLS: why the files on disk are unusable."
+        refused_connections:
+          type: "integer"
+          format: "int64"
+          description: "Connections that were rejected at a limit in the last minute, if that keeps happening."
+        refused_logins:
+          type: "integer"
+          format: "int64"
+          description: "Likewise, the logins with an invalid token."
+        refused_publishes:
+          type: "integer"
+          format: "int64"
+          description: "Likewise, the publishes that got `busy`."
         started_from_copy:
           type: "boolean"
           description: "The node is a cluster of one, and this process started from a copy of its files."
@@ -15863,6 +15883,9 @@ components:
         token:
           type: "string"
           description: "Name of the affected token."
+        reason:
+          type: "string"
+          description: "Of the check `refusals`: why the node rejects clients."
       required:
         - "check"
         - "level"

@@ -30,8 +30,12 @@ static void drop(struct diagnosis *diagnosis, const char *check, const char *nod
         (void)json_array_remove(diagnosis->report.findings, at);
 }
 
-static const char *advice_for(const struct probe *probe)
+static const char *advice_for(const struct probe *probe, bool works_on_other_port)
 {
+    if (works_on_other_port && probe->connection.failure == CONNECTION_BROKEN)
+        return "The node responds on its other port, so it may be at --max-connections. "
+               "Look "
+               "for an application that leaks clients, or raise the limit.";
     if (strcmp(document_text(probe->problem, "code"), "unavailable") == 0)
         return "The node may have no quorum, or may not have bootstrapped. The token in "
                "its --admin-token-file works even then.";
@@ -47,7 +51,9 @@ static const char *advice_for(const struct probe *probe)
     case CONNECTION_REJECTED:
         return "Set RUKUN_CERT and RUKUN_KEY to a current certificate from a CA in the "
                "node's --tls-ca. See rukun certs client.";
-    case CONNECTION_BROKEN: return "Check the port, the endpoint's scheme and RUKUN_CA.";
+    case CONNECTION_BROKEN:
+        return "If connected clients work, the node may be at --max-connections. "
+               "Otherwise, check the port, the endpoint's scheme and RUKUN_CA.";
     default:
         return "Start the node, or check its log. If it runs, check the address "
                "(--advertise-rpc, --advertise-http) and the firewalls.";
@@ -79,7 +85,8 @@ static void check_ports(struct diagnosis *diagnosis, const char *name, bool is_d
                         ? " is down or paused: it"
                         : " is down or partitioned: it";
         rk_diagnosis_add(&diagnosis->report, "connection", RK_FINDING_WRONG, name,
-                         advice_for(probe), "node %s%s %s at %s (%s): %s", name, state,
+                         advice_for(probe, survey_has_response(diagnosis->survey, name)),
+                         "node %s%s %s at %s (%s): %s", name, state,
                          probe_has_response(probe) ? "cannot be used" : "is unreachable",
                          probe->address, port_names[port], reported);
     }
@@ -177,7 +184,7 @@ static void check_endpoint(struct diagnosis *diagnosis, const struct probe *prob
     if (is_node_address(cluster, probe->address)) return;
     if (probe->document == NULL && (cluster == NULL || probe_has_response(probe)))
         rk_diagnosis_add(&diagnosis->report, "connection", RK_FINDING_WRONG, NULL,
-                         advice_for(probe), "the endpoint %s cannot be used: %s%s",
+                         advice_for(probe, false), "the endpoint %s cannot be used: %s%s",
                          probe->address, probe_error(probe), problem_hint(probe->problem));
     else if (probe->document == NULL)
         rk_diagnosis_add(

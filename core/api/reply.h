@@ -38,6 +38,7 @@ struct rk_listed {
     uint64_t message_count;
     struct rk_slice owner; /* of a lock's first holder */
     uint64_t held_ms, waited_ms, abandoned_ms;
+    uint64_t newest_ms; /* of a lock with several holders: the age of the newest grant */
 };
 
 /* An edge of lock.graph, and of a deadlock's cycle: owner waits for resource held by `by`.

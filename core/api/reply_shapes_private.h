@@ -44,7 +44,8 @@ SHAPE(session_line, rk_listed, LISTED(TEXT, name, "session", ALWAYS),
 #define LOCK_AGES                                                                          \
     LISTED(TEXT, owner, "owner", SET), LISTED(U64, held_ms, "held_ms", SET),               \
         LISTED(U64, waited_ms, "waited_ms", SET),                                          \
-        LISTED(U64, abandoned_ms, "abandoned_ms", SET)
+        LISTED(U64, abandoned_ms, "abandoned_ms", SET),                                    \
+        LISTED(U64, newest_ms, "newest_ms", SET)
 SHAPE(lock_line, rk_listed, LISTED(TEXT, name, "resource", ALWAYS),
       LISTED(MODE, mode, "mode", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
       LISTED(U64, holder_count, "holders", ALWAYS),

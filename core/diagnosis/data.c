@@ -11,7 +11,7 @@
 #define TEXT(slice) (int)(slice).size, (slice).size > 0 ? (const char *)(slice).data : ""
 
 enum {
-    STUCK_MS = 60000,
+    SHORT_TOKEN_MS = 7 * 86400000,
     OUTBOX_SLOW_MS = 5000,
     QUOTA_HIGH_PERCENT = 90,
     JOBSET_IDLE_MS = 600000,
@@ -29,6 +29,7 @@ static const struct {
     [SCAN_OUTBOXES] = {"outboxes", "outboxes", SCAN_RANKED_MAX},
     [SCAN_DEAD_LETTERS] = {"dead_letters", "dead letters", SCAN_WARNINGS_MAX},
     [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
+    [SCAN_GROUPS] = {"groups", "blocked ordering groups", SCAN_WARNINGS_MAX},
     [SCAN_SCHEDULES] = {"schedules", "schedules", SCAN_WARNINGS_MAX},
     [SCAN_LOCKS] = {"locks", "lock waits", SCAN_WARNINGS_MAX},
     [SCAN_TOKENS] = {"tokens", "expiring tokens", SCAN_WARNINGS_MAX},
@@ -44,8 +45,8 @@ void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reaso
                       checks[check].subject, why);
 }
 
-/* Keeps the finding if it is among the worst of its check. */
-__attribute__((format(printf, 3, 4))) static void
+/* Keeps the finding if it is among the worst of its check. Returns it borrowed, or NULL. */
+__attribute__((format(printf, 3, 4))) static json_t *
 report(struct rk_scan *scan, struct finding finding, const char *format, ...)
 {
     struct scan_ranking *ranking = &scan->rankings[finding.check];
@@ -56,7 +57,7 @@ report(struct rk_scan *scan, struct finding finding, const char *format, ...)
     ranking->count++;
     for (; at > 0 && ranking->weights[at - 1] < finding.weight; at--)
         ranking->weights[at] = ranking->weights[at - 1];
-    if (at == checks[finding.check].shown_max) return;
+    if (at == checks[finding.check].shown_max) return NULL;
     ranking->weights[at] = finding.weight;
 
     va_start(arguments, format);
@@ -70,6 +71,7 @@ report(struct rk_scan *scan, struct finding finding, const char *format, ...)
     kept->is_failed |= json_array_insert(kept->findings, at, added) != 0;
     (void)json_array_remove(kept->findings, count + 1);
     (void)json_array_remove(kept->findings, checks[finding.check].shown_max);
+    return kept->is_failed ? NULL : added;
 }
 
 void rk_data_report(struct rk_scan *scan, struct finding finding, const char *what)
@@ -83,7 +85,8 @@ static void name_set(struct scan_name *out, struct rk_slice name)
     if (out->size > 0) memcpy(out->bytes, name.data, out->size);
 }
 
-static void add_budget(struct rk_scan *scan, struct rk_slice prefix, double used_size)
+static void add_budget(struct rk_scan *scan, struct rk_slice prefix, double used_size,
+                       json_t *finding)
 {
     if (scan->budget_count == SCAN_BUDGETS_MAX) {
         rk_data_skip(scan, SCAN_JOBSETS, "limit", "too many quotas are nearly full");
@@ -92,6 +95,7 @@ static void add_budget(struct rk_scan *scan, struct rk_slice prefix, double used
     struct scan_budget *budget = &scan->budgets[scan->budget_count++];
     name_set(&budget->prefix, prefix);
     budget->used_size = used_size;
+    budget->finding = json_incref(finding);
 }
 
 static void count_jobset(struct rk_scan *scan, const struct rk_jobset_line *set)
@@ -100,11 +104,26 @@ static void count_jobset(struct rk_scan *scan, const struct rk_jobset_line *set)
         struct scan_budget *budget = &scan->budgets[i];
         if (!rk_slice_has_prefix(set->topic, scan_name_slice(&budget->prefix))) continue;
         budget->sets_size += (double)set->bytes;
+        if (set->ended_at != 0 && set->done == set->total)
+            budget->evictable_size += (double)set->bytes;
         if ((double)set->bytes <= budget->largest_size) continue;
         budget->largest_size = (double)set->bytes;
         name_set(&budget->largest_topic, set->topic);
         name_set(&budget->largest_name, set->name);
     }
+}
+
+/* A full quota rejects nothing while finished sets hold over half of it, because they give
+ * way. */
+static void excuse_quota(struct rk_scan *scan, const struct scan_budget *budget)
+{
+    struct rk_diagnosis *kept = &scan->rankings[SCAN_QUOTAS].kept;
+    if (budget->finding == NULL || budget->evictable_size * 2 <= budget->used_size) return;
+    rk_finding_set(kept, budget->finding, "level", RK_SLICE_LITERAL("note"));
+    rk_finding_set(
+        kept, budget->finding, "advice",
+        RK_SLICE_LITERAL("Writes succeed, because finished job sets are evicted. "
+                         "Raise the limit to keep their results for longer."));
 }
 
 static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
@@ -161,12 +180,13 @@ void rk_data_check_abandoned(struct rk_scan *scan, const struct rk_reply *reply)
 struct account {
     const char *name;
     uint64_t bytes, objects;
+    bool holds_sets;
     const char *advice;
 };
 
 /* Writes that would exceed a quota are rejected, so its usage may never reach the limit. It
- * counts as full if another object of the average size does not fit. True: reported. */
-static bool check_usage(struct rk_scan *scan, const struct rk_quota_line *quota,
+ * counts as full if another object of the average size does not fit. */
+static void check_usage(struct rk_scan *scan, const struct rk_quota_line *quota,
                         const struct account *account, bool is_bytes)
 {
     double objects = (double)account->objects;
@@ -174,32 +194,32 @@ static bool check_usage(struct rk_scan *scan, const struct rk_quota_line *quota,
     double max = (double)(is_bytes ? quota->bytes_max : quota->objects_max);
     double needed = used + (objects > 0 ? used / objects : 0);
     bool is_full = needed > max;
-    if (max == 0 || (!is_full && used * 100 < max * QUOTA_HIGH_PERCENT)) return false;
-    report(scan,
-           (struct finding){SCAN_QUOTAS, needed / max, is_full, "prefix", quota->prefix,
-                            account->advice},
-           "the %s of prefix %.*s is %s: %.0f of %.0f %s are used", account->name,
-           TEXT(quota->prefix), is_full ? "full" : "nearly full", used, max,
-           is_bytes ? "bytes" : "objects");
-    return true;
+    if (max == 0 || (!is_full && used * 100 < max * QUOTA_HIGH_PERCENT)) return;
+    json_t *finding =
+        report(scan,
+               (struct finding){SCAN_QUOTAS, needed / max, is_full, "prefix", quota->prefix,
+                                account->advice},
+               "the %s of prefix %.*s is %s: %.0f of %.0f %s are used", account->name,
+               TEXT(quota->prefix), is_full ? "full" : "nearly full", used, max,
+               is_bytes ? "bytes" : "objects");
+    if (is_bytes && account->holds_sets) add_budget(scan, quota->prefix, used, finding);
 }
 
 static void check_quota(struct rk_scan *scan, const struct rk_quota_line *quota)
 {
     const struct account stored = {
-        "quota", quota->bytes, quota->objects,
+        "quota", quota->bytes, quota->objects, true,
         "A full quota rejects writes that add data under the prefix. Consume or delete "
         "data there, or raise the limit with rukun quota set."};
     const struct account waiting = {
-        "outbox allowance", quota->waiting_bytes, quota->waiting_objects,
+        "outbox allowance", quota->waiting_bytes, quota->waiting_objects, false,
         "A full allowance rejects publishes to the topics with the largest outboxes. "
         "Consume or purge the destinations that rukun queue outbox lists, or raise the "
         "limit with rukun quota set."};
-    if (check_usage(scan, quota, &stored, true))
-        add_budget(scan, quota->prefix, (double)quota->bytes);
-    (void)check_usage(scan, quota, &stored, false);
-    (void)check_usage(scan, quota, &waiting, true);
-    (void)check_usage(scan, quota, &waiting, false);
+    check_usage(scan, quota, &stored, true);
+    check_usage(scan, quota, &stored, false);
+    check_usage(scan, quota, &waiting, true);
+    check_usage(scan, quota, &waiting, false);
 }
 
 static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *one)
@@ -214,9 +234,9 @@ static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *
            TEXT(one->name), TEXT(one->topic));
 }
 
-/* Waiters that time out and retry never wait long, and may be between two attempts. The
- * holder's time and a recently abandoned wait therefore count too. The candidates of an
- * election wait by design. */
+/* A lock is stuck if a client waits, and nobody has got it for a long time. Waiters that
+ * time out and retry may be between two attempts, so a recently abandoned wait counts too.
+ * The candidates of an election wait by design. */
 static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
 {
     static const char advice[] =
@@ -224,12 +244,15 @@ static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
         "break. If standby processes wait by design, start the name with election/.";
     char span[RK_FIGURE_TEXT_SIZE];
     bool is_long_wait = lock->waited_ms >= SCAN_STUCK_LOCK_MS;
-    double age_ms = (double)(is_long_wait ? lock->waited_ms : lock->held_ms);
+    uint64_t idle_ms = lock->newest_ms != 0 ? lock->newest_ms
+                       : lock->held_ms != 0 ? lock->held_ms
+                                            : lock->waited_ms;
+    double age_ms = (double)(is_long_wait ? lock->waited_ms : idle_ms);
     bool is_abandoned = lock->abandoned_ms != 0 && lock->abandoned_ms < SCAN_STUCK_LOCK_MS;
     const char *what = is_long_wait             ? "has waited for"
                        : lock->waiter_count > 0 ? "waits for"
                                                 : "gave up waiting for";
-    if ((lock->waiter_count == 0 && !is_abandoned) || age_ms < SCAN_STUCK_LOCK_MS ||
+    if ((lock->waiter_count == 0 && !is_abandoned) || idle_ms < SCAN_STUCK_LOCK_MS ||
         rk_slice_has_prefix(lock->name, RK_SLICE_LITERAL("election/")))
         return;
     report(scan, (struct finding){SCAN_LOCKS, age_ms, false, "lock", lock->name, advice},
@@ -238,7 +261,8 @@ static void check_lock(struct rk_scan *scan, const struct rk_listed *lock)
            lock->owner.size > 0 ? "; its holder is " : "", TEXT(lock->owner));
 }
 
-/* A short-lived token is always near its expiry, so only its last fifth counts. */
+/* A short-lived token is meant to expire. If a client still uses it, the refusals show
+ * that. */
 static void check_token(struct rk_scan *scan, const struct rk_right_out *token)
 {
     static const char advice[] = "Run rukun token rotate, and give its clients the new "
@@ -247,8 +271,9 @@ static void check_token(struct rk_scan *scan, const struct rk_right_out *token)
     double begin_ms =
         (double)(token->rotated_at != 0 ? token->rotated_at : token->created_at);
     double left_ms = (double)token->expires_at - (double)scan->options.wall_ms;
-    if (token->expires_at == 0 || left_ms > RK_EXPIRY_WARNING_S * 1000.0 ||
-        left_ms * 5 > (double)token->expires_at - begin_ms)
+    double lifetime_ms = (double)token->expires_at - begin_ms;
+    if (token->expires_at == 0 || lifetime_ms <= SHORT_TOKEN_MS ||
+        left_ms > RK_EXPIRY_WARNING_S * 1000.0 || left_ms * 5 > lifetime_ms)
         return;
     report(scan,
            (struct finding){SCAN_TOKENS, -left_ms, false, "token", token->name, advice},
@@ -259,8 +284,7 @@ static void check_token(struct rk_scan *scan, const struct rk_right_out *token)
 static void look_up(struct rk_scan *scan, enum scan_check check,
                     const struct rk_topic_line *topic)
 {
-    struct scan_lookups *lookups =
-        check == SCAN_OUTBOXES ? &scan->outboxes : &scan->backlogs;
+    struct scan_lookups *lookups = scan_lookups_of(scan, check);
     struct scan_lookup *items = lookups->items;
     uint64_t count = check == SCAN_OUTBOXES ? topic->stats.outbox : topic->stats.ready;
     if (lookups->count == SCAN_LOOKUPS_MAX) {
@@ -350,9 +374,13 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
     if (dead > 0) report_dead(scan, topic->name, dead, holds_dead);
     if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);
     /* A consumer that is busy for long does not poll, but has a message in flight. */
-    if (topic->oldest_ms >= STUCK_MS && stats->in_flight == 0 && !stats->paused &&
+    if (topic->oldest_ms >= SCAN_STUCK_MS && stats->in_flight == 0 && !stats->paused &&
         !is_dead_queue && !holds_dead)
         look_up(scan, SCAN_BACKLOGS, topic);
+    /* A message that waits for its group cannot be delivered, so it has no age here. */
+    if (topic->oldest_ms < SCAN_STUCK_MS && stats->ready > 0 && stats->in_flight > 0 &&
+        !stats->paused && options->heads != NULL)
+        look_up(scan, SCAN_GROUPS, topic);
 }
 
 static void check_outbox(struct rk_scan *scan, const struct rk_outbox_line *outbox)
@@ -363,7 +391,7 @@ static void check_outbox(struct rk_scan *scan, const struct rk_outbox_line *outb
         "the waiting messages.";
     char span[RK_FIGURE_TEXT_SIZE];
     double age_ms = (double)outbox->oldest_ms;
-    bool is_stuck = age_ms >= STUCK_MS;
+    bool is_stuck = age_ms >= SCAN_STUCK_MS;
     if (age_ms < OUTBOX_SLOW_MS) return;
     report(
         scan,
@@ -378,12 +406,12 @@ void rk_data_begin(struct rk_scan *scan, const json_t *cluster)
 {
     const json_t *nodes = json_object_get(cluster, "nodes");
     if (scan->options.is_redis_full)
-        add_budget(scan, RK_SLICE_EMPTY, (double)scan->options.redis_used_size);
+        add_budget(scan, RK_SLICE_EMPTY, (double)scan->options.redis_used_size, NULL);
     if (document_is(cluster, "engine", "redis")) return; /* the nodes hold no job sets */
     for (size_t i = 0; i < json_array_size(nodes) && scan->budget_count == 0; i++) {
         const json_t *node = json_array_get(nodes, i);
         if (document_is_true(node, "up") && !document_is(node, "memory", "calm"))
-            add_budget(scan, RK_SLICE_EMPTY, document_number(node, "memory_used"));
+            add_budget(scan, RK_SLICE_EMPTY, document_number(node, "memory_used"), NULL);
     }
 }
 
@@ -449,8 +477,10 @@ void rk_data_check_backlog(struct rk_scan *scan, const struct scan_lookup *looku
 void rk_data_end(struct rk_scan *scan)
 {
     struct rk_diagnosis *diagnosis = scan->diagnosis;
-    for (size_t i = 0; i < scan->budget_count; i++)
+    for (size_t i = 0; i < scan->budget_count; i++) {
+        excuse_quota(scan, &scan->budgets[i]);
         check_budget(scan, &scan->budgets[i]);
+    }
     check_growth(scan);
     for (int i = 0; i < SCAN_CHECK_COUNT; i++) {
         const struct rk_diagnosis *kept = &scan->rankings[i].kept;

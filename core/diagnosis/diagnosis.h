@@ -46,6 +46,8 @@ const char *rk_span_text(char out[RK_FIGURE_TEXT_SIZE], double ms);
 /* The scope "node": what only the node of `health` knows. now_s is Unix time. */
 void rk_diagnose_node(struct rk_diagnosis *diagnosis, const json_t *cluster,
                       const json_t *health, int64_t now_s);
+void rk_diagnose_refusals(struct rk_diagnosis *diagnosis,
+                          const json_t *health); /* a part of it */
 /* The scope "cluster": the members and the groups. health may be NULL. */
 void rk_diagnose_cluster(struct rk_diagnosis *diagnosis, const json_t *cluster,
                          const json_t *health);

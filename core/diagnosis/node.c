@@ -327,4 +327,5 @@ void rk_diagnose_node(struct rk_diagnosis *diagnosis, const json_t *cluster,
     check_calendar(diagnosis, health);
     check_certificates(diagnosis, health, now_s);
     check_exposure(diagnosis, health);
+    rk_diagnose_refusals(diagnosis, health);
 }

@@ -42,8 +42,9 @@ enum { LIST_COUNT = sizeof(lists) / sizeof(lists[0]) };
 /* Lookups follow the lists, which select them. */
 static struct scan_lookup *next_lookup(struct rk_scan *scan)
 {
-    struct scan_lookups *lookups =
-        scan->outboxes.count > 0 ? &scan->outboxes : &scan->backlogs;
+    struct scan_lookups *lookups = scan->outboxes.count > 0   ? &scan->outboxes
+                                   : scan->backlogs.count > 0 ? &scan->backlogs
+                                                              : &scan->groups;
     if (scan->list < LIST_COUNT || lookups->count == 0) return NULL;
     return &lookups->items[lookups->count - 1];
 }
@@ -140,6 +141,8 @@ void rk_scan_free(struct rk_scan *scan)
     if (scan == NULL) return;
     for (int i = 0; i < SCAN_CHECK_COUNT; i++)
         rk_diagnosis_fini(&scan->rankings[i].kept);
+    for (size_t i = 0; i < scan->budget_count; i++)
+        json_decref(scan->budgets[i].finding);
     json_decref(scan->counted);
     json_decref(scan->former_dead_topics);
     rk_buf_fini(&scan->after);
@@ -150,6 +153,10 @@ void rk_scan_free(struct rk_scan *scan)
 static bool build_request(struct rk_request *out, struct rk_scan *scan)
 {
     const struct scan_lookup *lookup = next_lookup(scan);
+    if (lookup != NULL && lookup->check == SCAN_GROUPS) {
+        rk_groups_request(out, scan, lookup);
+        return true;
+    }
     if (lookup != NULL) {
         bool is_outbox = lookup->check == SCAN_OUTBOXES;
         rk_request_init(out, is_outbox               ? RK_OP_QUEUE_OUTBOX
@@ -190,6 +197,7 @@ bool rk_scan_next(struct rk_request *out, struct rk_scan *scan, uint64_t now_ms)
         skip_lists(scan, "limit", late);
         skip_lookups(scan, &scan->outboxes, late);
         skip_lookups(scan, &scan->backlogs, late);
+        skip_lookups(scan, &scan->groups, late);
     }
     if (scan->rankings[SCAN_BACKLOGS].count == SCAN_WARNINGS_MAX)
         skip_lookups(scan, &scan->backlogs, "only the largest were examined");
@@ -275,11 +283,14 @@ void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply)
         skip_failed(scan, lookup->check, reply);
     } else if (lookup->check == SCAN_OUTBOXES) {
         rk_data_check_outboxes(scan, reply);
+    } else if (lookup->check == SCAN_GROUPS) {
+        if (rk_groups_take(scan, lookup, reply)) return;
     } else if (reply->consumer_count == 0) {
         lookup->is_unconsumed = true;
         return;
     }
-    (lookup->check == SCAN_OUTBOXES ? &scan->outboxes : &scan->backlogs)->count--;
+    scan->waiting_group.size = 0;
+    scan_lookups_of(scan, lookup->check)->count--;
 }
 
 void rk_scan_hide_dead_topic(struct rk_scan *scan, struct rk_slice source)

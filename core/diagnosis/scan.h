@@ -17,6 +17,16 @@ enum {
 
 struct rk_scan;
 
+/* The jobs that earlier scans found at the head of a waiting ordering group, one for each
+ * topic. No engine stores when a job was delivered, so only these show that a group
+ * advances. */
+struct rk_group_heads { /* zeroed */
+    struct rk_group_head {
+        uint64_t topic, job;          /* hashes */
+        uint64_t seen_ms, changed_ms; /* the second is 0 if no change was seen */
+    } items[256];
+};
+
 struct rk_scan_options {
     const json_t *cluster; /* borrowed during rk_scan_new */
     bool has_quorum;
@@ -24,7 +34,8 @@ struct rk_scan_options {
     bool has_small_pages; /* so that the scan hardly delays other requests */
     bool has_tokens; /* the owner may list tokens; otherwise they are not its concern */
     uint64_t now_ms;
-    uint64_t wall_ms; /* Unix time; only with has_tokens */
+    uint64_t wall_ms;             /* Unix time; only with has_tokens or heads */
+    struct rk_group_heads *heads; /* shared by all scans; NULL: groups are not checked */
     /* Of a Redis in which failing messages can exceed maxmemory; else the limit is 0. */
     uint64_t redis_used_size, redis_max_size;
     bool is_redis_full; /* a master rejects cache writes */

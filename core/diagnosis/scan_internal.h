@@ -9,6 +9,7 @@ enum {
     SCAN_LOOKUPS_MAX = 100, /* topics for which one check makes a further request */
     SCAN_WARNINGS_MAX = 10, /* findings of a check that has no errors */
     SCAN_BUDGETS_MAX = 10,
+    SCAN_STUCK_MS = 60000, /* in which something waits, and nothing advances */
     /* A hold is long from this time on, and an abandoned wait counts for as long. With the
      * 3 minutes that RukunLockStuck looks back, one wait must stay below its 5 minutes. */
     SCAN_STUCK_LOCK_MS = 60000,
@@ -22,10 +23,11 @@ enum scan_check {
     SCAN_OUTBOXES,
     SCAN_DEAD_LETTERS,
     SCAN_BACKLOGS,
+    SCAN_GROUPS,
     SCAN_SCHEDULES,
     SCAN_LOCKS,
     SCAN_TOKENS,
-    SCAN_TOPICS, /* has no findings: the list from which three other checks start */
+    SCAN_TOPICS, /* has no findings: the list from which four other checks start */
     SCAN_CHECK_COUNT
 };
 
@@ -69,7 +71,9 @@ struct scan_lookups {
 struct scan_budget {
     struct scan_name prefix; /* of a quota; empty for the nodes' memory */
     double used_size, sets_size, largest_size;
+    double evictable_size; /* of the sets that have succeeded */
     struct scan_name largest_topic, largest_name;
+    json_t *finding; /* owned: the one about the quota's bytes, or NULL */
 };
 
 struct rk_scan {
@@ -80,7 +84,10 @@ struct rk_scan {
     struct rk_buf after;
     struct scan_name cache_prefix; /* whose caches are being listed; empty for all */
     bool is_on_redis;
-    struct scan_lookups outboxes, backlogs;
+    struct scan_lookups outboxes, backlogs, groups;
+    struct scan_name
+        waiting_group;  /* of the current lookup in `groups`, once it is known */
+    uint64_t waited_ms; /* by its first ready message */
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;
@@ -96,11 +103,26 @@ static inline struct rk_slice scan_name_slice(const struct scan_name *name)
     return rk_slice_of(name->bytes, name->size);
 }
 
+static inline struct scan_lookups *scan_lookups_of(struct rk_scan *scan,
+                                                   enum scan_check check)
+{
+    return check == SCAN_OUTBOXES   ? &scan->outboxes
+           : check == SCAN_BACKLOGS ? &scan->backlogs
+                                    : &scan->groups;
+}
+
 /* caches.c */
 /* Moves `cache_prefix` to the next one that the owner may list. False: none is left. */
 bool rk_data_next_cache_prefix(struct rk_scan *scan);
 /* Judges a response to cache.list, counts its rows, and sets `after`. */
 void rk_data_check_caches(struct rk_scan *scan, const struct rk_reply *reply);
+
+/* groups.c */
+void rk_groups_request(struct rk_request *out, const struct rk_scan *scan,
+                       const struct scan_lookup *lookup);
+/* Takes the successful response to that request. True: the lookup needs another one. */
+bool rk_groups_take(struct rk_scan *scan, const struct scan_lookup *lookup,
+                    const struct rk_reply *reply);
 
 /* data.c */
 /* Keeps the finding if it is among the worst of its check. */

@@ -15,6 +15,7 @@ enum {
     RK_MACHINE_VERSION_FIRST = 1,     /* with which every history begins, for ever */
     RK_MACHINE_VERSION = 21,          /* the newest behaviour that this build knows */
     RK_PUBLISHED_RIGHTS_VERSION = 21, /* permission changes are stored in Redis too */
+    RK_NEWEST_GRANT_VERSION = 21,     /* lock lists report the age of the newest grant */
     RK_COPIES_VERSION = 21,           /* a leader raises the fencing tokens to its clock */
     RK_PREFIXES_VERSION = 20,         /* an invalidation affects only its prefix */
     RK_SET_KEYS_VERSION = 20,    /* job sets know their members by key, and can abort */

@@ -31,6 +31,16 @@ groups:
           description: >-
             Prometheus cannot scrape the node. Check its log and restart it before another node
             fails.
+      - alert: RukunNodeRestarting
+        expr: >-
+          changes(process_start_time_seconds[15m]) >= 3
+          and on (job, cluster, namespace, service, instance) rukun_build_info
+        labels: {severity: page}
+        annotations:
+          summary: "Rukun node {{ $labels.instance }} keeps restarting"
+          description: >-
+            The node has restarted three times in 15 minutes. Find the cause in its log, and check
+            whether the kernel kills it for lack of memory.
       - alert: RukunNodeUnreachable
         # A node without a quorum is ignored, because it may be the one that is cut off.
         expr: >-
@@ -167,6 +177,16 @@ groups:
           description: >-
             Messages are published faster than they are consumed. Add consumers, and check whether
             the topic is paused.
+      - alert: RukunJobsExpired
+        expr: >-
+          sum by (job, cluster, namespace, service, topic) (increase(rukun_topic_expired_total[10m])) > 0
+          unless on (job, cluster, namespace, service, topic)
+          (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
+        labels: {severity: ticket}
+        annotations:
+          summary: "Messages of Rukun topic {{ $labels.topic }} have expired before they were handled"
+          description: >-
+            Add consumers, or raise the TTL. If the topic is meant to drop old messages, exclude it.
       - alert: RukunLocksLost
         expr: sum by (job, cluster, namespace, service) (increase(rukun_lock_losses_total[10m])) > 0
         labels: {severity: ticket}
@@ -239,6 +259,58 @@ groups:
           description: >-
             Run "rukun doctor", which names the destination. Then add consumers there, or raise its
             limit or quota.
+      # RukunBacklogOld covers the topics that have series of their own.
+      - alert: RukunTopicUnconsumed
+        expr: >-
+          max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="backlogs"}[2m]))
+          unless on (job, cluster, namespace, service, topic) rukun_topic_oldest_ready_seconds
+        for: 4m
+        labels: {severity: page}
+        annotations:
+          summary: "Rukun has messages without a consumer{{ with $labels.topic }} in topic {{ . }}{{ end }}"
+          description: >-
+            Start a consumer, or pause the topic. "rukun doctor" lists all such topics.
+      - alert: RukunGroupBlocked
+        expr: >-
+          max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="groups"}[2m]))
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A running job blocks its Rukun ordering group{{ with $labels.topic }} in topic {{ . }}{{ end }}"
+          description: >-
+            "rukun doctor" names the job. If its handler hangs, stop the worker or delete the job.
+      - alert: RukunScheduleBlocked
+        expr: >-
+          max by (job, cluster, namespace, service)
+          (max_over_time(rukun_diagnosis_findings{check="schedules"}[2m]))
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A Rukun schedule keeps skipping its firings"
+          description: >-
+            Its previous message is not acknowledged. "rukun doctor" names the schedule and its topic.
+      - alert: RukunJobSetAbandoned
+        expr: >-
+          max by (job, cluster, namespace, service, topic)
+          (max_over_time(rukun_diagnosis_findings{check="abandoned_jobsets"}[2m]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A Rukun job set was never sealed{{ with $labels.topic }} in topic {{ . }}{{ end }}"
+          description: >-
+            Its creator may have died. "rukun doctor" names the set. Submit it again, or cancel it.
+      - alert: RukunClientsRefused
+        expr: >-
+          max by (job, cluster, namespace, service, member, reason)
+          (max_over_time(rukun_diagnosis_findings{check="refusals"}[2m]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun node {{ $labels.member }} keeps rejecting clients ({{ $labels.reason }})"
+          description: >-
+            Run "rukun doctor" for the remedy.
       # A quota that rejects only large batches can stay far from its limit.
       - alert: RukunQuotaFull
         expr: >-

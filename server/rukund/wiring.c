@@ -194,6 +194,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
     rk_callers_init(&worker->metrics.clients);
     rk_callers_init(&worker->metrics.tokens);
     rk_list_init(&worker->metrics.protocols);
+    worker->metrics.started_s = rk_clock_read_ms(CLOCK_REALTIME) / 1000;
     rk_buffers_init(&worker->buffers);
     rk_answers_all_init(&worker->answers);
     worker->answers.buffers = &worker->buffers;

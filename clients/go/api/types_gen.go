@@ -1713,6 +1713,8 @@ type LockSummary struct {
 	// Milliseconds since a wait last ended without a grant, if one has. A new leader may not know of
 	// earlier waits.
 	AbandonedMs int64 `msgpack:"abandoned_ms,omitempty"`
+	// With several holders: milliseconds since the newest one's grant.
+	NewestMs int64 `msgpack:"newest_ms,omitempty"`
 }
 
 // LockReleaseRequest is the request of `lock.release`.

@@ -159,6 +159,8 @@ void rk_lock_lines_add_ages(const struct rk_machine *machine, uint64_t now,
         const struct rk_grant *grant = rk_hold_at(first)->grant;
         line->owner = grant->owner->name;
         line->held_ms = age_ms(grant->granted_ms, now);
+        if (lock->hold_count > 1 && machine->version >= RK_NEWEST_GRANT_VERSION)
+            line->newest_ms = age_ms(rk_hold_at(lock->holds.prev)->grant->granted_ms, now);
     }
 }
 

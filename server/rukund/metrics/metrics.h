@@ -36,6 +36,7 @@ struct rk_metrics {
 #define RK_METRIC(field, name) uint64_t field;
 #include "rukund/metrics/metrics.def"
 #undef RK_METRIC
+    uint64_t started_s;       /* Unix time */
     struct rk_list protocols; /* struct rk_protocol_metrics */
     struct rk_histogram latency[RK_METRICS_CLASSES];
     struct rk_histogram turn, turn_run; /* of the event loop, waiting excluded */

@@ -377,6 +377,7 @@ void rk_calls_prepare(struct rk_calls *calls)
     rk_calls_age_run(calls);
     rk_calls_release_published(calls);
     if (services->reactor->is_stopping) return;
+    rk_refusals_sample(&services->documents->refusals, services->metrics, now_ms(calls));
     rk_consumers_run(&calls->consumers, services->host, now_ms(calls));
     rk_history_run(&calls->history, services, now_ms(calls));
 }

@@ -67,7 +67,7 @@ void rk_calls_turn_away(struct rk_calls *calls);
 void rk_calls_restrict(struct rk_calls *calls, uint64_t until_ms);
 
 /* Once per iteration, before the flush: ends or resumes calls by the age of the
- * permissions, reports the consumers and samples the history. */
+ * permissions, reports the consumers and samples the history and the refusals. */
 void rk_calls_prepare(struct rk_calls *calls);
 /* The connection with that list has taken all that was written. */
 void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind);

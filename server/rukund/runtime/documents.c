@@ -365,6 +365,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
     if (status.is_lone_copy) bool_field(out, "started_from_copy", true);
     if (status.dialed != NULL) text_field(out, "dialed_by_other_cluster", status.dialed);
     print_times(out, services);
+    rk_refusals_print(out, &services->documents->refusals);
     struct rk_store_memory store = rk_engine_store_memory(engine);
     if (store.is_full) bool_field(out, "redis_full", true);
     if (store.is_policy_unknown) bool_field(out, "redis_policy_unknown", true);

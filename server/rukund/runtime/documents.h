@@ -2,6 +2,8 @@
 #ifndef RK_RUKUND_DOCUMENTS_H
 #define RK_RUKUND_DOCUMENTS_H
 
+#include "diagnosis/scan.h"
+#include "rukund/runtime/refusals.h"
 #include "base/bytes.h"
 
 struct rk_services;
@@ -16,6 +18,8 @@ struct rk_documents {
     struct rk_buf slots_text; /* owned: the rendered slot map of slots_version */
     uint64_t slots_version;
     struct rk_findings *findings; /* owned; see findings.h */
+    struct rk_group_heads heads;
+    struct rk_refusals refusals;
 };
 
 /* Nodes, groups with their leaders, and the slot map: GET /cluster, cluster.info and, with

@@ -113,6 +113,7 @@ static void label_finding(struct rk_buf *labels, const json_t *finding,
     rk_buf_printf(labels, ",level=\"%s\"",
                   rk_finding_is_wrong(finding) ? "error" : "warning");
     add_label(labels, "member", finding, "node");
+    add_label(labels, "reason", finding, "reason");
     if (config->metrics_names > 0) {
         add_label(labels, "topic", finding, "topic");
         add_label(labels, "cache", finding, "cache");

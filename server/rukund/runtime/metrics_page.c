@@ -148,6 +148,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     print_state(out, services);
     rk_broker_metrics(services->broker, print_sample, &(struct samples){out, ""});
     rk_metrics_print_process(out);
+    rk_metrics_print_one(out, "process_start_time_seconds", services->metrics->started_s);
     if (engine->ops->print_metrics != NULL) engine->ops->print_metrics(engine, out);
     /* Labels contain names that clients chose. */
     rk_access_mask(services->access, out->data, out->size);

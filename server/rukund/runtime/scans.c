@@ -225,6 +225,7 @@ static struct rk_shared_scan *shared_new(const struct rk_scan_order *order)
         .has_tokens = may_always(shared, RK_OP_TOKEN_LIST),
         .now_ms = rk_clock_us() / 1000,
         .wall_ms = rk_host_now(order->services->host).wall_ms,
+        .heads = &order->services->documents->heads,
         .redis_used_size = store.used_size,
         .redis_max_size = store.has_reserves ? 0 : store.max_size,
         .is_redis_full = store.is_full,

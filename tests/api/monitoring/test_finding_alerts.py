@@ -23,6 +23,11 @@ FINDING = "rukun_diagnosis_findings"
     ("certificate", "error", {"member": "n1"}, "RukunCertificateExpiring"),
     ("certificate", "warning", {"member": "n1"}, None),
     ("tokens", "warning", {"token": "t"}, "RukunTokenExpiring"),
+    ("backlogs", "warning", {"topic": "t"}, "RukunTopicUnconsumed"),
+    ("groups", "warning", {"topic": "t"}, "RukunGroupBlocked"),
+    ("schedules", "warning", {}, "RukunScheduleBlocked"),
+    ("abandoned_jobsets", "warning", {"topic": "t"}, "RukunJobSetAbandoned"),
+    ("refusals", "warning", {"member": "n1"}, "RukunClientsRefused"),
     ("clock", "error", {"check": "clock", "member": "n1"}, "RukunDiagnosisError"),
     ("quorum", "warning", {}, None),
 ])
@@ -117,3 +122,19 @@ def test_a_blocked_relay_has_its_topic_and_its_reason(labels: dict[str, str]) ->
         series[f'{FINDING}{{check="outboxes",level="error",topic="t"}}'] = "1x9"
     expect_alerts(series, 9, {"alertname": "RukunRelayBlocked", **labels},
                   among="RukunRelayBlocked", also_by="reason")
+
+
+@pytest.mark.parametrize("starts, fires", [("1x3 2x2 3x2 4x2", True), ("1x5 2x2 3x2", False)])
+def test_a_node_that_keeps_restarting(starts: str, fires: bool) -> None:
+    series = {'process_start_time_seconds{instance="n1"}': starts,
+              'process_start_time_seconds{instance="postgres"}': "1+1x12",
+              'rukun_build_info{instance="n1"}': "1x12"}
+    expect_alerts(series, 11, *[{"alertname": "RukunNodeRestarting"}] * fires)
+
+
+def test_expired_messages_are_an_alert_unless_they_are_bookkeeping() -> None:
+    series = {'rukun_topic_oldest_ready_seconds{topic="jobs"}': "0x9"}
+    for topic in "jobs", "records":
+        series |= {f'rukun_topic_expired_total{{topic="{topic}"}}': "0x4 3x4",
+                   f'rukun_topic_paused{{topic="{topic}"}}': "0x9"}
+    expect_alerts(series, 9, {"alertname": "RukunJobsExpired", "topic": "jobs"})

@@ -9,6 +9,7 @@ import time
 import pytest
 from harness.alerts import expect_alerts, needs_promtool, unchanging
 from harness.authority import Authority
+from harness.clocks import Clock
 from harness.rukun_cluster import SPREAD, Node, wait_until
 from api.queues.test_consumers import ADMIN, flags, ok, post  # noqa: F401
 from api.monitoring.test_diagnosis import Fresh, bearer, diagnose, fail_jobs, reasons, team, texts
@@ -167,13 +168,25 @@ def test_a_waiter_between_two_attempts(fresh: Fresh, flags: list[str]) -> None: 
 
 
 @pytest.mark.slow
-def test_a_token_near_its_expiry(fresh: Fresh, flags: list[str]) -> None:  # noqa: F811
+def test_a_token_near_its_expiry(fresh: Fresh, flags: list[str],  # noqa: F811
+                                 tmp_path: pathlib.Path) -> None:
     node = fresh(size=1, flags=flags).wait_ready()["n1"]
+    clock = Clock(tmp_path)
+
+    def restart(days: float) -> None:
+        node.stop()
+        clock.set(int(days * DAY))
+        clock.attach(node)
+        node.start()
+        wait_until(node.is_ready)
+
     ok(node, "token.create", name="first", role="admin")
     app = ok(node, "token.create", name="app", role="app")["token"]
-    ok(node, "token.create", name="shop", role="app", ttl_ms=100000)
+    ok(node, "token.create", name="shop", role="app", ttl_ms=8 * DAY * 1000)
+    ok(node, "token.create", name="short", role="app", ttl_ms=7 * DAY * 1000)
     assert texts(diagnose(node), "tokens") == []
-    scrape_until(node, finding("tokens", "warning", token="shop"), timeout=120)
+    restart(days=6.8)
+    scrape_until(node, finding("tokens", "warning", token="shop"))
     (text,) = texts(diagnose(node), "tokens")
     report = diagnose(node, app)
     assert text.startswith("token shop expires in") and "shop" not in str(report)

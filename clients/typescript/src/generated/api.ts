@@ -1848,6 +1848,8 @@ export interface LockSummary {
    * earlier waits.
    */
   abandoned_ms?: number;
+  /** With several holders: milliseconds since the newest one's grant. */
+  newest_ms?: number;
 }
 
 /**
