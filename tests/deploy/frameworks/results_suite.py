@@ -20,6 +20,7 @@ import results_app as tasks
 import rukun
 from celery import Celery, chord, group, states
 from celery.app.task import Context
+from celery.beat import Scheduler
 from celery.exceptions import BackendStoreError, ChordError, ImproperlyConfigured, TimeoutError
 from celery.result import GroupResult
 from celery.schedules import crontab
@@ -404,6 +405,23 @@ class TestScheduler:
         assert self.run(scheduler, seconds=60) == []
         del scheduler.send_task
         assert self.run(scheduler) == ["job"]
+
+    def test_monitors_see_every_run(self, monkeypatch):
+        """They wrap Celery's own method, and add headers to the entry."""
+        seen, apply_entry = [], Scheduler.apply_entry
+
+        def monitored(*arguments, **named):
+            _, entry = arguments
+            seen.append(entry.name)
+            entry.args = ["changed by the monitor"]
+            return apply_entry(*arguments, **named)
+
+        monkeypatch.setattr(Scheduler, "apply_entry", monitored)
+        scheduler = self.start(job=60)
+        self.run(scheduler)
+        for _ in range(3):
+            assert self.run(scheduler, seconds=60) == ["changed by the monitor"]
+        assert seen == ["job"] * 3
 
     def test_invalid_entry_does_not_block_the_others(self):
         scheduler = self.start(bad=60, good=60)

@@ -6,6 +6,7 @@
 
 from kombu.transport import TRANSPORT_ALIASES  # type: ignore[import]
 
+from . import sdk_version  # noqa: F401
 from .channel import Channel
 from .transport import Transport
 

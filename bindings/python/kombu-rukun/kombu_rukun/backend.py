@@ -23,7 +23,7 @@ from kombu.utils.compat import detect_environment  # type: ignore[import]
 from kombu.utils.encoding import bytes_to_str  # type: ignore[import]
 from kombu.utils.url import maybe_sanitize_url  # type: ignore[import]
 
-from . import worker
+from . import settings, worker
 from .chords import Chord, recover_task
 from .store import OUTAGES, Entry, Store, key_part, locate, logger, retry, shared_client
 from .waiting import Meta, Promises, Waiter
@@ -80,6 +80,7 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
     def __init__(self, app: Any, url: str | None = None, **arguments: Any) -> None:
         url = url or "rukun://"
         super().__init__(app=app, url=url, **arguments)
+        settings.check_backend(app.conf)
         options = connection_options(app.conf, url)
         location = locate(url, options)
         self.store = Store(shared_client(location), f"{location.prefix}celery-results",

@@ -21,11 +21,11 @@ import rukun
 from celery import beat  # type: ignore[import]
 from celery.exceptions import ImproperlyConfigured  # type: ignore[import]
 from kombu.exceptions import OperationalError  # type: ignore[import]
+from rukun.urls import Location
 
-from . import sending
+from . import sending, settings
 from .backend import connection_options
 from .store import INLINE, Entry, Store, key_part, locate
-from .url import Location
 
 logger = logging.getLogger("celery.beat")
 
@@ -86,6 +86,7 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
     max_interval = 5
 
     def __init__(self, app: Any, *arguments: Any, **named: Any) -> None:
+        settings.check_beat(app.conf)
         location, self._is_broker_fenced = _locate(app.conf)
         self._name = f"{location.prefix}celery-beat"
         self._client = rukun.Client(**location.options)
@@ -98,6 +99,8 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         self._unstored: dict[str, bytes] = {}
         # The ID of each entry's last run, for outages that outlast the deduplication window.
         self._sent: dict[str, str] = {}
+        #: Collects the errors of `apply_async` while a run is being sent.
+        self._send_errors: list[Exception] | None = None
         super().__init__(app, *arguments, **named)
 
     @property
@@ -119,6 +122,15 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
             logger.error("beat: cannot use the schedule in %r: %s", self._name, error)
             self._records.clear()  # A write may have succeeded, so read the records again.
         return _RETRY_SECONDS
+
+    def apply_async(self, *arguments: Any, **named: Any) -> Any:
+        try:
+            return super().apply_async(*arguments, **named)
+        except Exception as error:
+            if self._send_errors is None:
+                raise
+            self._send_errors.append(error)
+            return None
 
     def close(self) -> None:
         try:
@@ -235,6 +247,18 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         self.schedule[entry.name] = following
         return 0
 
+    def _apply(self, run: Any, producer: Any) -> None:
+        """Monitors wrap Celery's `apply_entry`, so every run goes through it. That method would
+        only log an error, but the error decides whether the run is still due."""
+        errors: list[Exception] = []
+        self._send_errors = errors
+        try:
+            self.apply_entry(run, producer=producer)
+        finally:
+            self._send_errors = None
+        if errors:
+            raise errors[-1]
+
     def _send(self, entry: Any) -> bool:
         """Returns False if the broker is unavailable and the run is still due."""
         previous = self._previous(entry.name).decode()
@@ -242,13 +266,12 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         if self._sent.get(entry.name) == run_id:
             return True
         run = self.Entry(**dict(entry, options={"task_id": run_id, **entry.options}))
-        logger.info("Scheduler: Sending due task %s (%s)", entry.name, entry.task)
         try:
             producer = self.producer  # Waits for the broker, so check the leadership afterwards.
             fence = self._fence()
             fencing = {"fence": fence, "fence_name": self._name} if self._is_broker_fenced else {}
             with sending.deduplicated(run_id, **fencing):
-                self.apply_async(run, producer=producer, advance=False)
+                self._apply(run, producer)
         except Exception as error:
             causes = _causes(error)
             if any(isinstance(cause, (rukun.StaleFence, rukun.LockLost)) for cause in causes):

@@ -16,7 +16,7 @@ from kombu.exceptions import OperationalError  # type: ignore[import]
 from kombu.transport import base, virtual  # type: ignore[import]
 from rukun import notices
 
-from . import calls, envelope
+from . import calls, envelope, settings
 from .bindings import MATCH_ALL, Binding
 from .broker import Broker
 from .link import CONNECTION_ERRORS, if_permitted, log, warn_forbidden
@@ -83,6 +83,7 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         queue = queue or f"amq.gen-{uuid.uuid4()}"
         if passive:  # An idle topic is removed, so a missing topic is an empty queue.
             return _Declared(queue, self._size(queue))
+        settings.check_queue(arguments or {})
         return _Declared(
             queue, self._broker.queues.declare(queue, auto_delete, exclusive, arguments or {}))
 
@@ -226,8 +227,10 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         properties = message["properties"]
         if properties.get("delivery_mode") == _PERSISTENT:
             properties.setdefault(envelope.ATTEMPT_ID, uuid.uuid4().hex)
+        priority = self._get_message_priority(message)
+        settings.check_priority(priority)
         envelope.publish(broker.link, [broker.link.prefix + queue for queue in queues], message,
-                         self._get_message_priority(message), ttl, may_split)
+                         priority, ttl, may_split)
         properties.pop(envelope.ATTEMPT_ID, None)
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0,

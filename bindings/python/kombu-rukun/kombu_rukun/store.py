@@ -14,9 +14,7 @@ from typing import Any, TypeVar
 from urllib.parse import quote
 
 import rukun
-from rukun import reserve
-
-from . import url
+from rukun import reserve, urls
 
 T = TypeVar("T")
 
@@ -43,14 +41,14 @@ INLINE, _CHUNKED = b"=", b"*"
 _clients: dict[str, rukun.Client] = {}
 
 
-def locate(urls: str | Sequence[str], options: Mapping[str, Any]) -> url.Location:
+def locate(url: str | Sequence[str], options: Mapping[str, Any]) -> urls.Location:
     """Parses URLs together with the transport options `ssl` and `client`."""
-    location = url.parse(urls, options.get("ssl"))
-    return url.Location({**location.options, **options.get("client", {}), "connect": False},
-                        location.prefix)
+    location = urls.parse(url, options.get("ssl"))
+    return urls.Location({**location.options, **options.get("client", {}), "connect": False},
+                         location.prefix)
 
 
-def shared_client(location: url.Location) -> rukun.Client:
+def shared_client(location: urls.Location) -> rukun.Client:
     """One client per process, although Celery creates a backend for each unpickled result."""
     key = repr(sorted(location.options.items()))
     return _clients.get(key) or _clients.setdefault(key, rukun.Client(**location.options))

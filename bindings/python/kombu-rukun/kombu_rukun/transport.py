@@ -6,9 +6,9 @@ from typing import Any
 
 import rukun
 from kombu.transport import virtual  # type: ignore[import]
-from rukun import process
+from rukun import process, urls
 
-from . import url, worker
+from . import settings, worker
 from .broker import Broker
 from .channel import Channel
 from .link import CONNECTION_ERRORS
@@ -21,7 +21,7 @@ class Transport(virtual.Transport):  # type: ignore[misc]
     """Options: `visibility`, `deliveries_max`, and `client` for `rukun.Client`."""
 
     Channel = Channel
-    default_port = url.DEFAULT_PORT
+    default_port = urls.DEFAULT_PORT
     driver_type = "rukun"
     driver_name = "rukun"
     connection_errors = (*virtual.Transport.connection_errors, *CONNECTION_ERRORS)
@@ -68,17 +68,18 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         params = self.client
         if params is None:
             raise rukun.Closed("the connection is closed; open a new one")
+        settings.check_broker(params.transport_options, params.ssl)
         is_secure = bool(params.ssl) or params.transport_cls == "rukuns"
-        alternates = url.parse(params.alt, params.ssl or is_secure)
+        alternates = urls.parse(params.alt, params.ssl or is_secure)
         options = dict(alternates.options, deadline=params.connect_timeout or _DEADLINE)
         if params.hostname:
-            first = url.endpoint(params.hostname, params.port, is_secure)
+            first = urls.endpoint(params.hostname, params.port, is_secure)
             others = options.get("endpoints", first).split(",")
             options["endpoints"] = ",".join(dict.fromkeys([first, *others]))
         if params.password:
-            options["token"] = url.token(params.userid, params.password)
+            options["token"] = urls.token(params.userid, params.password)
         options.update(params.transport_options.get("client", {}))
-        return Broker(options, alternates.prefix or url.prefix(params.virtual_host),
+        return Broker(options, alternates.prefix or urls.prefix(params.virtual_host),
                       params.transport_options)
 
     def establish_connection(self) -> Any:

@@ -1,4 +1,4 @@
-"""Parses `rukun://` and `rukuns://` URLs into client options and a namespace."""
+"""Parses `rukun://` and `rukuns://` URLs into client options and a namespace, for the adapters."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from urllib.parse import quote, unquote, urlsplit
 DEFAULT_PORT = 7500
 
 #: Celery's names for TLS files, and the corresponding options of `rukun.Client`.
-_TLS_FILES = {"ca_certs": "ca", "certfile": "cert", "keyfile": "key"}
+TLS_FILES = {"ca_certs": "ca", "certfile": "cert", "keyfile": "key"}
+#: Its names for the checks of a certificate, which cannot be turned off.
+TLS_CHECKS = ("cert_reqs", "check_hostname")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,9 +70,9 @@ def tls_files(ssl: object) -> dict[str, Any]:
     options = {}
     for key, value in ssl.items() if isinstance(ssl, Mapping) else ():
         name = key.removeprefix("ssl_")
-        if name in _TLS_FILES:
-            options[_TLS_FILES[name]] = value
-        elif name in ("cert_reqs", "check_hostname") and not value:
+        if name in TLS_FILES:
+            options[TLS_FILES[name]] = value
+        elif name in TLS_CHECKS and not value:
             raise ValueError(f"{key}={value!r} is not supported: certificates are always "
                              "verified; pass the CA's certificate as ca_certs instead")
     return options
