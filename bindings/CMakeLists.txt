@@ -122,7 +122,9 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py
     records.py schedule.py worker/__init__.py worker/__main__.py worker/loop.py
     outbox/__init__.py outbox/__main__.py outbox/checks.py outbox/drivers.py outbox/relay.py
-    outbox/connectors.py outbox/publisher.py outbox/table.py urls.py)
+    outbox/connectors.py outbox/publisher.py outbox/table.py entries.py urls.py
+    backends/__init__.py backends/cachelib.py backends/connection.py backends/flask_caching.py
+    backends/limits.py)
 
 # A wheel that brings librukun along; libevent, jansson and msgpack-c are the system's.
 set(wheel_folder ${CMAKE_CURRENT_BINARY_DIR}/wheel)

@@ -3,5 +3,6 @@
 
 from . import sdk_version  # noqa: F401
 from .cache import RukunCache
+from .locks import LockError, LockNotOwnedError
 
-__all__ = ["RukunCache"]
+__all__ = ["LockError", "LockNotOwnedError", "RukunCache"]

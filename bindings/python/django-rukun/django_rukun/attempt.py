@@ -12,8 +12,8 @@ from typing import Any, Literal, NamedTuple
 
 import rukun
 import rukun.aio
+from rukun.entries import is_too_large
 
-from .clients import is_too_large
 from .framework import base, normalize_json, signals
 from .records import Record, log
 from .tasks import RukunBackend, WorkerLost

@@ -18,9 +18,3 @@ def shared_client(endpoints: Any, options: dict[str, Any]) -> rukun.Client:
         lazy: dict[str, Any] = {**options, "connect": False}
         _clients.setdefault(key, rukun.Client(endpoints, **lazy))
     return _clients[key]
-
-
-def is_too_large(error: rukun.Error) -> bool:
-    """Whether a write was rejected because of the size of its value."""
-    return isinstance(error, rukun.TooLarge) or (
-        isinstance(error, rukun.OutOfBounds) and error.field == "value")
