@@ -126,6 +126,9 @@ int rk_worker_run(const struct rk_config *config)
     rk_log_output_start();
     rk_memory_open(&worker.memory, config->memory_bytes);
     (void)signal(SIGPIPE, SIG_IGN);
+    /* As the first process of a container, the node inherits orphans, such as those of a
+     * health check that was killed. This makes the kernel reap them. */
+    (void)signal(SIGCHLD, SIG_IGN);
     worker.listeners = rk_listeners_new(&worker.services);
     rk_log_event(&worker.log, RK_LOG_INFO, "starting", RK_LOG_TEXT("version", RK_VERSION),
                  RK_LOG_TEXT("data", config->data),

@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from harness.rukun_cluster import BUILD, ROOT
+from harness.rukun_cluster import BUILD, ROOT, wait_until
 
 # A line that the page marks with "# fails: CODE" must fail with that error code.
 FAILS = re.compile(r"^(.*?) +# fails: (\w+)$", re.MULTILINE)
@@ -46,6 +46,18 @@ def test_access_control(fresh, tmp_path):
         ("/cache/put", {"cache": "shop", "key": "k", "value": 1}, 403),
     ]:
         assert node.post(path, fields, headers=team).status == status, (path, fields)
+
+
+def test_monitoring_with_an_admin_token_in_a_file(fresh, tmp_path):
+    """Docker Compose and the packages set a cluster up like this."""
+    admin = tmp_path / "admin.token"
+    admin.write_text("root." + "s" * 40)
+    node = fresh(size=1, flags=["--admin-token-file", str(admin)], start=False)["n1"]
+    node.start()
+    wait_until(node.is_ready)
+    run(f"export RUKUN_TOKEN_FILE={admin}\n" + examples("monitoring.md")[0], node, tmp_path)
+    prometheus = bearer(tmp_path / "prometheus.token")
+    assert node.request("GET", "/metrics", headers=prometheus).status == 200
 
 
 def test_monitoring(fresh, tmp_path):

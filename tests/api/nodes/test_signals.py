@@ -1,13 +1,15 @@
 """SIGHUP, SIGUSR1 and SIGUSR2 do not end a node, and SIGHUP reloads its files."""
 
 import os
+import pathlib
+import re
 import signal
 import ssl
 import subprocess
 
 import pytest
 from harness.authority import Authority
-from harness.rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import ROOT, Cluster, wait_until
 
 SIGNALS = [signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2]
 TOKEN = "an-admin-token-of-sufficient-length"
@@ -21,6 +23,24 @@ def test_a_node_logs_the_signals_and_keeps_serving():
             wait_until(lambda name=number.name: f"signal={name}" in node.log_text())
             assert node.post("/cache/put", {"k": number.name, "v": 1}).status == 200
         assert node.stop() == 0
+
+
+def test_the_reload_command_of_the_systemd_unit():
+    unit = (ROOT / "debian/rukun-server.rukund.service").read_text()
+    (command,) = re.findall(r"^ExecReload=(.*)", unit, re.MULTILINE)
+    with Cluster(size=1) as cluster:
+        node = cluster.wait_ready()["n1"]
+        subprocess.run(command.replace("$$", "$"), shell=True, check=True,
+                       env={"MAINPID": str(node.process.pid)})
+        wait_until(lambda: "reloading files" in node.log_text())
+
+
+def test_a_node_leaves_no_zombies():
+    """The kernel reaps the children of a process that ignores SIGCHLD."""
+    with Cluster(size=1) as cluster:
+        node = cluster.wait_ready()["n1"]
+        status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+        assert int(re.search(r"SigIgn:\s*(\w+)", status)[1], 16) & (1 << signal.SIGCHLD - 1)
 
 
 def test_signals_during_the_start_are_handled_after_it(tmp_path):
