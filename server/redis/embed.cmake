@@ -57,7 +57,7 @@ foreach(setting IN LISTS settings)
 endforeach()
 
 lua_include(${SOURCE})
-string(REGEX REPLACE "(^|[\n ])-- [^\n]*" "\\1" script "${script}")
+lua_remove_unused(script)
 lua_check_modules("${script}")
 
 # RK_ONLY(list, offset, 'ROW', 'NAME NAME') is true if no other argument of the row is set.

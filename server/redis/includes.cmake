@@ -7,6 +7,7 @@
 #
 # Paths are relative to lua/.
 include(${CMAKE_CURRENT_LIST_DIR}/names.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/unused.cmake)
 set(lua_dir ${CMAKE_CURRENT_LIST_DIR}/lua)
 
 # Sets source_text to the file without its declarations, and source_includes and source_choices.
@@ -60,14 +61,16 @@ endfunction()
 # Each choice is nested once more, because Lua captures an upvalue faster than a local.
 function(lua_choices)
     set(shared ${included})
-    string(APPEND script "local function script(choice, KEYS, ARGV, redis)\n")
+    string(APPEND script "local script = function(choice, KEYS, ARGV, redis)\n")
     foreach(choice IN LISTS ARGN)
         string(REGEX MATCH "^[a-z_]+" name ${choice})
         string(REGEX MATCH "[^ ]+$" file ${choice})
         set(included ${shared})
-        string(APPEND script "if choice == '${name}' then return (function()\n")
+        set(before "${script}")
+        set(script "")
         lua_include(${file})
-        string(APPEND script "end)() end\n")
+        lua_remove_unused(script)
+        set(script "${before}if choice == '${name}' then return (function()\n${script}end)() end\n")
     endforeach()
     string(APPEND script "end\n")
     return(PROPAGATE script)

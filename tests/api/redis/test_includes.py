@@ -24,6 +24,15 @@ def test_a_file_follows_its_includes_and_appears_once(tmp_path: pathlib.Path) ->
         "local a = 1\nlocal b = a\nlocal c = a\nreturn a + b + c\n")
 
 
+def test_a_script_has_only_the_functions_that_it_reaches(tmp_path: pathlib.Path) -> None:
+    library = ("local function leaf() return 1 end\n"
+               "local function find() return 2 end\n"
+               "local function unused()\n    return find() .. unused()\nend\n"
+               "local function used()\n    return 'a'..leaf() -- not unused\nend\n")
+    script = assembled(tmp_path, main="+a\nreturn used():find('a')\n", a=library)
+    assert re.findall(r"function (\w+)", script) == ["leaf", "used"]
+
+
 @pytest.mark.parametrize("files, message", [
     ({"main": "+a\nreturn helpr(1)\n", "a": "local function helper() end\n"}, "define: helpr"),
     ({"main": "return 'a' .. suffix\n"}, "define: suffix"),

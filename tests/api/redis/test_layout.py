@@ -15,7 +15,8 @@ from api.redis.test_batch_script import BODY, Batched, batch_script
 SETTINGS = "core/api/topic_settings.def"
 LAYOUT = "server/redis/lua/arguments.def"
 SOURCES = (SETTINGS, "core/base/status.def", "cmake/topic_settings.cmake",
-           "server/redis/embed.cmake", "server/redis/includes.cmake", "server/redis/names.cmake")
+           "server/redis/embed.cmake", "server/redis/includes.cmake", "server/redis/names.cmake",
+           "server/redis/unused.cmake")
 
 
 @pytest.fixture
