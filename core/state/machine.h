@@ -17,6 +17,8 @@ enum {
     RK_PUBLISHED_RIGHTS_VERSION = 21, /* permission changes are stored in Redis too */
     RK_NEWEST_GRANT_VERSION = 21,     /* lock lists report the age of the newest grant */
     RK_COPIES_VERSION = 21,           /* a leader raises the fencing tokens to its clock */
+    RK_KEY_INDEX_VERSION = 21,        /* a large cache can have an ordered index */
+    RK_ENDINGS_VERSION = 21,          /* the Redis engine may store format 8 */
     RK_PREFIXES_VERSION = 20,         /* an invalidation affects only its prefix */
     RK_SET_KEYS_VERSION = 20,    /* job sets know their members by key, and can abort */
     RK_ABANDONED_VERSION = 20,   /* lock lists report waits that ended without a grant */

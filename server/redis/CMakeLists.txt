@@ -35,6 +35,7 @@ rk_redis_embed(lua_grace grace store/grace.lua)
 rk_redis_embed(lua_consumers consumers store/consumers.lua)
 rk_redis_embed(lua_topics store_topics index/topics.lua)
 rk_redis_embed(lua_figures figures index/figures.lua)
+rk_redis_embed(lua_unlist unlist index/unlist.lua)
 rk_redis_embed(lua_batch queue_batch operations/queue_batch.lua)
 rk_redis_embed(lua_deliver queue_deliver operations/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay operations/queue_relay.lua)
@@ -52,7 +53,7 @@ rk_library(rk_store
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
         queues/queues_allowance.c queues/queues_wake.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
-        queues/queues_jobsets.c ${lua_jobsets}
+        queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.

@@ -81,7 +81,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
 {
     const struct rk_store *store = call->store;
     const struct rk_store_io *io = &store->io;
-    char flags[11];
+    char flags[12];
     size_t size = 0;
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master =
@@ -91,6 +91,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
         if (store->format >= RK_STORE_FORMAT_IDENTITIES)
             flags[size++] = RK_FEATURE_IDENTITIES;
         if (store->format >= RK_STORE_FORMAT_SET_KEYS) flags[size++] = RK_FEATURE_SET_KEYS;
+        if (store->format >= RK_STORE_FORMAT_ENDINGS) flags[size++] = RK_FEATURE_ENDINGS;
         if (io->has_lifecycle != NULL && io->has_lifecycle(io->context))
             flags[size++] = RK_FEATURE_LIFECYCLE;
         if (rk_redis_has_reserves(store->redis)) flags[size++] = RK_FEATURE_RESERVES;
@@ -207,15 +208,15 @@ static void listed(struct rk_ask *call, uint64_t number)
     run(call);
 }
 
-/* The call may make the topic, which then needs a number first. If it had one, Redis lost
- * what it held: whose data it holds now is asked before anything is made there. */
+/* The call may create the topic, which then needs a number first. If it had one, the topic
+ * has ended or Redis has lost its data, so the history is checked too. */
 void rk_topic_list_first(struct rk_ask *call)
 {
     struct rk_store_topic *topic = made_topic(call);
-    if (call->listed != 0 || topic == NULL) {
-        rk_ask_fail(call, RK_EIO, "topic",
-                    "internal error: the topic is not registered in Redis");
-    } else if (topic->number != 0) {
+    call->listed = 0;
+    if (topic == NULL) {
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+    } else if (topic->number != 0 && call->begins == 0) {
         rk_topic_numbered(call->store, topic, 0);
         rk_ask_again(call);
     } else if (rk_ask_doubt(call)) {
@@ -240,6 +241,7 @@ static void ruled(struct rk_ask *call, const struct redisReply *reply)
     rk_topic_changed(call->store, call->topic);
     if (call->request.op == RK_OP_QUEUE_REDRIVE && is_near(&call->request))
         rk_topic_changed(call->store, made_topic(call));
+    if (call->request.op == RK_OP_QUEUE_DROP) rk_topics_dropped(call->store, reply);
     out.ok = true;
     out.count = rk_answer_number(reply, RK_RESULT_VALUE);
     rk_ask_answer(call, &out);

@@ -43,6 +43,9 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
     uint64_t unrouted = rk_answer_number(reply, RK_INFO_UNROUTED);
     uint64_t jobs_bytes = rk_answer_number(reply, RK_INFO_JOBS_BYTES);
     uint64_t sets = rk_answer_number(reply, RK_INFO_SETS);
+    uint64_t number = rk_answer_number(reply, RK_INFO_NUMBER);
+    if (store->format >= RK_STORE_FORMAT_ENDINGS && number != 0)
+        rk_buf_printf(line, "%" PRIu64 ":", number);
     rk_buf_printf(line, "%" PRIu64, rk_answer_number(reply, RK_REPLY_TIME_US));
     for (size_t i = 0; i < sizeof(numbers); i++)
         rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, numbers[i]));
@@ -60,6 +63,10 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
 
 static void numbered(struct rk_ask *job, const struct redisReply *reply)
 {
+    if (job->store->format >= RK_STORE_FORMAT_ENDINGS && rk_answer_is(reply, RK_ENOENT)) {
+        rk_topic_unlist(job, rk_answer_number(reply, RK_REPLY_TIME_US), RK_SLICE_EMPTY);
+        return;
+    }
     if (!rk_script_ok(job, reply)) return;
     rk_figures_told(job, reply);
     rk_allowances_checked(job, reply);
@@ -123,6 +130,8 @@ static struct rk_ask *figures_job(struct rk_store *store,
 static void noted(struct rk_ask *job, const struct redisReply *reply)
 {
     job->store->queues->noting.missing = rk_answer_number(reply, RK_FIGURES_MISSING);
+    for (size_t at = RK_FIGURES_END; at < reply->elements; at += 2)
+        rk_topic_relist(job->store, rk_answer_text_at(reply, at));
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
 

@@ -75,6 +75,10 @@ static void settled(struct rk_ask *call, const struct redisReply *reply)
     struct settling *settling = call->gathered;
     if (!rk_script_ok(call, reply)) return;
     size_t at = RK_REPLY_END;
+    while (at < reply->elements && reply->element[at]->integer == RK_EGONE)
+        at++;
+    if (at == reply->elements && rk_index_doubt(call)) return;
+    at = RK_REPLY_END;
     for (uint32_t i = 0; i < settling->count; i++) {
         if (settling->lines[i].topic == 0) continue;
         int64_t status = at < reply->elements ? reply->element[at]->integer : RK_EIO;

@@ -139,10 +139,42 @@ void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice 
                 answered);
 }
 
+/* The index does not know the number. A remembered topic may have a stored response. */
 static bool not_named(struct rk_ask *call)
 {
-    rk_scan_await(call);
+    const struct rk_store_topic *topic =
+        rk_topic_of_identity(call->store, call->index.identity);
+    if (topic == NULL && rk_redis_is_cluster(call->store->redis))
+        rk_scan_await(call);
+    else
+        call->index.found(call, topic != NULL ? topic->name : RK_SLICE_EMPTY);
     return true;
+}
+
+static void ended_named(struct rk_ask *call, const struct redisReply *reply)
+{
+    if (rk_answer_text(reply).size != 0)
+        call->index.found(call, rk_answer_text(reply));
+    else
+        (void)not_named(call);
+}
+
+/* Spares a late ID the scan: see unlist.lua. */
+static void ended_find(struct rk_ask *call)
+{
+    struct rk_buf *key = &call->store->scratch;
+    uint64_t identity = call->index.identity;
+    rk_buf_reset(key);
+    rk_buf_append_slice(key, call->store->queues->topics_keys[0]);
+    rk_buf_printf(key, ":ended:%" PRIu64 "/%" PRIu64, identity / RK_SLOT_COUNT,
+                  identity % RK_SLOT_COUNT);
+    if (key->is_failed) {
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return;
+    }
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("GET"), rk_buf_slice(key)};
+    rk_index_allow_failure(call, not_named);
+    rk_ask_command(call, args, 2, ended_named);
 }
 
 static void named(struct rk_ask *call, const struct redisReply *reply)
@@ -155,29 +187,45 @@ static void named(struct rk_ask *call, const struct redisReply *reply)
         call->index.found(call, name);
         return;
     }
-    if (rk_redis_is_cluster(call->store->redis))
-        rk_scan_await(call);
+    if (rk_redis_has_slots(call->store->redis))
+        ended_find(call);
     else
-        call->index.found(call, RK_SLICE_EMPTY);
+        (void)not_named(call);
+}
+
+static void name_ask(struct rk_ask *call)
+{
+    uint64_t identity = call->index.identity;
+    char field[48];
+    (void)snprintf(field, sizeof(field), "%" PRIu64 "/%" PRIu64, identity / RK_SLOT_COUNT,
+                   identity % RK_SLOT_COUNT);
+    const struct rk_slice args[] = {
+        RK_SLICE_LITERAL("HMGET"), call->store->queues->topics_keys[1],
+        rk_slice_of_string(field), rk_slice_of(field, strcspn(field, "/"))};
+    call->index.is_assumed = false;
+    rk_index_allow_failure(call, not_named);
+    rk_ask_command(call, args, 4, named);
 }
 
 void rk_index_find(struct rk_ask *call, uint64_t identity,
                    void (*found)(struct rk_ask *call, struct rk_slice name))
 {
     const struct rk_store_topic *topic = rk_topic_of_identity(call->store, identity);
-    uint64_t number = identity / RK_SLOT_COUNT;
-    char field[48];
-    if (topic != NULL || number == 0) {
-        found(call, topic != NULL ? topic->name : RK_SLICE_EMPTY);
-        return;
-    }
-    (void)snprintf(field, sizeof(field), "%" PRIu64 "/%" PRIu64, number,
-                   identity % RK_SLOT_COUNT);
-    const struct rk_slice args[] = {
-        RK_SLICE_LITERAL("HMGET"), call->store->queues->topics_keys[1],
-        rk_slice_of_string(field), rk_slice_of(field, strcspn(field, "/"))};
     call->index.identity = identity;
     call->index.found = found;
-    rk_index_allow_failure(call, not_named);
-    rk_ask_command(call, args, 4, named);
+    call->index.is_assumed = topic != NULL;
+    if (topic != NULL || identity / RK_SLOT_COUNT == 0)
+        found(call, topic != NULL ? topic->name : RK_SLICE_EMPTY);
+    else
+        name_ask(call);
+}
+
+/* The number of a topic that has ended can be given to another one. */
+bool rk_index_doubt(struct rk_ask *call)
+{
+    if (!call->index.is_assumed || call->store->format < RK_STORE_FORMAT_ENDINGS ||
+        !rk_index_is_connected(call->store))
+        return false;
+    name_ask(call);
+    return true;
 }

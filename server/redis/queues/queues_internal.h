@@ -153,7 +153,8 @@ struct rk_queue_store {
     struct rk_allowances allowances[RK_RANKINGS];
     uint64_t sweep_ms;
     uint32_t sweep_page;
-    bool is_sweeping; /* it reads names */
+    uint32_t ended_count; /* names that this node has removed since the last page */
+    bool is_sweeping;     /* it reads names */
     struct rk_buf sweep_after;
 };
 
@@ -232,6 +233,19 @@ void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice 
  */
 void rk_index_find(struct rk_ask *call, uint64_t identity,
                    void (*found)(struct rk_ask *call, struct rk_slice name));
+/* The topic that rk_index_find has named does not have the ID. True: the node's memory of
+ * the number may be outdated, so the call continues in `found` once more, or fails. */
+bool rk_index_doubt(struct rk_ask *call);
+
+/* --- queues_end.c */
+
+/* Removes the job's topic, which was absent at that time, from the index, and ends the job.
+ * counters: RK_UNLIST_COUNTERS. */
+void rk_topic_unlist(struct rk_ask *job, uint64_t time_us, struct rk_slice counters);
+/* Does that in the background for each topic that this response to a drop names. */
+void rk_topics_dropped(struct rk_store *store, const struct redisReply *reply);
+/* Lists the topic under its number in the background, if it exists. */
+void rk_topic_relist(struct rk_store *store, struct rk_slice name);
 
 /* --- queues_scan.c */
 
@@ -402,6 +416,7 @@ uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *
 
 /* Whether the script succeeded. If not, the call has been answered or will run again. */
 bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply);
+bool rk_answer_is(const struct redisReply *reply, enum rk_status status);
 uint64_t rk_answer_number(const struct redisReply *reply, size_t at);
 struct rk_slice rk_answer_text(const struct redisReply *reply);
 struct rk_slice rk_answer_text_at(const struct redisReply *reply, size_t at);

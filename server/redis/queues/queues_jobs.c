@@ -46,6 +46,7 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
     struct rk_slice asked = call->request.topic;
     struct rk_job_out job;
     struct rk_reply out = {0};
+    if (rk_answer_is(reply, RK_ENOENT) && rk_index_doubt(call)) return;
     if (!rk_script_ok(call, reply)) return;
     enum rk_status status = reply->elements >= RK_JOB_OUT_END
                                 ? tries_read(call->store, reply, &out)
@@ -70,6 +71,7 @@ static void usage_read(struct rk_ask *call, const struct redisReply *reply)
     struct rk_reply out = {0};
     if (!rk_script_ok(call, reply)) return;
     out.found = reply->elements >= RK_COST_END;
+    if (!out.found && rk_index_doubt(call)) return;
     out.topic = rk_answer_text_at(reply, RK_COST_TOPIC);
     out.version = rk_answer_number(reply, RK_COST_SET_BYTES);
     out.ok = out.version != 0;

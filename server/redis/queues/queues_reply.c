@@ -35,6 +35,13 @@ size_t rk_answer_rest(const struct redisReply *reply, size_t from)
     return reply->elements > from ? reply->elements - from : 0;
 }
 
+bool rk_answer_is(const struct redisReply *reply, enum rk_status status)
+{
+    return reply->elements >= RK_REPLY_END &&
+           reply->element[RK_REPLY_STATUS]->type == REDIS_REPLY_INTEGER &&
+           reply->element[RK_REPLY_STATUS]->integer == status;
+}
+
 static void refused(struct rk_ask *call, const struct redisReply *reply, int64_t status)
 {
     struct rk_reply out = {.status = (enum rk_status)status};

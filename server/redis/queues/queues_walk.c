@@ -273,7 +273,9 @@ void rk_sweep(struct rk_store *store, uint64_t now)
     struct rk_ask *job =
         rk_ask_own(store, &request, now + SWEEP_DEADLINE_MS, sweep_ended, store);
     if (job == NULL) return;
-    uint64_t missing = queues->noting.missing;
+    /* Where many topics end, the pages grow until the sweep keeps up with them. */
+    uint64_t missing = queues->noting.missing + 4 * (uint64_t)queues->ended_count;
+    queues->ended_count = 0;
     queues->is_sweeping = true;
     queues->sweep_page = missing <= SWEEP_PAGE       ? SWEEP_PAGE
                          : missing <= SWEEP_PAGE_MAX ? (uint32_t)missing

@@ -19,7 +19,7 @@ enum {
 extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[],
     rk_lua_queue_batch[], rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[],
     rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[], rk_lua_watch[],
-    rk_lua_grace[], rk_lua_consumers[], rk_lua_jobsets[];
+    rk_lua_grace[], rk_lua_consumers[], rk_lua_jobsets[], rk_lua_unlist[];
 
 struct embedded {
     const char *name;
@@ -40,6 +40,7 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace},
     [RK_SCRIPT_CONSUMERS] = {"consumers", rk_lua_consumers},
     [RK_SCRIPT_JOBSETS] = {"jobsets", rk_lua_jobsets},
+    [RK_SCRIPT_UNLIST] = {"unlist", rk_lua_unlist},
 };
 
 uint64_t rk_store_now(void)
@@ -117,6 +118,8 @@ static void say_refusal(struct rk_store *store)
 
 static uint64_t format_wanted(const struct rk_store *store)
 {
+    if (store->io.has_endings != NULL && store->io.has_endings(store->io.context))
+        return RK_STORE_FORMAT_ENDINGS;
     if (store->io.has_set_keys != NULL && store->io.has_set_keys(store->io.context))
         return RK_STORE_FORMAT_SET_KEYS;
     if (store->io.has_clears != NULL && store->io.has_clears(store->io.context))
@@ -159,11 +162,11 @@ static void meta_known(struct rk_store *store, const struct meta *meta)
     const char *held = meta->cluster.size != 0 ? (const char *)meta->cluster.data : "?";
     uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
-    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_SET_KEYS)
+    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_ENDINGS)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
-                       format, RK_STORE_FORMAT_SET_KEYS);
+                       format, RK_STORE_FORMAT_ENDINGS);
     else if (strcmp(held, RK_STORE_UNFINISHED) == 0)
         (void)snprintf(
             store->refusal, sizeof(store->refusal),
@@ -461,7 +464,7 @@ static enum rk_status store_init(struct rk_store *store,
     if (store->tick == NULL) return RK_ENOMEM;
     struct rk_random random;
     rk_random_init(&random, options->seed);
-    (void)snprintf(store->lane_name, sizeof(store->lane_name), "node-%016" PRIx64,
+    (void)snprintf(store->lane_name, sizeof(store->lane_name), "~node-%016" PRIx64,
                    rk_random_next(&random));
     tick_arm(store, 0);
     return rk_queues_open(store);

@@ -24,7 +24,8 @@ enum {
     RK_STORE_FORMAT_JOBSETS = 4,
     RK_STORE_FORMAT_IDENTITIES = 5,
     RK_STORE_FORMAT_CLEARS = 6,
-    RK_STORE_FORMAT_SET_KEYS = 7,        /* the newest one */
+    RK_STORE_FORMAT_SET_KEYS = 7,
+    RK_STORE_FORMAT_ENDINGS = 8,         /* the newest one */
     RK_STORE_CALLS_MAX = 1 << 17,        /* under way at once; more are refused (busy) */
     RK_STORE_DEADLINE_MARGIN_MS = 10000, /* past wait_ms, for calls without a deadline */
     RK_STORE_KEEP_MS = 660000,           /* answers are kept so long for repeats */
@@ -89,6 +90,8 @@ struct rk_store_io {
     bool (*has_set_keys)(void *context);
     /* Whether all nodes can take turns: see queues_wake.c. May be NULL if they cannot. */
     bool (*has_turns)(void *context);
+    /* Whether all nodes know RK_STORE_FORMAT_ENDINGS. May be NULL if they do not. */
+    bool (*has_endings)(void *context);
 };
 
 struct rk_store_options {

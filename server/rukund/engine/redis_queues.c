@@ -110,6 +110,11 @@ static bool has_turns(void *context)
     return rk_redis_engine_has_version(context, RK_CONTAINMENT_VERSION);
 }
 
+static bool has_endings(void *context)
+{
+    return rk_redis_engine_has_version(context, RK_ENDINGS_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -149,7 +154,8 @@ enum rk_status rk_redis_engine_open_queues(struct rk_redis_engine *engine)
                on_emptied,
                has_tokens,
                has_set_keys,
-               has_turns},
+               has_turns,
+               has_endings},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -24,7 +24,7 @@ class Large:
     def __init__(self, store: Any, nodes: Nodes, key_count: int) -> None:
         self.store, self.nodes = store, nodes
         self.masters = store.masters() if isinstance(store, Cluster) else [store]
-        wait_until(lambda: "7" in [master("HGET", "rukun:meta", "format")
+        wait_until(lambda: "8" in [master("HGET", "rukun:meta", "format")
                                    for master in self.owners("rukun:meta")])
         for master in self.masters:
             tag = next(tag for tag in range(999) if master in self.owners(str(tag)))

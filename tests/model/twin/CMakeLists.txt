@@ -11,6 +11,8 @@ if(REDIS_SERVER)
     endforeach()
     rk_test(test_redis_queue_twin SOURCES test_queue_twin.c
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 240)
+    rk_test(test_redis_topic_endings SOURCES test_topic_endings.c
+        DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
         DEPENDS rk_redis_twin rk_cold_bench LABELS twin TIMEOUT 120)
 else()

@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/slot.h"
-#include "redis/queues/store.h"
+#include "redis/queues/queues_internal.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -41,6 +41,7 @@ struct twin {
     uint32_t number_count;
     uint64_t history; /* the store's, learnt from its ids */
     uint64_t calls;
+    int64_t integer; /* the response to the last command */
     uint64_t failed; /* for want of memory */
 };
 
@@ -142,6 +143,7 @@ static void on_done(void *context, const struct rk_redis_result *result)
 {
     (void)context;
     RK_ASSERT(result->status == RK_OK);
+    twin->integer = result->reply->integer;
     twin->is_done = true;
 }
 
@@ -244,6 +246,12 @@ static bool on_has_set_keys(void *context)
     return rk_machine_version(bench->machine) >= RK_SET_KEYS_VERSION;
 }
 
+static bool on_has_endings(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_ENDINGS_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -284,7 +292,8 @@ static void twin_open(struct bench *bench)
                .has_lifecycle = on_has_lifecycle,
                .has_jobsets = on_has_jobsets,
                .has_identities = on_has_identities,
-               .has_set_keys = on_has_set_keys},
+               .has_set_keys = on_has_set_keys,
+               .has_endings = on_has_endings},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -306,6 +315,51 @@ static void run_store(void)
         if (stats.open == 0) return;
         RK_ASSERT(event_base_loop(twin->base, EVLOOP_ONCE) == 0);
     }
+}
+
+void twin_sweep(struct bench *bench)
+{
+    set_time(bench);
+    run_store();
+    rk_buf_reset(&twin->store->queues->sweep_after);
+    do {
+        rk_sweep(twin->store, rk_store_now());
+        run_store();
+    } while (twin->store->queues->sweep_after.size != 0);
+    twin->store->queues->watching.next_ms = 0;
+    rk_watch_tick(twin->store, rk_store_now());
+    run_store();
+}
+
+int64_t twin_eval(const char *script)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("EVAL"), rk_slice_of_string(script),
+                                    RK_SLICE_LITERAL("0")};
+    command(args, 3);
+    return twin->integer;
+}
+
+uint64_t twin_lasting_items(void)
+{
+    return (uint64_t)twin_eval(
+        "local sizes = {hash = 'HLEN', zset = 'ZCARD', list = 'LLEN', string = 'EXISTS'}\n"
+        "local count = 0\n"
+        "for _, key in ipairs(redis.call('KEYS', '*')) do\n"
+        "    if redis.call('PTTL', key) == -1 then\n"
+        "        count = count + redis.call(sizes[redis.call('TYPE', key).ok], key)\n"
+        "    end\n"
+        "end\n"
+        "return count");
+}
+
+void twin_remember(const char *topic, uint64_t number)
+{
+    rk_topic_numbered(twin->store, rk_topic_make(twin->store, text_slice(topic)), number);
+}
+
+void twin_reconnect(void)
+{
+    rk_store_forget(twin->store);
 }
 
 /* --- ids --------------------------------------------------------------------------- */

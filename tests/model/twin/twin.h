@@ -8,6 +8,17 @@
  */
 void twin_learn(struct rk_slice machine, struct rk_slice store);
 
+/* Checks all topics, as the nodes do in the background. */
+void twin_sweep(struct bench *bench);
+/* Runs a script on the store's Redis, and returns its number. */
+int64_t twin_eval(const char *script);
+/* The number of strings, fields and members in keys without a TTL. */
+uint64_t twin_lasting_items(void);
+/* Makes the store believe that the topic has this number. */
+void twin_remember(const char *topic, uint64_t number);
+/* Makes the store read and raise the format with its next request. */
+void twin_reconnect(void);
+
 void twin_outbox_reset(void);
 /* Replaces the machine's seq in a request with that of the store. */
 void twin_outbox_request(struct rk_request *request);

@@ -9,38 +9,18 @@
 -- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
 -- in a line, unless they are 0 too. The open and the running job sets follow in both, and
 -- a line ends with the bytes of all sets, of the spare ones and of the shrunk ones.
--- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many; jobs
+-- ARGV: note and pairs of name and line, which may start with the topic's number and a colon;
+-- top and how many; find, prefix, after and how many; jobs
 -- or sets, and how many, whose response is SIZES in replies.def.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
--- for their topic, have '-' there, too.
+-- for their topic, have '-' there, too. After note, the names are those that the index lacks or
+-- lists under another number. Their lines are not stored.
 --- @include "lib/clock.lua"
-local call, format = redis.call, string.format
-local SUMS, MORE, SETS = 11, 3, 2
-local JOBS_AT = SUMS + 2 + MORE + 1
+--- @include "index/lines.lua"
 local RANKINGS = {jobs = {key = KEYS[7], at = JOBS_AT},
     sets = {key = KEYS[8], at = JOBS_AT + SETS + 1}}
 local TRAFFIC_MAX = 1000
-
-local function numbers(line)
-    local out = {}
-    for number in (line or ''):gmatch('%d+') do out[#out + 1] = number + 0 end
-    return out
-end
-
--- The topic whose dead letters these are.
-local function base_of(name) return name:match('^(.+)/dead$') end
-
--- What a line adds to the sums. Dead letters are those of their topic's line.
-local function share(name, line)
-    local n, out = numbers(line), {}
-    for i = 2, SUMS do out[i] = n[i] or 0 end
-    for i = 1, MORE do out[SUMS + i] = n[SUMS + 2 + i] or 0 end
-    for i = 1, SETS do out[SUMS + MORE + i] = n[JOBS_AT + i] or 0 end
-    out[1] = n[1] and not base_of(name) and 1 or 0
-    if base_of(name) then out[2], out[7] = 0, 0 end
-    return out
-end
 
 -- Whether it holds the dead letters of a topic that is listed.
 local function is_part(name)
@@ -80,12 +60,15 @@ local function is_news(old, line)
 end
 
 local function note()
-    local sums
+    local unlisted, sums = {}, nil
     for i = RK_INDEX_END + 1, #ARGV, 2 do
-        local name, line = ARGV[i], ARGV[i + 1]
+        local name, number = ARGV[i], ARGV[i + 1]:match('^(%d+):')
+        local line = ARGV[i + 1]:sub(number and #number + 2 or 1)
         if is_part(name) then line = line:gsub('^(%d+ %d+ %d+ %d+) %d+', '%1 0') end
         local old = call('HGET', KEYS[1], name)
-        if is_news(old, line) then
+        if number and number ~= call('HGET', KEYS[4], name) then
+            unlisted[#unlisted + 1] = name
+        elseif is_news(old, line) then
             -- The first write decides whether a full Redis takes the others, too.
             if not sums then
                 call('UNLINK', KEYS[6])
@@ -97,11 +80,10 @@ local function note()
             rank(name, old, line)
         end
     end
-    if not sums then return end
-    for k = 1, #sums do sums[k] = format('%.0f', math.max(sums[k], 0)) end
-    local has_more = table.concat(sums, '', SUMS + 1) ~= ('0'):rep(MORE + SETS)
-    call('HSET', KEYS[1], '', table.concat(sums, ' ', 1, has_more and #sums or SUMS))
+    if not sums then return unlisted end
+    sums_save(sums)
     call('ZREMRANGEBYRANK', KEYS[3], 0, -TRAFFIC_MAX - 1)
+    return unlisted
 end
 
 local function answer(names)
@@ -154,9 +136,6 @@ end
 
 local ranking = RANKINGS[ARGV[RK_INDEX_OP]]
 if ranking then return sizes(ranking, ARGV[RK_TOP_LIMIT] + 0) end
-if ARGV[RK_INDEX_OP] == 'note' then
-    note()
-    return answer({})
-end
+if ARGV[RK_INDEX_OP] == 'note' then return answer(note()) end
 if ARGV[RK_INDEX_OP] == 'top' then return answer(top(ARGV[RK_TOP_LIMIT] + 0)) end
 return answer(find(ARGV[RK_PAGE_PREFIX], ARGV[RK_PAGE_AFTER], ARGV[RK_PAGE_LIMIT] + 0))

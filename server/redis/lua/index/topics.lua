@@ -18,6 +18,17 @@ local function first_free(numbers)
     return number
 end
 
+-- The numbers of ended topics are used again once the counter has reached the hashed ones.
+local function next_counted()
+    local COUNTED_MAX = 2 ^ 21 - 1 -- see queues_index.c
+    local number = tonumber(call('HGET', KEYS[2], 'last')) or 0
+    repeat
+        number = number % COUNTED_MAX + 1
+    until call('HEXISTS', KEYS[2], number) == 0
+    call('HSET', KEYS[2], 'last', number)
+    return number
+end
+
 local function list(number, field)
     call('HSET', KEYS[1], name, number)
     call('HSET', KEYS[2], field, name)
@@ -30,7 +41,7 @@ if operation == 'add' then
     if number then return tonumber(number) end
     if call('HLEN', KEYS[1]) >= tonumber(ARGV[RK_NAMED_TOPICS_MAX]) then return RK_ELIMIT end
     begin()
-    number = wanted and first_free(KEYS[2]) or call('HINCRBY', KEYS[2], 'last', 1)
+    number = wanted and first_free(KEYS[2]) or next_counted()
     return list(number, number)
 end
 
@@ -44,9 +55,13 @@ end
 if operation == 'restore' then
     local is_free = (call('HGET', KEYS[2], wanted) or name) == name
     local field = is_free and wanted or wanted .. '/' .. ARGV[RK_HASHED_SLOT]
-    if tonumber(call('HGET', KEYS[1], name)) == wanted and call('HGET', KEYS[2], field) == name and
-        call('ZSCORE', KEYS[3], name) then
+    local held = tonumber(call('HGET', KEYS[1], name))
+    if held == wanted and call('HGET', KEYS[2], field) == name and call('ZSCORE', KEYS[3], name) then
         return wanted
+    end
+    begin()
+    if held and held ~= wanted and call('HGET', KEYS[2], held) == name then
+        call('HDEL', KEYS[2], held)
     end
     -- Older nodes count the numbers, and must not use this one again.
     local last = tonumber(call('HGET', KEYS[2], 'last')) or 0

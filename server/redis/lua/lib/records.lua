@@ -20,7 +20,8 @@ local function record_find(a, base, packed)
     local client, seq, first = a[RK_ARG_CLIENT], a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED] + 0
     local live, count, kept, known, item, evicted, aging = '', 0, nil, nil, nil, nil, nil
     if not packed then
-        local bucket, sweeps = tables().bucket(base, 'client', client)
+        -- The lanes of a node (store_calls.c) share a bucket, so a quiet topic has one key for them.
+        local bucket, sweeps = tables().bucket(base, 'client', client:match('^~node%-%x+') or client)
         item = {bucket = bucket, sweeps = sweeps, expires_at = false, has_room = true}
         packed, item.expires_at = tables().read(bucket, client)
     end

@@ -1,13 +1,14 @@
 -- configure, pause, resume, purge, drop, and what nodes do by themselves: number (a topic was
 -- listed) and tasks (see queue_tasks.lua).
 --- @include "topic/queue_answers.lua"
---- @include "topic/queue_reclaim.lua"
+--- @include "topic/queue_end.lua"
 --- @include "topic/queue_settings.lua"
 local JOBS_DROP_BATCH = 1000 -- keys in one UNLINK
 
 local function unknown() return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
 
 local admin = {}
+local dropped = {} -- the topics of a drop, dead letters first
 
 -- The topic is made, or gets its number. Or: what is answered instead.
 local function ensure(topic)
@@ -77,18 +78,12 @@ end
 -- Also removes the messages in flight, whose consumers then find them gone.
 local function empty(topic)
     if topic.is_absent then return 0 end
-    local count, base = topic.count, topic.base
+    local count = topic.count
     jobs_purge(topic)
     if topic.is_waited then
         notify(ARGV[RK_ARG_CHANNEL], '\2' .. topic.name) -- see ended_announce
     end
-    local keys = {base, topic.flight}
-    for _, part in ipairs({'msg', 'state', 'due', 'order', 'back', 'groups', 'unique', 'since',
-        'letters', 'reserve'}) do
-        keys[#keys + 1] = base .. ':' .. part
-    end
-    for priority = 1, 9 do keys[#keys + 1] = base .. ':p' .. priority end
-    call('UNLINK', unpack(keys))
+    call('UNLINK', unpack(message_keys(topic)))
     for _, field in ipairs({'count', 'bytes', 'delayed', 'poppable', 'stale'}) do
         set(topic, field, 0)
     end
@@ -141,7 +136,7 @@ local function sets_drop(topic)
     topic.jobsets, topic.loaded_sets, topic.is_waited = nil, {}, true -- waits for sets must hear
 end
 
--- What numbers its messages stays, so that no late ack meets a new message.
+-- Empties and resets the topic, which then ends unless something still needs it.
 function admin.drop(topic)
     if topic.is_absent then return answer_of(0) end
     local count = 0
@@ -153,6 +148,7 @@ function admin.drop(topic)
             settings_apply(one, {RK_LATER_DEFAULTS})
             set(one, 'dropped', one.last) -- see window_find
             drop_reclaim_begin(one)
+            table.insert(dropped, 1, one)
         end
     end
     jobs_drop(topic)
@@ -181,4 +177,6 @@ local function main()
     return remember(answer)
 end
 
-return finish(main())
+local answer = finish(main())
+if has_endings and dropped[1] then endings().dropped(dropped, answer) end
+return answer

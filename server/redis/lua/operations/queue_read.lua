@@ -2,7 +2,7 @@
 -- (info for the node that checks the topic) and await (a node wants to be notified of messages).
 -- Beside what became due or is reclaimed nothing changes.
 --- @include "topic/queue_answers.lua"
---- @include "topic/queue_reclaim.lua"
+--- @include "topic/queue_end.lua"
 --- @include "topic/queue_order.lua"
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
@@ -111,6 +111,7 @@ local function info(topic)
     out[RK_INFO_SETS_RUNNING] = topic.sets_running or 0
     out[RK_INFO_SETS_BYTES], out[RK_INFO_SETS_KEPT] = topic.sets_bytes or 0, topic.sets_kept or 0
     out[RK_INFO_SPARE_BYTES], out[RK_INFO_SHRUNK_BYTES] = sets_held(topic)
+    out[RK_INFO_NUMBER] = topic.number
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out
@@ -381,4 +382,9 @@ local function main()
     return peek(topic)
 end
 
-return finish(main())
+local answer = finish(main())
+if has_endings and ARGV[RK_ARG_OP] == 'numbers' and answer[RK_REPLY_STATUS] == RK_OK and
+    endings().idle(opened[KEYS[RK_KEYS_TOPIC]]) then
+    return refuse(RK_ENOENT, 'topic', 'there is no such topic')
+end
+return answer

@@ -26,6 +26,7 @@ function relay.routes(topic)
         begin()
         extend(topic)
         set(topic, 'routes_version', version)
+        if has_endings then set(topic, 'ended', 'yes') end
         return answer_of()
     end
     local answer = topic.number == 0 and not_yet(RK_KEYS_END + 1)

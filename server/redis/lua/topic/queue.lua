@@ -21,6 +21,8 @@
 --- @include "lib/waiters.lua"
 local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
+local EPOCH_MS = 1577836800000 -- of the numbers of messages
+local IDLE_MS = 600000 -- RK_NAMES_IDLE_MS
 local SMALL_BYTES = 2 ^ 20 -- see small_bytes
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
@@ -60,6 +62,7 @@ local outboxes, fairness, letters, tasks, jobsets -- these build the modules of 
 local deferred -- what has to be written once, before the topics are saved
 local has_worker_forms = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_WORKERS, 1, true)
 local has_lifecycle = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_LIFECYCLE, 1, true)
+local has_endings = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_ENDINGS, 1, true)
 
 -- --- topics
 
@@ -98,7 +101,8 @@ local function topic_read(base, is_dead)
         delivered = 0, acked = 0, failed = 0, expired = 0, paused = 0, jobs = 0, jobs_bytes = 0,
         order = false, name = '', is_absent = true, has_summary = false, RK_BASIC_DEFAULTS
     }
-    local IS_TEXT = {topic = true, levels = true, history = true, dead_topic = true, needs = true}
+    local IS_TEXT = {topic = true, levels = true, history = true, dead_topic = true, needs = true,
+        ended = true}
     -- HMGET would scan a small hash once per field.
     local fields = call('HGETALL', base .. ':info')
     for i = 1, #fields, 2 do
@@ -145,10 +149,13 @@ local function topic_create(topic, name)
     name = name or ARGV[RK_MADE_NAME]
     topic.is_absent, topic.name = false, name
     set(topic, 'topic', name)
-    for _, field in ipairs({'order', 'last', 'count', 'bytes', 'delayed', 'poppable', 'stale',
+    for _, field in ipairs({'order', 'count', 'bytes', 'delayed', 'poppable', 'stale',
         'published', 'delivered', 'acked', 'failed', 'expired', 'jobs', 'jobs_bytes'}) do
         set(topic, field, 0)
     end
+    -- An earlier topic of this name may have left IDs and deduplication keys: see queue_end.lua.
+    set(topic, 'last', has_endings and math.max(topic.last, now - EPOCH_MS - 1) or topic.last)
+    if has_endings then set(topic, 'dropped', topic.last) end
     set(topic, 'number', number)
     set_usual(topic)
 end
@@ -177,6 +184,13 @@ local function topic_save(topic)
         size = size + 2
     end
     if size > 0 then call('HSET', topic.base .. ':info', unpack(values)) end
+    -- The `:info` of an absent topic expires. Older scripts fail on `ended`, which is no number.
+    if topic.ended and not topic.is_absent then
+        call('HDEL', topic.base .. ':info', 'ended')
+        call('PERSIST', topic.base .. ':info')
+    elseif topic.changed.ended and call('PTTL', topic.base .. ':info') < IDLE_MS then
+        call('PEXPIRE', topic.base .. ':info', keep_ms(IDLE_MS))
+    end
     topic.changed = {}
     local order, count, delivered, poppable = unpack(topic.before)
     reserve_follow(ARGV, topic.base, order, count, delivered, topic.order, topic.count,
@@ -215,8 +229,7 @@ end
 
 -- --- messages
 
-local EPOCH_MS = 1577836800000 -- of the numbers of messages,
-local CLOCK_MIN = 2 ^ 34        -- which are times from here on: others had another engine
+local CLOCK_MIN = 2 ^ 34        -- numbers are times from here on: others had another engine
 local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 

@@ -14,7 +14,10 @@ local function answer_of(...) return {RK_OK, now_us, needs_listing and 1 or 0, .
 -- The response if the topic that the arguments name cannot be created yet. at: see is_as_told.
 local function not_yet(at)
     if ARGV[RK_MADE_NUMBER] == '' then return {RK_NEEDS_LISTING, now_us, 0} end
-    return not is_as_told(at) and {RK_NEEDS_HISTORY, now_us, 0}
+    if is_as_told(at) then return false end
+    -- With the same history, the name was removed because an earlier topic has just ended.
+    local is_unlisted = has_endings and call('HGET', KEYS[at + 1], 'history') == ARGV[RK_MADE_HISTORY]
+    return {is_unlisted and RK_NEEDS_LISTING or RK_NEEDS_HISTORY, now_us, 0}
 end
 
 -- As rk_scope_has_topic: a dead-letter topic belongs to its topic.

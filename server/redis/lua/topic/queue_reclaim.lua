@@ -72,6 +72,17 @@ local function buckets_of(topic, kind)
     return buckets
 end
 
+-- The keys that hold or index the topic's messages.
+local function message_keys(topic)
+    local keys = {topic.base, topic.flight}
+    for _, part in ipairs({'msg', 'state', 'due', 'order', 'back', 'groups', 'unique', 'since',
+        'letters', 'reserve'}) do
+        keys[#keys + 1] = topic.base .. ':' .. part
+    end
+    for priority = 1, 9 do keys[#keys + 1] = topic.base .. ':p' .. priority end
+    return keys
+end
+
 -- After a burst, the remaining writes are too few to sweep a table. Names are spread evenly, so one
 -- bucket shows whether the others need a sweep. Jobs have the index `:ended` instead.
 local function tables_reclaim(topic)
@@ -87,10 +98,10 @@ local function tables_reclaim(topic)
     return false
 end
 
--- Before format 3, publish IDs, deduplication windows and watermarks are keys of their own, so after
--- a drop SCAN finds them. The topic has `drop_cursor` until then. A key that a failover or slot
--- migration hides from the scan expires as usual.
-local WATERMARK_DROPPED_MS = 600000  -- for deliveries that are in flight; RK_NAMES_IDLE_MS
+-- Before format 3 and after an import, publish IDs, deduplication windows and watermarks are keys of
+-- their own, so after a drop SCAN finds them. The topic has `drop_cursor` until then. Any key that
+-- no scan finds expires as usual.
+-- Watermarks stay for IDLE_MS, for the deliveries that are in flight.
 
 -- Frees those of the keys that predate the drop, and returns their number.
 local function leftovers_free(topic, keys, dropped, dropped_at)
@@ -106,7 +117,7 @@ local function leftovers_free(topic, keys, dropped, dropped_at)
         elseif kind == 'mark' then
             local expires_at = tonumber((call('GET', key) or ''):match('until=(%d+)$'))
             if expires_at and expires_at - WATERMARK_MS < dropped_at then
-                local left_ms = math.min(dropped_at + WATERMARK_DROPPED_MS, expires_at) - now
+                local left_ms = math.min(dropped_at + IDLE_MS, expires_at) - now
                 count = count + call('PEXPIRE', key, keep_ms(math.max(left_ms, 1)))
             end
         end
@@ -126,30 +137,35 @@ local function drop_reclaim_from(topic, cursor, dropped, dropped_at)
         is_dense = leftovers_free(topic, found[2] or {}, dropped, dropped_at) >= SCAN_COUNT / 20
         if cursor == '0' then
             call('HDEL', topic.base .. ':info', 'drop_cursor', 'dropped_at')
+            topic.drop_cursor = nil
             return false
         end
         if not is_dense then break end
     end
     call('HSET', topic.base .. ':info', 'drop_cursor', cursor)
+    topic.drop_cursor = cursor
     return is_dense
 end
 
 local function drop_reclaim_begin(topic)
     call('UNLINK', unpack(buckets_of(topic, 'id')))
     call('UNLINK', unpack(buckets_of(topic, 'window')))
-    for _, bucket in ipairs(buckets_of(topic, 'mark')) do
+    local marks = buckets_of(topic, 'mark')
+    for _, bucket in ipairs(call('EXISTS', unpack(marks)) > 0 and marks or {}) do
         for _, name in ipairs(call('HKEYS', bucket)) do
             local value = name ~= '' and tables().read(bucket, name)
-            if value then tables().write(bucket, name, value, now + WATERMARK_DROPPED_MS, true) end
+            if value then tables().write(bucket, name, value, now + IDLE_MS, true) end
         end
-        call('PEXPIRE', bucket, keep_ms(WATERMARK_DROPPED_MS))
+        call('PEXPIRE', bucket, keep_ms(IDLE_MS))
     end
+    if has_tables(ARGV) and (topic.came_ms or 0) == 0 then return end
     call('HSET', topic.base .. ':info', 'dropped_at', now_text)
     drop_reclaim_from(topic, '0', topic.last, now + 1)
 end
 
 local function drop_reclaim(topic)
+    if not topic.drop_cursor then return false end
     local cursor, dropped, dropped_at =
         unpack(call('HMGET', topic.base .. ':info', 'drop_cursor', 'dropped', 'dropped_at'))
-    return cursor and drop_reclaim_from(topic, cursor, dropped + 0, dropped_at + 0)
+    return drop_reclaim_from(topic, cursor, dropped + 0, dropped_at + 0)
 end

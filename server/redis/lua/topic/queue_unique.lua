@@ -8,8 +8,8 @@ local function window_find(topic, kind, name)
     if not value then return nil end
     local expires_at, id = value:match('^(%d+) (.*)$')
     if now >= expires_at + 0 then return nil end
-    local dropped = call('HGET', topic.base .. ':info', 'dropped')
-    return (not dropped or id_number(id) > dropped + 0) and id or nil
+    if topic.is_absent and has_endings then return nil end
+    return (not topic.dropped or id_number(id) > topic.dropped) and id or nil
 end
 
 -- The id of the message with which the unique key goes. One that was redriven may have been
