@@ -36,7 +36,7 @@ rk_library(rk_state
         jobsets/life.c jobsets/members.c jobsets/reads.c jobsets/rows.c jobsets/table.c
         jobsets/keys.c jobsets/requests.c jobsets/retention.c jobsets/transfer.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
-        caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
+        caches/caches_index.c caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
         caches/caches_relocate.c caches/caches_write.c caches/floors.c
         caches/caches_samples.c caches/prefix_floors.c
         locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c

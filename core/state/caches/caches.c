@@ -175,6 +175,7 @@ static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *
     if (status != RK_OK) return status;
     if (version != 0) rk_cache_tell(apply, cache, rk_entry_key(entry), version);
     rk_cache_sample_remove(entry);
+    rk_cache_index_remove(entry);
     rk_map_remove(&cache->entries, &entry->node);
     rk_cache_sweeps_unlink(cache, entry);
     rk_list_remove(&entry->queue_link);

@@ -36,6 +36,13 @@ enum {
 
 enum rk_cache_queue { RK_CACHE_SMALL = 0, RK_CACHE_MAIN = 1 }; /* stored in records */
 
+/* The state of a cache's ordered index; stored in records. */
+enum rk_indexing {
+    RK_INDEXING_NONE = 0,
+    RK_INDEXING_PARTIAL = 1,
+    RK_INDEXING_COMPLETE = 2
+};
+
 /* A remembered eviction: when its place is taken over or long ago, it does not count. */
 struct rk_ghost {
     uint32_t fingerprint;
@@ -49,6 +56,7 @@ struct rk_cache {
     uint64_t bytes_max; /* of this group */
     uint64_t ttl_ms;    /* of entries put without one; 0: none */
     uint8_t policy;     /* enum rk_cache_policy */
+    uint8_t indexing;   /* enum rk_indexing */
     uint64_t order;     /* the last one given to an entry */
     uint64_t evicted, expired;
     uint32_t evictions;      /* counts what entered the ghosts */
@@ -65,6 +73,9 @@ struct rk_cache {
     uint64_t queue_bytes[2];
     struct rk_list purged[2]; /* as queues; in neither them nor entries */
     struct rk_list sweeps;    /* of caches_sweep.c */
+    struct rk_names index;    /* of caches_index.c, which owns its nodes */
+    uint64_t indexed_count;
+    struct rk_name_node *discarded; /* the nodes of purged entries */
 
     /* Of this node only: never in records. */
     uint64_t hits, misses;
@@ -97,9 +108,10 @@ struct rk_entry {
     uint8_t *value;   /* a blob, held */
     uint32_t value_size;
     uint8_t encoding;
-    unsigned queue : 1;     /* enum rk_cache_queue */
-    unsigned frequency : 2; /* touches since it entered or was looked at for eviction */
-    uint16_t sample;        /* its position among the cache's samples, from 1; 0: none */
+    unsigned queue : 1;      /* enum rk_cache_queue */
+    unsigned frequency : 2;  /* touches since it entered or was looked at for eviction */
+    unsigned is_indexed : 1; /* derived: the index has or had a node for it */
+    uint16_t sample;         /* its position among the cache's samples, from 1; 0: none */
     uint8_t key[];
 };
 
@@ -245,6 +257,20 @@ static inline bool rk_entry_is_gone(const struct rk_entry *entry, uint64_t now)
     return rk_entry_is_expired(entry, now) ||
            (!rk_list_is_empty(&entry->cache->sweeps) && rk_entry_is_swept(entry));
 }
+
+/* --- caches_index.c */
+
+/* Does nothing if its cache has no index, or if the entry is in it. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_index_add(struct rk_entry *entry);
+void rk_cache_index_remove(struct rk_entry *entry); /* if it is in the index */
+/* As rk_names_next. The index must be complete. */
+struct rk_entry *rk_cache_index_next(const struct rk_cache *cache, struct rk_slice prefix,
+                                     struct rk_slice after);
+/* The entry was just moved, and its original is still readable. */
+void rk_cache_index_relocate(struct rk_relocation *move, struct rk_entry *entry);
+/* The cache has no index from now on. rk_cache_index_release frees `count` of its nodes. */
+void rk_cache_index_discard(struct rk_cache *cache);
+void rk_cache_index_release(struct rk_cache *cache, uint64_t count);
 
 /* --- caches_evict.c */
 

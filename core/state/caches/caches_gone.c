@@ -62,6 +62,7 @@ void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t
 {
     rk_cache_samples_clear(cache);
     rk_map_fini(&cache->entries);
+    rk_cache_index_discard(cache);
     for (int i = 0; i < 2; i++) {
         rk_list_splice_back(&cache->purged[i], &cache->queues[i]);
         cache->queue_bytes[i] = 0;
@@ -75,6 +76,7 @@ enum rk_status rk_entry_sweep(struct rk_machine *machine, struct rk_entry *entry
     enum rk_status status = rk_object_touch(machine, &entry->object);
     if (status != RK_OK) return status;
     rk_list_remove(&entry->queue_link);
+    rk_cache_index_release(entry->cache, 1);
     rk_object_leave(machine, &entry->object);
     rk_entry_free(&entry->object);
     return RK_OK;

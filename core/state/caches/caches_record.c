@@ -75,11 +75,12 @@ static void cache_encode(const struct rk_machine *machine, const struct rk_objec
     ghosts_encode(out, cache);
     /* The record ends with the last of these fields that is in use. */
     const struct rk_prefix_floors *prefixes = &cache->prefix_floors;
-    bool has_purged = cache->purged_order != 0 || prefixes->size != 0;
+    bool has_prefixes = prefixes->size != 0 || cache->indexing != RK_INDEXING_NONE;
+    bool has_purged = cache->purged_order != 0 || has_prefixes;
     if (cache->mark != 0 || has_purged) rk_buf_varint(out, cache->mark);
     if (has_purged) rk_buf_varint(out, cache->purged_order);
-    if (prefixes->size != 0)
-        rk_buf_blob(out, rk_slice_of(prefixes->records, prefixes->size));
+    if (has_prefixes) rk_buf_blob(out, rk_slice_of(prefixes->records, prefixes->size));
+    if (cache->indexing != RK_INDEXING_NONE) rk_buf_u8(out, cache->indexing);
 }
 
 static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -106,15 +107,19 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     bool has_purged = rk_reader_left(body) != 0; /* since machine version 3 */
     if (has_purged) cache->purged_order = rk_read_varint(body);
     bool has_prefixes = rk_reader_left(body) != 0; /* since machine version 20 */
-    if (status == RK_OK && has_prefixes)
-        status = rk_prefix_floors_restore(&cache->prefix_floors, rk_read_blob(body));
+    struct rk_slice prefixes = has_prefixes ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    bool has_index = rk_reader_left(body) != 0; /* since machine version 21 */
+    if (has_index) cache->indexing = rk_read_u8(body);
+    if (status == RK_OK && has_prefixes && (prefixes.size != 0 || !has_index))
+        status = rk_prefix_floors_restore(&cache->prefix_floors, prefixes);
     if (status == RK_OK) status = rk_reader_check(body, true);
     if (status == RK_OK && (has_purged != (cache->purged_order != 0 || has_prefixes) ||
                             has_mark != (cache->mark != 0 || has_purged)))
         status = RK_EPROTO;
     if (status != RK_OK) return status;
     if (cache->policy > RK_CACHE_NO_EVICTION || cache->bytes_max < RK_CACHE_BYTES_MIN ||
-        cache->purged_order > cache->order)
+        cache->purged_order > cache->order || cache->indexing > RK_INDEXING_COMPLETE ||
+        has_index != (cache->indexing != RK_INDEXING_NONE))
         return RK_EPROTO;
     rk_cache_count(machine, cache);
     return RK_OK;
@@ -124,6 +129,8 @@ void rk_cache_free(struct rk_object *object)
 {
     struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
     rk_map_fini(&cache->entries);
+    rk_cache_index_discard(cache);
+    rk_cache_index_release(cache, UINT64_MAX);
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
     rk_array_fini(&cache->samples);
@@ -224,7 +231,7 @@ static enum rk_status attach_restored(struct rk_machine *machine,
     if (is_purged) return RK_OK;
     cache->queue_bytes[entry->queue] += entry->object.bytes;
     rk_cache_rank(machine, cache);
-    return RK_OK;
+    return rk_cache_index_add(entry);
 }
 
 static enum rk_status entries_restored(struct rk_machine *machine)

@@ -12,6 +12,7 @@ void rk_entry_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->queue_link, &from->queue_link);
     rk_cache_sample_relink(to);
     rk_cache_sweeps_relink(to, from);
+    rk_cache_index_relocate(move, to);
 }
 
 void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)

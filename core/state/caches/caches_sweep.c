@@ -1,7 +1,12 @@
 /* An invalidation by prefix of a cache with very many entries: those that it means are gone
  * at once for everybody, and are looked for and removed in steps. Who asked is answered at
- * the end, with how many there were. */
+ * the end, with how many there were.
+ *
+ * From machine version 21 on, the first such invalidation also builds the cache's index,
+ * and later ones walk only the keys with their prefix. */
 #include "base/alloc.h"
+#include "base/assert.h"
+#include "base/containers/blob.h"
 #include "state/caches/caches.h"
 #include "state/idempotency/dedup.h"
 
@@ -10,6 +15,9 @@ enum {
     REMOVAL_COST = 4,  /* and that much more who goes */
     SWEEP_BYTES = 256  /* logical, beside its texts */
 };
+
+/* How a sweep finds its entries; stored in records. */
+enum walk { BY_QUEUE = 0, BY_QUEUE_INDEXING = 1, BY_KEY = 2 };
 
 struct sweep {
     struct rk_object object; /* first */
@@ -20,6 +28,9 @@ struct sweep {
     uint64_t seq;   /* whom to answer, with client; 0: nobody */
     uint64_t order; /* up to it `queue` was looked through */
     uint8_t queue;  /* enum rk_cache_queue */
+    uint8_t walk;   /* enum walk */
+    uint8_t *after; /* BY_KEY: the last key of the last step, as an owned blob; or NULL */
+    size_t after_size;
 
     /* Derived: the last entry that was looked at, or the queue itself; NULL: not known. */
     struct rk_list *at;
@@ -85,7 +96,8 @@ enum rk_status rk_cache_sweeps_count(struct rk_machine *machine, struct rk_cache
 static void count(struct rk_machine *machine, struct sweep *sweep)
 {
     rk_object_count(machine, &sweep->object,
-                    (uint32_t)(SWEEP_BYTES + sweep->client_size + sweep->prefix_size));
+                    (uint32_t)(SWEEP_BYTES + sweep->client_size + sweep->prefix_size +
+                               sweep->after_size));
 }
 
 static enum rk_status sweep_new(struct rk_machine *machine, struct rk_cache *cache,
@@ -110,13 +122,66 @@ static enum rk_status sweep_new(struct rk_machine *machine, struct rk_cache *cac
     return RK_OK;
 }
 
+static void sweep_free(struct rk_object *object)
+{
+    struct sweep *sweep = RK_CONTAINER(object, struct sweep, object);
+    if (sweep->after != NULL) rk_blob_leave(sweep->after);
+    rk_free(sweep);
+}
+
+static enum rk_status after_set(struct rk_machine *machine, struct sweep *sweep,
+                                struct rk_slice key)
+{
+    uint8_t *copy = rk_blob_new(key);
+    if (copy == NULL) return RK_ENOMEM;
+    if (sweep->after != NULL) rk_blob_leave(sweep->after);
+    sweep->after = copy;
+    sweep->after_size = key.size;
+    count(machine, sweep);
+    return RK_OK;
+}
+
+static bool fits_one_step(const struct rk_machine *machine, const struct rk_cache *cache,
+                          struct rk_slice prefix)
+{
+    struct rk_names_walk walk;
+    rk_names_walk_begin(&walk, &cache->index, prefix, RK_SLICE_EMPTY);
+    for (uint32_t cost = 0; cost <= rk_machine_step(machine, SLICE_COST);
+         cost += 1 + REMOVAL_COST)
+        if (rk_names_walk_next(&walk) == NULL) return true;
+    return false;
+}
+
+static enum rk_status remove_now(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_cache *cache)
+{
+    enum rk_status status = RK_OK;
+    while (status == RK_OK) {
+        struct rk_entry *entry =
+            rk_cache_index_next(cache, apply->request->prefix, RK_SLICE_EMPTY);
+        if (entry == NULL) break;
+        if (!rk_entry_is_gone(entry, apply->now)) apply->reply->count++;
+        status = rk_entry_invalidate(machine, apply, entry, 0);
+    }
+    return status;
+}
+
 enum rk_status rk_cache_sweep(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_cache *cache)
 {
     struct sweep *sweep;
+    bool has_index = cache->indexing == RK_INDEXING_COMPLETE;
+    if (has_index && fits_one_step(machine, cache, apply->request->prefix))
+        return remove_now(machine, apply, cache);
     enum rk_status status = sweep_new(machine, cache, apply->command->client,
                                       apply->request->prefix, 0, &sweep);
     if (status != RK_OK) return status;
+    if (has_index) {
+        sweep->walk = BY_KEY;
+    } else if (machine->version >= RK_KEY_INDEX_VERSION) {
+        sweep->walk = BY_QUEUE_INDEXING;
+        cache->indexing = RK_INDEXING_PARTIAL;
+    }
     sweep->index = apply->index;
     sweep->seq = apply->command->seq;
     sweep->at = &cache->queues[RK_CACHE_SMALL];
@@ -147,7 +212,7 @@ static enum rk_status finish(struct rk_machine *machine, struct rk_apply *apply,
     enum rk_status status = answer(machine, apply, sweep, &reply);
     rk_list_remove(&sweep->link);
     rk_object_leave(machine, &sweep->object);
-    rk_free(sweep);
+    sweep_free(&sweep->object);
     return status;
 }
 
@@ -190,19 +255,56 @@ static struct rk_entry *step(struct sweep *sweep)
     return entry;
 }
 
+static enum rk_status run_by_key(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct sweep *sweep, uint64_t most)
+{
+    uint8_t last[RK_NAME_MAX];
+    struct rk_slice after = rk_slice_of(sweep->after, sweep->after_size);
+    enum rk_status status = RK_OK;
+    for (uint64_t cost = 0; status == RK_OK && cost < most; cost += 1 + REMOVAL_COST) {
+        struct rk_entry *entry = rk_cache_index_next(sweep->cache, prefix_of(sweep), after);
+        if (entry == NULL) return finish(machine, apply, sweep);
+        size_t size = rk_entry_key(entry).size;
+        RK_ASSERT(size <= sizeof(last));
+        after = rk_slice_of(memcpy(last, entry->key, size), size);
+        if (is_meant(sweep, entry)) status = rk_entry_invalidate(machine, apply, entry, 0);
+    }
+    rk_timer_start(machine, &sweep->object, apply->now, 0);
+    return status == RK_OK ? after_set(machine, sweep, after) : status;
+}
+
+static enum rk_status run_by_queue(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct sweep *sweep, uint64_t most)
+{
+    enum rk_status status = RK_OK;
+    for (uint64_t cost = 0; status == RK_OK && cost < most; cost++) {
+        struct rk_entry *entry = step(sweep);
+        if (entry == NULL) {
+            /* An entry only moves toward the end, and a new one is added when it is put. */
+            if (sweep->walk == BY_QUEUE_INDEXING)
+                sweep->cache->indexing = RK_INDEXING_COMPLETE;
+            return finish(machine, apply, sweep);
+        }
+        if (is_meant(sweep, entry)) {
+            cost += REMOVAL_COST;
+            status = rk_entry_invalidate(machine, apply, entry, 0);
+        } else {
+            status = rk_cache_index_add(entry);
+        }
+    }
+    rk_timer_start(machine, &sweep->object, apply->now, 0);
+    return status;
+}
+
 static enum rk_status run(struct rk_machine *machine, struct rk_apply *apply,
                           struct sweep *sweep, uint64_t most)
 {
     enum rk_status status = rk_object_touch(machine, &sweep->cache->object);
-    for (uint64_t cost = 0; status == RK_OK && cost < most; cost++) {
-        struct rk_entry *entry = step(sweep);
-        if (entry == NULL) return finish(machine, apply, sweep);
-        if (!is_meant(sweep, entry)) continue;
-        cost += REMOVAL_COST;
-        status = rk_entry_invalidate(machine, apply, entry, 0);
-    }
-    rk_timer_start(machine, &sweep->object, apply->now, 0);
-    return status;
+    if (status != RK_OK) return status;
+    bool has_index = sweep->cache->indexing == RK_INDEXING_COMPLETE;
+    if (sweep->walk == BY_QUEUE_INDEXING && has_index) sweep->walk = BY_KEY;
+    return sweep->walk == BY_KEY ? run_by_key(machine, apply, sweep, most)
+                                 : run_by_queue(machine, apply, sweep, most);
 }
 
 static enum rk_status sweep_due(struct rk_machine *machine, struct rk_apply *apply,
@@ -254,6 +356,9 @@ static void sweep_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, sweep->seq);
     rk_buf_blob(out, client_of(sweep));
     rk_buf_blob(out, prefix_of(sweep));
+    if (sweep->walk == BY_QUEUE) return;
+    rk_buf_u8(out, sweep->walk);
+    rk_buf_blob(out, rk_slice_of(sweep->after, sweep->after_size));
 }
 
 static enum rk_status sweep_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -266,26 +371,36 @@ static enum rk_status sweep_restore(struct rk_machine *machine, struct rk_reader
     uint8_t queue = rk_read_u8(body);
     uint64_t seq = rk_read_varint(body);
     struct rk_slice client = rk_read_blob(body), prefix = rk_read_blob(body);
+    bool has_walk = rk_reader_left(body) != 0; /* since machine version 21 */
+    uint8_t walk = has_walk ? rk_read_u8(body) : BY_QUEUE;
+    struct rk_slice after = has_walk ? rk_read_blob(body) : RK_SLICE_EMPTY;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
     if (cache == NULL || queue > RK_CACHE_MAIN || client.size > RK_CLIENT_NAME_MAX ||
         prefix.size == 0 || prefix.size > RK_NAME_MAX || (seq == 0) != (client.size == 0))
         return RK_EPROTO;
+    struct rk_cache *owner = RK_CONTAINER(cache, struct rk_cache, object);
+    uint8_t needed = walk == BY_KEY              ? RK_INDEXING_COMPLETE
+                     : walk == BY_QUEUE_INDEXING ? RK_INDEXING_PARTIAL
+                                                 : RK_INDEXING_NONE;
+    if (walk > BY_KEY || has_walk != (walk != BY_QUEUE) || owner->indexing < needed ||
+        after.size > RK_NAME_MAX)
+        return RK_EPROTO;
     struct sweep *sweep;
-    status = sweep_new(machine, RK_CONTAINER(cache, struct rk_cache, object), client,
-                       prefix, id, &sweep);
+    status = sweep_new(machine, owner, client, prefix, id, &sweep);
     if (status != RK_OK) return status;
     sweep->index = index;
     sweep->count = count;
     sweep->order = order;
     sweep->queue = queue;
     sweep->seq = seq;
+    sweep->walk = walk;
     *out = &sweep->object;
-    return RK_OK;
+    return after.size != 0 ? after_set(machine, sweep, after) : RK_OK;
 }
 
 const struct rk_object_class rk_sweep_classes[] = {
     {RK_OBJECT_SWEEP, "sweep", sweep_encode, sweep_restore, .due = sweep_due,
-     .cancel = sweep_cancel},
+     .cancel = sweep_cancel, .free = sweep_free},
     {0},
 };

@@ -61,7 +61,7 @@ static enum rk_status entry_new(struct rk_machine *machine, struct rk_cache *cac
     status = rk_map_insert(&cache->entries, &(*out)->node);
     if (status != RK_OK) return status;
     rk_cache_admit(cache, *out);
-    return RK_OK;
+    return rk_cache_index_add(*out);
 }
 
 /* A new value in its place: the queue and the position there stay. */

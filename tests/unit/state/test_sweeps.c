@@ -183,6 +183,54 @@ static void test_what_ends_it(void **state)
     world_close(world);
 }
 
+static const struct said *invalidate_prefix(struct world *world, const char *client,
+                                            const char *prefix)
+{
+    struct rk_request request = ask(RK_OP_CACHE_INVALIDATE);
+    if (prefix != NULL) request.prefix = text(prefix);
+    if (prefix != NULL) RK_SET(&request, PREFIX);
+    return world_send(world, client, 7, &request);
+}
+
+/* Each step is also applied to a machine that was restored from a snapshot. */
+static void test_an_index_limits_the_work_to_the_prefix(void **state)
+{
+    (void)state;
+    struct world *world = filled();
+    struct rk_reply reply;
+    world_raise(world, RK_KEY_INDEX_VERSION);
+    assert_true(invalidate_prefix(world, "first", "none:")->is_pending);
+    (void)put(world, "new:1000-during", 0);
+    assert_true(finish(world, "first", &reply) >= COUNT / 1024);
+    (void)put(world, "new:1000-after", 0);
+
+    const struct said *said = invalidate_prefix(world, "few", "new:1000");
+    assert_false(said->is_pending);
+    assert_int_equal(said->reply.count, 3);
+    assert_false(has(world, "new:1000") || has(world, "new:1000-during"));
+    assert_true(has(world, "new:100") && has(world, "new:1001"));
+
+    /* The entries that are written meanwhile fill more than a step, and stay. */
+    assert_true(invalidate_prefix(world, "many", "old:1")->is_pending);
+    assert_false(has(world, "old:1998"));
+    world->restore_each = world->hash_each = 100;
+    for (int i = 0; i < 210; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "old:1-%d", i);
+        (void)put(world, key, 0);
+    }
+    world->restore_each = world->hash_each = 1;
+    assert_int_equal(finish(world, "many", &reply), 3);
+    assert_int_equal(reply.count, 369);
+    assert_int_equal(entry_count(world), COUNT - 1 - 369 + 210);
+
+    assert_int_equal(invalidate_prefix(world, "all", NULL)->reply.status, RK_OK);
+    (void)put(world, "old:0", 0);
+    assert_int_equal(world_step(world, 1), 1);
+    assert_int_equal(invalidate_prefix(world, "last", "old:")->reply.count, 1);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +238,7 @@ int main(void)
         cmocka_unit_test(test_entries_that_move_or_go_meanwhile),
         cmocka_unit_test(test_nobody_waits_any_more),
         cmocka_unit_test(test_what_ends_it),
+        cmocka_unit_test(test_an_index_limits_the_work_to_the_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
