@@ -62,6 +62,12 @@ bool rk_cache_parts_renew(struct rk_cache_call *call, uint32_t count)
     return call->batch != NULL;
 }
 
+static struct rk_slice tasks_channel(struct rk_redis_caches *caches)
+{
+    return rk_redis_channel_for(caches->shard_channel, caches->redis, caches->channel,
+                                rk_slice_of_string(caches->clears.tasks_key));
+}
+
 static void on_task(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
@@ -94,7 +100,7 @@ static void task_send(struct rk_cache_call *call, const char *operation)
     const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
     const struct rk_slice args[RK_CLEAR_END] = {
         [RK_INDEX_OP] = rk_slice_of_string(operation),
-        [RK_CLEAR_CHANNEL] = rk_slice_of_string(call->caches->channel),
+        [RK_CLEAR_CHANNEL] = tasks_channel(call->caches),
         [RK_CLEAR_START] = rk_cache_clear_start(call),
         [RK_CLEAR_ID] = rk_slice_of_string(id),
         [RK_CLEAR_CACHE] = rk_cache_call_cache(call),
@@ -164,8 +170,7 @@ void rk_cache_clears_run(struct rk_redis_caches *caches, uint64_t now_ms)
     clears->poll_ms = now_ms + POLL_MS;
     const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
     const struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("next"),
-                                    [RK_CLEAR_CHANNEL] =
-                                        rk_slice_of_string(caches->channel)};
+                                    [RK_CLEAR_CHANNEL] = tasks_channel(caches)};
     const struct rk_redis_eval eval = {
         .script = &clears->tasks,
         .keys = &key,

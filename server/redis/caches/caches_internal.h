@@ -103,6 +103,7 @@ struct rk_cache_call {
     uint32_t scan_round;
     uint64_t removed_before; /* this round */
     struct rk_cache_clear clear;
+    bool has_read_maps; /* the masters have confirmed that there is no further one */
     bool has_forgotten; /* cache.drop: its settings are gone, too */
     bool has_shown;     /* cache.find: the keys are known, and what they hold is asked */
 };

@@ -305,8 +305,49 @@ static void search_anew_after_change(struct rk_cache_call *call)
     uint64_t masters_seen = rk_redis_masters_seen(call->caches->redis);
     if (masters_seen == call->masters_seen) return;
     call->masters_seen = masters_seen;
+    call->has_read_maps = false;
     call->cursor = 0;
     call->scan_node = 1;
+}
+
+static void on_map(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_part *part = context;
+    struct rk_cache_call *call = part->call;
+    part->eval = 0;
+    call->open_count--;
+    if (result->status == RK_OK)
+        rk_redis_masters_add(call->caches->redis, result->reply);
+    else
+        rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s", result->text);
+    rk_cache_call_check(call);
+}
+
+/* The node's slot map can be 30 s old. Each master knows where it has moved slots. */
+static void maps_ask(struct rk_cache_call *call, uint32_t master_count)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
+    uint64_t now = rk_redis_caches_now();
+    call->has_read_maps = true;
+    if (!rk_cache_parts_renew(call, master_count)) return;
+    for (uint32_t i = 0; i < master_count && call->failure.status == RK_OK; i++) {
+        const struct rk_redis_command command = {
+            .args = args,
+            .arg_count = 2,
+            .ask = {.done = on_map,
+                    .context = &call->parts[i],
+                    .deadline_ms =
+                        call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
+                    .may_repeat = true,
+                    .node = i + 1},
+        };
+        call->parts[i].eval = rk_redis_send(call->caches->redis, &command);
+        if (call->parts[i].eval != 0)
+            call->open_count++;
+        else
+            rk_cache_call_fail(call, RK_EBUSY, NULL,
+                               "too many Redis commands are in flight; retry later");
+    }
 }
 
 /* Sends the next commands, or fails the call. False: the entries are gone. */
@@ -323,6 +364,8 @@ static bool step_on(struct rk_cache_call *call)
     }
     if (call->scan_node <= count)
         scan_on(call);
+    else if (rk_redis_is_cluster(call->caches->redis) && count != 0 && !call->has_read_maps)
+        maps_ask(call, count);
     else if (rk_cache_is_sweep(call) && count == 0)
         rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis has no master");
     else if (rk_cache_is_sweep(call))

@@ -236,6 +236,26 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
     rk_redis_drain_queue(redis);
 }
 
+void rk_redis_masters_add(struct rk_redis *redis, const struct redisReply *map)
+{
+    uint64_t masters_seen = redis->masters_seen;
+    for (size_t i = 0; map->type == REDIS_REPLY_ARRAY && i < map->elements; i++) {
+        const struct redisReply *master;
+        uint32_t first, last;
+        if (!read_range(map->element[i], &master, &first, &last)) continue;
+        struct rk_slice host = rk_redis_text(master->element[0]);
+        if (rk_slice_is_equal(host, rk_slice_of_string(RK_REDIS_HOST_NONE)))
+            host = address_of(master);
+        /* Without a host, the responding server means its own, which is known. */
+        if (host.size != 0 && host.size <= RK_REDIS_HOST_MAX) {
+            char name[RK_REDIS_HOST_MAX + 1] = "";
+            memcpy(name, host.data, host.size);
+            (void)rk_redis_cluster_node(redis, name, (uint16_t)master->element[1]->integer);
+        }
+    }
+    if (redis->masters_seen != masters_seen) rk_redis_ask_guide(redis);
+}
+
 static void push(struct rk_redis_link *link, const struct redisReply *answer)
 {
     (void)link;

@@ -27,7 +27,9 @@ bool rk_redis_greet(struct rk_redis_link *link)
     bool is_said = say_auth(link);
     link->kind = redis->url->kind;
     link->headroom = (struct rk_redis_headroom){.is_reading = false};
-    if (is_said && link == redis->guide)
+    if (!link->role->is_data) link->server.run_id[0] = '\0';
+    if (is_said && !link->role->is_data &&
+        (link == redis->guide || rk_redis_has_partner(link)))
         is_said = rk_redis_link_say(link, CALL_MODE, 1, (const char *const[]){"INFO"});
     /* Before SELECT, which a Cluster and a Sentinel reject less helpfully. */
     if (is_said && link->role->is_data) is_said = rk_redis_greet_again(link);
@@ -93,6 +95,14 @@ void rk_redis_guide_fail(struct rk_redis_link *link, const char *error)
         reject_kind(link, link->kind);
     else
         rk_redis_link_fail(link, "%.200s", error);
+}
+
+static void take_mode(struct rk_redis_link *link, const struct redisReply *reply)
+{
+    bool is_replica, is_loading;
+    if (!rk_redis_is_text(reply)) return;
+    link->kind = kind_of(rk_redis_text(reply));
+    rk_redis_read_info(&link->server, rk_redis_text(reply), &is_replica, &is_loading);
 }
 
 static void take_info(struct rk_redis_link *link, const struct redisReply *reply)
@@ -224,7 +234,7 @@ void rk_redis_greeted(struct rk_redis_link *link, const struct rk_redis_call *ca
             return;
         }
     } else if (call->kind == CALL_MODE) {
-        if (rk_redis_is_text(reply)) link->kind = kind_of(rk_redis_text(reply));
+        take_mode(link, reply);
     } else if (call->kind == CALL_INFO) {
         take_info(link, reply);
     } else if (call->kind == CALL_FSYNC) {

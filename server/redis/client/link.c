@@ -153,6 +153,7 @@ static void end(struct rk_redis_link *link)
     bool was_up = link->state == LINK_UP;
     rk_redis_link_close(link);
     if (was_up) {
+        link->lost_us = rk_redis_now();
         redis->stats.losses++;
         redis->stats.links_up--;
     }
@@ -374,7 +375,9 @@ void rk_redis_link_is_up(struct rk_redis_link *link)
     link->probe_us =
         link->role->is_data && redis->url->wait != 0 ? link->up_us + SECOND_US : UINT64_MAX;
     rest_until(link, link->up_us + idle_us(link));
+    uint64_t epoch = link->epoch;
     link->role->up(link);
+    if (link->epoch == epoch && link->state == LINK_UP) rk_redis_partner_follow(link);
 }
 
 static void take_answer(struct rk_redis_link *link, const struct redisReply *reply)

@@ -273,6 +273,8 @@ const struct rk_redis_server *rk_redis_master(const struct rk_redis *redis,
  * after a restart or a failover. What was learned from a master then says nothing any more:
  * a cursor of SCAN, what it had acknowledged. */
 uint64_t rk_redis_masters_seen(const struct rk_redis *redis);
+/* Connects to the unknown masters in a server's response to CLUSTER SLOTS. */
+void rk_redis_masters_add(struct rk_redis *redis, const struct redisReply *map);
 void rk_redis_stats(const struct rk_redis *redis, struct rk_redis_stats *out);
 
 /* The value in a reply of alternating names and values; empty if it has none. */

@@ -46,7 +46,7 @@ enum call_kind {
     CALL_AUTH,
     CALL_SELECT,
     CALL_INFO,
-    CALL_MODE,   /* INFO, of a guide */
+    CALL_MODE,   /* INFO, of a guide or a pub/sub connection */
     CALL_MEMORY, /* INFO memory, for headroom.c */
     CALL_FSYNC,
     CALL_ROLE,
@@ -190,6 +190,8 @@ struct rk_redis_link {
         uint64_t progress_us; /* when that count last fell by a relevant amount */
     } upload;
     uint64_t up_us;
+    uint64_t lost_us;   /* when it last went down; 0: never */
+    bool is_following;  /* it reconnects because its partner has: see follow.c */
     uint64_t asked;     /* subscriptions asked for on this connection */
     uint64_t confirmed; /* of them */
     uint64_t pinged_us; /* while pushing: when PING left, 0: answered */
@@ -462,6 +464,12 @@ extern const struct link_role rk_redis_master_role;
 extern const struct link_role rk_redis_pubsub_role;
 /* The servers changed: subscribes where it should. */
 void rk_redis_pubsub_move(struct rk_redis *redis, const char *reason);
+
+/* follow.c */
+/* Whether it is a master's data or pub/sub connection, and the other one exists. */
+bool rk_redis_has_partner(const struct rk_redis_link *link);
+/* The link has come up. */
+void rk_redis_partner_follow(struct rk_redis_link *link);
 
 /* channels.c */
 extern const struct link_role rk_redis_listener_role;

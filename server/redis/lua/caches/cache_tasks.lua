@@ -3,22 +3,9 @@
 -- KEYS: a hash from the start of the entries' keys to the task's ID, the time from which it may be
 -- swept, its cache and its prefix. The response has an ID, or 0 for none. For `next`, the cache and
 -- prefix follow.
---- @include "lib/clock.lua"
+--- @include "caches/cache_announce.lua"
 local MARGIN_MS = 5000 -- after its deadline, a request no longer writes rules
 local operation, start = ARGV[RK_INDEX_OP], ARGV[RK_CLEAR_START]
-
-local function escaped(name)
-    return (name:gsub('[\1-\31"\\]', function(char)
-        return string.format('\\u%04x', char:byte())
-    end))
-end
-
--- Makes the nodes and the near caches drop their copies. Older nodes drop those of all caches.
-local function announce(cache, prefix)
-    redis.call('PUBLISH', ARGV[RK_CLEAR_CHANNEL],
-        string.format('{"op":"clear","cache":"%s","prefix":"%s","version":%.0f}',
-            escaped(cache), escaped(prefix), now_us))
-end
 
 if operation == 'next' then
     local oldest = {0}
