@@ -1,5 +1,5 @@
 -- The fast path of queue.ack. queue_batch.lua describes its interface.
---- @include "lib/queue_base.lua"
+--- @include "lib/message_state.lua"
 
 local function is_in_scope(scope, name)
     for prefix in scope:gmatch('%Z+') do
@@ -23,15 +23,16 @@ local function receipts_read(a, base, n, has_states)
     local states = has_states and call('HMGET', base .. ':state', unpack(ids))
     local packed = states and {} or ids
     for i = 1, n do
-        local attempt, its_cost, tail = '1', 0, ''
+        local attempt, its_cost = '1', 0
         if states and states[i] then
-            attempt, its_cost, tail = states[i]:match(
-                '^F%-%-%- %S+ %d+ %d %d+ (%d+) %d+ %d+ (%d+) %d+ 0 0 0 (%z?%z?%z?)[%d ]*$')
+            local letters, its_attempt, tail, _, _, stored_cost = simple_state_read(states[i])
+            if letters ~= 'F---' or tail ~= '' and not tail:find('^%z%z%z[%d ]*$') then return nil end
+            attempt, its_cost = its_attempt, stored_cost
         elseif states then
             packed[#packed + 1] = ids[i]
         end
         local given = a[RK_SETTLE_END - RK_RECEIPT_END + RK_RECEIPT_ATTEMPT + RK_RECEIPT_END * i]
-        if attempt ~= given or #tail % 3 ~= 0 then return nil end
+        if attempt ~= given then return nil end
         cost = cost + its_cost
     end
     return ids, cost, packed

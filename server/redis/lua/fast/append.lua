@@ -1,6 +1,6 @@
 -- Part of the fast paths of publish and deliver, after queue_id_format.lua: adds simple messages to
 -- a simple topic. The general scripts must see exactly what queue_enter.lua would have stored.
---- @include "lib/queue_base.lua"
+--- @include "lib/message_state.lua"
 --- @include "lib/tables.lua"
 --- @include "lib/queue_id_format.lua"
 --- @include "fast/pairs.lua"
@@ -37,8 +37,8 @@ local function append(a, step, last, skipped, base, s)
                 end
             else
                 orders = with_pair(orders, text(order), id)
-                states = with_pair(states, id, format('Rl-- %s %s %d %s 0 0 0 %s %s 0 0 0 ',
-                    number_text(number, lead), text(order), priority, text(expires_at), cost, size))
+                states = with_pair(states, id, simple_state_write('Rl--', number, lead, order,
+                    priority, expires_at, 0, cost, size))
             end
             if ttl_ms ~= 0 then
                 timers = with_pair(timers, text(expires_at), id)

@@ -1,4 +1,5 @@
 -- The fast path of queue.consume. queue_batch.lua describes its interface.
+--- @include "lib/message_state.lua"
 --- @include "lib/waiters.lua"
 --- @include "fast/summary.lua"
 --- @include "fast/pairs.lua"
@@ -33,11 +34,11 @@ local function states_read(base, ids, bytes_max)
     local states, bytes, costs = {}, 0, 0
     for i, state in ipairs(call('HMGET', base .. ':state', unpack(ids))) do
         if state then
-            local number, lead, order, priority, expires_at, cost, size =
-                state:match('^Rl%-%- (%d+)%-?(%d*) (%d+) (%d) (%d+) 0 0 0 (%d+) (%d+) 0 0 0 $')
-            states[i] = number ~= nil and {number + 0, order + 0, cost + 0, size + 0, priority + 0,
-                expires_at + 0, tonumber(lead) or 0}
-            if not number then return states, i end
+            local letters, attempt, tail, number, order, cost, size, priority, expires_at, lead =
+                simple_state_read(state)
+            states[i] = letters == 'Rl--' and attempt == '0' and tail == '' and
+                {number, order, cost, size, priority, expires_at, lead}
+            if not states[i] then return states, i end
             bytes, costs = bytes + size, costs + cost
             if i > 1 and (bytes > bytes_max or costs > 4 * bytes_max) then return states, i - 1 end
         end
@@ -66,8 +67,8 @@ local function deliveries_add(response, base, s, ids, bytes_max, has_details)
             orders = with_pair(orders, text(order), id)
         end
         if state or has_details then
-            states = with_pair(states, id, format('F--- %s %s %d %s 1 1 0 %d %d 0 0 0 ',
-                number_text(number, lead), text(order), priority, text(expires_at), cost, size) ..
+            states = with_pair(states, id,
+                simple_state_write('F---', number, lead, order, priority, expires_at, 1, cost, size) ..
                 (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
         end
         if at then body = body:sub(at) end

@@ -44,8 +44,3 @@ local function header_read(value)
     end
     return at, number, order, cost, size, kind % 16, expires_at, lead
 end
-
--- The number and lead of a message, as `:state` has them.
-local function number_text(number, lead)
-    return format(lead == 0 and '%.0f' or '%.0f-%.0f', number, lead)
-end

@@ -16,6 +16,7 @@
 -- arguments.def and replies.def have the arguments and replies.
 --- @include "lib/queue_base.lua"
 --- @include "lib/memory.lua"
+--- @include "lib/message_state.lua"
 --- @include "lib/tables.lua"
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"
@@ -233,9 +234,6 @@ local CLOCK_MIN = 2 ^ 34        -- numbers are times from here on: others had an
 local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 
-local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
-    '(%d+) (%d+) (%d+) (%d+) (%d+) ()'
-
 -- A packed message is ready in its list, or in flight for the first time.
 local function message_unpack(topic, id)
     local at, number, order, cost, size, priority, expires_at, lead =
@@ -287,11 +285,9 @@ local function message_tail(m)
 end
 
 local function message_state(m)
-    return format('%s%s%s%s %s %s %d %s %s %s %s %d %d %s %d %d ', m.state, m.place, m.settled,
-            m.ghost, number_text(m.number, m.lead), text(m.order), m.priority, text(m.expires_at),
-            text(m.attempt), text(m.deliveries), text(m.failures), m.cost, m.size, m.scope,
-            #m.group, #m.unique) ..
-        m.group .. m.unique .. m.home .. message_tail(m)
+    return state_write(m.state .. m.place .. m.settled .. m.ghost, m.number, m.lead, m.order,
+        m.priority, m.expires_at, m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope,
+        m.group, m.unique) .. m.home .. message_tail(m)
 end
 
 -- The state overrides the header of a packed message.
