@@ -235,3 +235,16 @@ def test_a_drop_shortens_the_watermarks_that_are_not_used_again(topics):
     topics.run("watermark", "t", "source", 6, HISTORY)
     topics.run("numbers", "t")
     assert all(topics.redis("PTTL", key) > 601000 for key in keys)
+
+
+def test_a_drop_shrinks_the_records_of_its_node_and_repeats_no_request(topics):
+    topics.features = "tsikjpwe"
+    lane = {"client": "~node-0123456789abcdef.0", "seq": 1, "first": 1}
+    topics.publish("t", BODY, BODY, **lane)
+    topics.run("drop", "t", "t", "", HISTORY, 0, **lane | {"client": "~node-0123456789abcdef.1"})
+    [bucket] = topics.redis("KEYS", "q:{t}:table:client:*")
+    assert topics.redis("OBJECT", "ENCODING", bucket) != b"hashtable"
+    assert topics.redis("PTTL", bucket) > 0
+    with pytest.raises(Refused) as refused:
+        topics.publish("t", BODY, BODY, **lane)
+    assert refused.value.status == UNKNOWN_OUTCOME

@@ -70,6 +70,28 @@ local function endings()
         call('PEXPIRE', key, keep_ms(ttl_ms))
     end
 
+    -- The node repeats a request of its own lanes only after a lost connection. The IDs in a stored
+    -- response are void now, so such a repeat gets unknown_outcome. Redis then stores the node's
+    -- bucket in its compact encoding, which halves what a temporary topic leaves for a while.
+    local function lane_records_shrink(topic)
+        local COMPACT_FIELDS_MAX, COMPACT_BYTES_MAX = 128, 64 -- the defaults of Redis
+        local node = ARGV[RK_ARG_CLIENT]:match('^~node%-%x+')
+        local bucket = node and tables().bucket(topic.base, 'client', node)
+        local ttl_ms = bucket and call('PTTL', bucket) or 0
+        if ttl_ms <= 0 or call('HLEN', bucket) > COMPACT_FIELDS_MAX then return end
+        local fields = call('HGETALL', bucket)
+        local void = cmsgpack.pack({RK_EUNKNOWN, 0, 0, '', 'the topic was dropped', 0})
+        for i = 2, #fields, 2 do
+            if fields[i - 1]:sub(1, #node) == node and #fields[i] > COMPACT_BYTES_MAX then
+                local expires_at, first, seq = struct.unpack('<ddBc0', fields[i])
+                fields[i] = struct.pack('<ddBc0I4c0', expires_at, first, #seq, seq, #void, void)
+            end
+        end
+        call('DEL', bucket)
+        call('HSET', bucket, unpack(fields))
+        call('PEXPIRE', bucket, ttl_ms)
+    end
+
     -- False: the topic is still in use.
     local function topic_end(topic)
         if topic.is_absent or not is_unused(topic) or has_moved_messages(topic) then return false end
@@ -92,6 +114,7 @@ local function endings()
     function ends.dropped(topics, answer)
         for _, topic in ipairs(topics) do
             if topic_end(topic) then
+                lane_records_shrink(topic)
                 local at = #answer
                 answer[at + RK_FREED_TOPIC] = topic.name
                 answer[at + RK_FREED_COUNTERS] = format('%.0f %.0f %.0f %.0f %.0f', topic.published,
