@@ -63,6 +63,6 @@ def test_a_clear_needs_no_broadcast() -> None:
             channels = [name for name in owner("PUBSUB", "SHARDCHANNELS") if "cache" in name]
             for name in channels:
                 listener("SSUBSCRIBE", name)
-            owner("EVAL", "redis.call('HSET', KEYS[1], 'cache:{k', cmsgpack.pack('1', '0', '', 'k'))",
+            owner("EVAL", "redis.call('HSET', KEYS[1], 'cache:{k', cmsgpack.pack('1', 0, '', 'k'))",
                   1, "{cache:names}:clears")
             assert '"op":"clear"' in listener.read()[2]

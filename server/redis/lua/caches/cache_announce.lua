@@ -1,5 +1,5 @@
--- Makes the nodes and the near caches drop their copies of cleared entries. Older nodes drop those of
--- all caches.
+-- Makes the nodes and the near caches drop their copies of cleared entries. Older nodes drop those
+-- of all caches.
 --- @include "lib/clock.lua"
 local function escaped(name)
     return (name:gsub('[\1-\31"\\]', function(char)

@@ -26,7 +26,9 @@ local function receipts_read(a, base, n, has_states)
         local attempt, its_cost = '1', 0
         if states and states[i] then
             local letters, its_attempt, tail, _, _, stored_cost = simple_state_read(states[i])
-            if letters ~= 'F---' or tail ~= '' and not tail:find('^%z%z%z[%d ]*$') then return nil end
+            if letters ~= 'F---' or tail ~= '' and not tail:find('^%z%z%z[%d ]*$') then
+                return nil
+            end
             attempt, its_cost = its_attempt, stored_cost
         elseif states then
             packed[#packed + 1] = ids[i]

@@ -67,9 +67,8 @@ local function deliveries_add(response, base, s, ids, bytes_max, has_details)
             orders = with_pair(orders, text(order), id)
         end
         if state or has_details then
-            states = with_pair(states, id,
-                simple_state_write('F---', number, lead, order, priority, expires_at, 1, cost, size) ..
-                (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
+            states = with_pair(states, id, simple_state_write('F---', number, lead, order, priority,
+                expires_at, 1, cost, size) .. (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
         end
         if at then body = body:sub(at) end
         response[RK_TAKEN_END + i] = not has_details and {id, 1, priority, '', body} or
