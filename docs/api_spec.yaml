@@ -4578,7 +4578,7 @@ paths:
     post:
       operationId: "jobset.retain"
       summary: "Protect a job set from eviction"
-      description: "Keeps a set and its results for a while, even if memory or a quota runs out. The set is still deleted after its `keep_ms`. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
+      description: "Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms` ends. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
       tags:
         - "jobset"
       parameters:
@@ -9454,7 +9454,7 @@ components:
             maxLength: 512
           description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately."
         data:
-          description: "New body for the one dead letter in `ids`. The job keeps its ID and its job set. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "New body for the one message in `ids`: a dead letter, or a job that waits for its time or a retry, which becomes ready. The job keeps its ID and its job set. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         data_base64:
           type: "string"
           contentEncoding: "base64"

@@ -221,6 +221,8 @@ struct rk_request {
     /* Topic prefixes to which the node restricts queue.find and calls by message id; empty:
      * no restriction. Set from the caller's role; never on the wire or in the log. */
     struct rk_strings scope;
+    /* Where a redrive with new data goes, if the broker has looked that up. Local too. */
+    struct rk_slice destination;
     struct rk_message_in *messages;
     uint32_t message_count;
     struct rk_resource_in *resources;
@@ -292,7 +294,7 @@ struct rk_request {
     bool report_duplicates;
 };
 
-/* Whether it is a redrive that gives its dead letter new data. */
+/* Whether it is a redrive that gives its message new data. */
 static inline bool rk_request_repairs(const struct rk_request *request)
 {
     return request->op == RK_OP_QUEUE_REDRIVE &&

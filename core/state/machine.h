@@ -16,6 +16,7 @@ enum {
     RK_MACHINE_VERSION = 21,          /* the newest behaviour that this build knows */
     RK_PUBLISHED_RIGHTS_VERSION = 21, /* permission changes are stored in Redis too */
     RK_NEWEST_GRANT_VERSION = 21,     /* lock lists report the age of the newest grant */
+    RK_EDITS_VERSION = 21,            /* edits of waiting jobs; longer set retention */
     RK_COPIES_VERSION = 21,           /* a leader raises the fencing tokens to its clock */
     RK_KEY_INDEX_VERSION = 21,        /* a large cache can have an ordered index */
     RK_ENDINGS_VERSION = 21,          /* the Redis engine may store format 8 */

@@ -1,7 +1,8 @@
 rk_library(rk_broker
     SOURCES
         broker.c held.c requests.c evicted_jobs.c job_waits.c search.c
-        backup.c definitions.c discard.c redrive.c relay.c relay_trim.c repair.c routes.c
+        backup.c definitions.c discard.c redrive.c redrive_data.c
+        relay.c relay_trim.c repair.c routes.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
         schedules/scheduler.c schedules/zones.c
         multi_topic/consume.c multi_topic/module.c multi_topic/order.c multi_topic/probe.c

@@ -47,7 +47,7 @@ async function jobView({ parts: [id] }) {
     return [heading, unknownJob()];
   }
   const topic = baseOf(job.topic), dead = job.state === "dead" || isDeadName(job.topic);
-  const message = (await optional(callExact("/queue/peek", { topic, id, dead })))?.messages[0];
+  const message = (await optional(peekMessages({ topic, id, dead })))?.messages[0];
   return [heading, el("p", null, "Topic: ", topicLink(topic)),
     message ? messageDetails(message, topic, job, false) : await endedJob(id, job, topic)];
 }

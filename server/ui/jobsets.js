@@ -1,6 +1,6 @@
 /* Job sets: their progress, their failed jobs, and the actions on them. */
 
-const JOBSETS_VERSION = 17, SET_KEYS_VERSION = 20;
+const JOBSETS_VERSION = 17, SET_KEYS_VERSION = 20, EDITS_VERSION = 21;
 /* The diagnosis uses the same limit. */
 const ABANDONED_MS = 600000;
 const jobSetList = { search: "", stack: [""] };

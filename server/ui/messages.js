@@ -63,17 +63,20 @@ const goBackText = messages => messages.every(message => message.state === "dela
 async function repair(message, topic, text) {
   const id = message.message_id;
   const reply = await post("/queue/redrive", `{"topic":${JSON.stringify(topic)},"ids":[${JSON.stringify(id)}],"data":${text}}`);
-  if (JSON.parse(reply).count === 0) throw new Error("the dead letter no longer exists");
+  if (JSON.parse(reply).count === 0) throw new Error("the message has moved on, or its topic is full");
   updateSearch([id]);
 }
 
 const leavesSet = messages => messages.some(message => message.jobset) ? " A copy does not count in the job set of the original." : "";
 
-/* The dead letter of a job set's member is repaired in place, because a copy would leave the set. */
+const awaitsRetry = message => message.state === "delayed" || message.state === "ready" && message.failures > 0;
+
+/* A member of a job set is repaired in place, because a copy would leave the set. */
 async function edit(message, topic) {
-  const isRepair = Boolean(message.jobset) && isDeadLetter(message) && await hasVersion(SET_KEYS_VERSION);
+  const isRepair = Boolean(message.jobset) && (isDeadLetter(message)
+    ? await hasVersion(SET_KEYS_VERSION) : awaitsRetry(message) && await hasVersion(EDITS_VERSION));
   const answer = await ask({ title: "Edit and republish", verb: "Republish",
-    text: isRepair ? "This redrives the job with the edited payload. It keeps its ID and its job set."
+    text: isRepair ? "This requeues the job with the edited payload. It keeps its ID and its job set."
       : "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original." + leavesSet([message]),
     fields: [!isRepair && { name: "topic", label: "Topic", value: sourceOf(message) ?? baseOf(topic), required: true, max: 512 },
       { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: checkJson, isFirst: true }] });

@@ -1269,8 +1269,8 @@ type JobsetResult struct {
 
 // JobsetRetainRequest is the request of `jobset.retain`.
 //
-// Keeps a set and its results for a while, even if memory or a quota runs out. The set is still
-// deleted after its `keep_ms`. The SDKs send this for a job that waits for a set.
+// Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms`
+// ends. The SDKs send this for a job that waits for a set.
 //
 // Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
 type JobsetRetainRequest struct {
@@ -2998,9 +2998,10 @@ type QueueRedriveRequest struct {
 	// Move only these messages. An ID of a delayed message in the topic itself makes that message
 	// ready immediately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// New body for the one dead letter in `ids`. The job keeps its ID and its job set. This also needs
-	// the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's
-	// --max-value-bytes (1 MiB by default) if that is less.
+	// New body for the one message in `ids`: a dead letter, or a job that waits for its time or a
+	// retry, which becomes ready. The job keeps its ID and its job set. This also needs the permission
+	// `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1
+	// MiB by default) if that is less.
 	Data any `msgpack:"data,omitempty"`
 }
 

@@ -171,6 +171,9 @@ struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
                                           const struct rk_request *request, uint64_t now);
 /* When an ended set is deleted, unless it then has dead letters. */
 uint64_t rk_jobset_deadline(const struct rk_jobset *set);
+/* Whether jobset.retain keeps an ended set and its name beyond that deadline. */
+bool rk_jobset_outlasts_keep(const struct rk_machine *machine, const struct rk_jobset *set,
+                             uint64_t now);
 /* Whether a touched set stays after its deadline, which this then moves. */
 bool rk_jobset_outlives_letters(const struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_jobset *set);

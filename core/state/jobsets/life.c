@@ -149,7 +149,8 @@ enum rk_status rk_jobset_settle(struct rk_machine *machine, struct rk_apply *app
         rk_timer_start(machine, &set->object, apply->now, 0);
     else if (set->state == RK_JOBSET_RUNNING)
         rk_timer_stop(machine, &set->object);
-    else if (set->retained_ms != 0 && set->retained_ms < rk_jobset_deadline(set))
+    else if (rk_jobset_outlasts_keep(machine, set, apply->now) ||
+             (set->retained_ms != 0 && set->retained_ms < rk_jobset_deadline(set)))
         rk_timer_start_at(machine, &set->object, set->retained_ms);
     else
         rk_timer_start_at(machine, &set->object, rk_jobset_deadline(set));
@@ -190,7 +191,8 @@ enum rk_status rk_jobset_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object)
 {
     struct rk_jobset *set = (void *)object;
-    bool is_over = set->expires_ms != 0 && apply->now >= rk_jobset_deadline(set);
+    bool is_over = set->expires_ms != 0 && apply->now >= rk_jobset_deadline(set) &&
+                   !rk_jobset_outlasts_keep(machine, set, apply->now);
     bool owes_abort = rk_jobset_is_stopped(set) && set->steps[RK_ON_ABORT].size != 0;
     if (rk_jobset_topic(machine, set) == NULL ||
         (is_over && set->ended_ms != 0 && set->counts[RK_ENDING_NONE] == 0 && !owes_abort &&

@@ -152,13 +152,21 @@ uint64_t rk_jobset_deadline(const struct rk_jobset *set)
     return awaits_steps(set) && limit_ms > set->expires_ms ? limit_ms : set->expires_ms;
 }
 
+bool rk_jobset_outlasts_keep(const struct rk_machine *machine, const struct rk_jobset *set,
+                             uint64_t now)
+{
+    return machine->version >= RK_EDITS_VERSION && set->retained_ms > now &&
+           set->ended_ms != 0 && !set->is_released;
+}
+
 struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
                                           const struct rk_request *request, uint64_t now)
 {
     struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
     bool is_past_keep = set != NULL && machine->version >= RK_SET_KEYS_VERSION &&
                         set->state == RK_JOBSET_COMPLETE && !set->is_released &&
-                        now >= set->ended_ms + set->keep_ms;
+                        now >= set->ended_ms + set->keep_ms &&
+                        !rk_jobset_outlasts_keep(machine, set, now);
     return is_past_keep ? NULL : set;
 }
 

@@ -376,6 +376,11 @@ RK_MUST_CHECK enum rk_status rk_message_arrive(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_message_detach(struct rk_machine *machine,
                                                struct rk_apply *apply,
                                                struct rk_message *message);
+/* Like rk_message_detach, but its group stays blocked. The caller attaches a message with
+ * the same order and group next. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_lift(struct rk_machine *machine,
+                                             struct rk_apply *apply,
+                                             struct rk_message *message);
 /* Changes the state and what follows from it; not the timer. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,
                                              struct rk_message *message,

@@ -283,11 +283,11 @@ enum rk_status rk_group_unblock(struct rk_machine *machine, struct rk_apply *app
     return ready_insert(apply, first.hot, tenant_of(first.hot));
 }
 
-enum rk_status rk_message_detach(struct rk_machine *machine, struct rk_apply *apply,
-                                 struct rk_message *message)
+static enum rk_status detach(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_message *message, bool unblocks_group)
 {
     struct rk_tenant *tenant = tenant_of(message);
-    bool has_group = message->group != NULL;
+    bool has_group = unblocks_group && message->group != NULL;
     const struct rk_digest digest =
         has_group ? message->group->digest : (struct rk_digest){0};
     rk_order_remove(message);
@@ -302,6 +302,18 @@ enum rk_status rk_message_detach(struct rk_machine *machine, struct rk_apply *ap
         has_group ? rk_group_unblock(machine, apply, message->topic, digest) : RK_OK;
     message->topic = NULL;
     return status == RK_OK && tenant != NULL ? rk_tenant_release(machine, tenant) : status;
+}
+
+enum rk_status rk_message_detach(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_message *message)
+{
+    return detach(machine, apply, message, true);
+}
+
+enum rk_status rk_message_lift(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_message *message)
+{
+    return detach(machine, apply, message, false);
 }
 
 enum rk_status rk_message_move(struct rk_apply *apply, struct rk_message *message,

@@ -168,12 +168,15 @@ static bool charge_topic(struct write *write, const struct rk_request *request)
 static bool charge_redrive(struct write *write, const struct rk_request *request)
 {
     write->area = RK_QUOTA_TOPICS;
-    if (rk_request_repairs(request)) /* the new data counts in any case */
-        return charge_rules(write,
-                            rule_of_topic(write->module, request->to.size != 0
-                                                             ? request->to
-                                                             : request->topic),
-                            RK_SLICE_EMPTY, stored(request->value.bytes.size, 0));
+    if (rk_request_repairs(request)) {
+        /* The new data counts in any case, and the rest under quotas that it enters. */
+        uint64_t size = request->value.bytes.size;
+        struct rk_slice to = request->to.size != 0 ? request->to : request->destination;
+        return charge_rules(write, rule_of_topic(write->module, request->topic),
+                            RK_SLICE_EMPTY, stored(size, 0)) &&
+               (to.size == 0 || charge_rules(write, rule_of_topic(write->module, to),
+                                             request->topic, stored(ITEM_BYTES + size, 1)));
+    }
     return charge_rules(write, rule_of_topic(write->module, request->to), request->topic,
                         stored(ITEM_BYTES, 1));
 }

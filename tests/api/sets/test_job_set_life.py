@@ -119,6 +119,62 @@ def test_a_repaired_job_keeps_its_id_and_its_set(rpc: Rpc, has_dead_topic: bool)
     assert jobs.queue("info")["bytes"] == jobs.queue("info", topic=failed)["bytes"] == 0
 
 
+@pytest.mark.parametrize("delay_ms", [0, 600_000])
+def test_a_job_that_waits_for_a_retry_is_repaired_in_its_place(rpc: Rpc, delay_ms: int) -> None:
+    jobs = JobSet(rpc)
+    jobs.queue("configure", deliveries_max=5, bytes_max=4000)
+    first, _ = (jobs.queue("publish", jobset="s", group="g", data="x" * size,
+                           unique={"key": str(size), "scope": "acked"})["id"] for size in (1, 2000))
+    jobs.call("seal")
+    jobs.queue("nack", id=(failed := jobs.take()), delay_ms=delay_ms)
+    assert jobs.queue("redrive", ids=[first], data="x" * 2000)["count"] == 0
+    assert jobs.queue("redrive", ids=[first], data="right")["count"] == 1
+    assert jobs.queue("publish", data=1, unique={"key": "1"})["id"] == first
+    assert error(jobs.queue, "ack", id=failed)[0] == "stale_delivery"
+    job, = jobs.queue("consume", max=2, report_failures=True)["messages"]
+    assert (job["message_id"], job["message"], job["failures"]) == (first, "right", 1)
+    assert jobs.queue("redrive", ids=[first], data="in flight")["count"] == 0
+    jobs.queue("ack", id=job["id"])
+    jobs.queue("ack", id=jobs.take())
+    assert jobs.fired() == ["complete", "success"] and jobs.queue("info")["bytes"] == 0
+
+
+@pytest.mark.parametrize("limit, has_dead_topic, uses_job_id", [
+    ("bytes_max", False, True), ("bytes_max", True, True), ("bytes_max", True, False),
+    ("quota", False, True), ("quota", True, True), ("quota", True, False)])
+def test_a_repair_that_does_not_fit_blocks_no_redrive(rpc: Rpc, limit: str, has_dead_topic: bool,
+                                                      uses_job_id: bool) -> None:
+    topic = unique("limited")
+    failed = unique("failed") if has_dead_topic else topic
+    rpc.call("queue.configure", topic=topic, **({"dead_topic": failed} if has_dead_topic else {}))
+    id = rpc.call("queue.publish", topic=topic, data=1)["id"]
+    rpc.call("queue.nack", id=rpc.call("queue.consume", topic=topic)["id"], dead=True)
+    wait_until(lambda: not rpc.call("queue.stats", topic=topic).get("outbox"))
+    if not uses_job_id:
+        id = rpc.call("queue.peek", topic=failed)["messages"][0]["message_id"]
+    if limit == "quota":
+        rpc.call("quota.set", prefix=topic, bytes_max=20_000)
+    else:
+        rpc.call("queue.configure", topic=topic, bytes_max=20_000)
+    code = error(rpc.call, "queue.redrive", topic=failed, ids=[id], data="x" * 50_000)[0]
+    assert code == ("full" if limit == "quota" else "too_large")
+    assert rpc.call("queue.redrive", topic=failed, ids=[id], data="small")["count"] == 1
+    assert rpc.call("queue.consume", topic=topic, wait_ms=WAIT_MS)["message"] == "small"
+    rpc.call("quota.delete", prefix=topic)
+
+
+def test_a_retained_set_outlasts_its_keep(rpc: Rpc) -> None:
+    jobs = JobSet(rpc)
+    jobs.topic = unique("parts")
+    incarnation = jobs.call("open", keep_ms=100)["incarnation"]
+    jobs.call("retain", owner="parent")
+    jobs.call("seal")
+    assert outlives_its_keep(jobs)
+    assert jobs.call("open")["incarnation"] == incarnation
+    jobs.call("retain", owner="parent", ttl_ms=100)
+    wait_until(lambda: not exists(jobs))
+
+
 @both_dead_letter_queues
 @pytest.mark.parametrize("verb", ["redrive", "purge"])
 def test_a_set_outlives_its_dead_letters(rpc: Rpc, has_dead_topic: bool, verb: str) -> None:

@@ -98,3 +98,20 @@ def test_an_edited_job_stays_in_its_set(node, open_page, dead_topic):
     wait_until(lambda: ok(node, "jobset.info", **key)["pending"] == 2)
     [job] = ok(node, "queue.peek", topic=key["topic"], id=bad)["messages"]
     assert (job["message"], job["jobset"]) == ("month 12", "orders")
+
+
+def test_an_edited_retry_stays_in_its_set(node, open_page):
+    key = {"topic": "retried-rows", "name": "orders"}
+    ok(node, "jobset.open", **key)
+    bad = ok(node, "queue.publish", topic=key["topic"], jobset="orders", data="month 13")["id"]
+    ok(node, "jobset.seal", **key)
+    ok(node, "queue.nack", id=ok(node, "queue.consume", topic=key["topic"])["id"], delay_ms=600_000)
+    page = open_page(f"jobsets/{key['topic']}/orders")
+    page.click(bad)
+    page.click("Edit and republish")
+    shows(page, "dialog", "keeps its ID and its job set")
+    page.run("""document.querySelector('dialog textarea').value = '"month 12"'""")
+    page.click("Republish")
+    job = ok(node, "queue.consume", topic=key["topic"], wait_ms=30_000)
+    assert (job["message_id"], job["message"], job["jobset"]) == (bad, "month 12", "orders")
+    assert ok(node, "jobset.info", **key)["state"] == "running"

@@ -22,32 +22,46 @@ static bool is_direct(const struct redrive *redrive, struct rk_slice to)
            (source == NULL || source->routes.count == 0);
 }
 
-static bool is_full(const struct rk_topic *topic, const struct rk_message *message)
+static size_t padded(size_t size)
+{
+    return (size + 15) / 16 * 16;
+}
+
+/* What the message will cost its destination, with any new data. */
+static uint64_t cost_after(const struct redrive *redrive, const struct rk_message *message)
+{
+    const struct rk_request *request = redrive->apply->request;
+    if (!rk_request_repairs(request) || redrive->machine->version < RK_EDITS_VERSION)
+        return message->object.bytes;
+    return RK_MESSAGE_BYTES +
+           padded(request->value.bytes.size + rk_message_headers_size(message) +
+                  message->group_size + message->tenant_size + message->source_size);
+}
+
+static bool is_full(const struct rk_topic *topic, uint64_t cost)
 {
     const struct rk_topic_settings *settings = &topic->settings;
     return (settings->messages_max != 0 &&
             topic->message_count >= settings->messages_max) ||
-           (settings->bytes_max != 0 &&
-            topic->bytes + message->object.bytes > settings->bytes_max);
+           (settings->bytes_max != 0 && topic->bytes + cost > settings->bytes_max);
 }
 
-/* Replaces a touched message, which is in no topic, with one that has the request's data.
- */
-static enum rk_status repair(struct rk_machine *machine, struct rk_apply *apply,
-                             struct rk_message **message)
+/* Replaces a touched message, which is in no topic, with one that has the request's data
+ * and these fields. */
+static enum rk_status replace(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_message **message, struct rk_message fields)
 {
     struct rk_message *old = *message;
     struct rk_headers headers;
-    enum rk_status status = rk_dedup_release(machine, old);
-    if (status == RK_OK) status = rk_message_headers(&headers, old, apply->arena);
+    enum rk_status status = rk_message_headers(&headers, old, apply->arena);
     if (status != RK_OK) return status;
     rk_buf_reset(&machine->scratch);
     rk_headers_encode(&machine->scratch, RK_SLICE_EMPTY, headers);
     if (machine->scratch.is_failed) return RK_ENOMEM;
-    const struct rk_message fields = {.published_ms = old->published_ms,
-                                      .attempt = old->attempt,
-                                      .priority = old->priority,
-                                      .encoding = apply->request->value.encoding};
+    fields.published_ms = old->published_ms;
+    fields.attempt = old->attempt;
+    fields.priority = old->priority;
+    fields.encoding = apply->request->value.encoding;
     const struct rk_message_parts parts = {.data = apply->request->value.bytes,
                                            .headers = rk_buf_slice(&machine->scratch),
                                            .group = rk_message_group(old),
@@ -58,6 +72,48 @@ static enum rk_status repair(struct rk_machine *machine, struct rk_apply *apply,
     status = rk_message_enter(message, machine, &fields, &parts, number);
     rk_message_free(&old->object);
     return status;
+}
+
+static enum rk_status repair(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_message **message)
+{
+    enum rk_status status = rk_dedup_release(machine, *message);
+    return status == RK_OK ? replace(machine, apply, message, (struct rk_message){0})
+                           : status;
+}
+
+/* Gives a job that waits for its time or a retry the request's data, and makes it ready. It
+ * keeps its place, its counts and its unique key. Its earlier deliveries are void. */
+static enum rk_status edit(const struct redrive *redrive, struct rk_message *message)
+{
+    struct rk_machine *machine = redrive->machine;
+    struct rk_apply *apply = redrive->apply;
+    struct rk_topic *topic = message->topic;
+    bool is_delayed = message->state == RK_MESSAGE_DELAYED;
+    if (machine->version < RK_EDITS_VERSION || apply->request->to.size != 0 ||
+        !(is_delayed || (message->state == RK_MESSAGE_READY && message->failures != 0)))
+        return RK_OK;
+    if (!rk_scope_has_topic(apply->request->rules, rk_topic_name(topic))) return RK_EDENIED;
+    uint64_t cost = cost_after(redrive, message), bytes_max = topic->settings.bytes_max;
+    if (bytes_max != 0 && cost > message->object.bytes &&
+        topic->bytes + cost > bytes_max + message->object.bytes)
+        return RK_EBUSY;
+    const struct rk_message fields = {.unique = message->unique,
+                                      .order = message->order,
+                                      .requeue_order = message->requeue_order,
+                                      .first_delivered_ms = message->first_delivered_ms,
+                                      .expires_at = message->expires_at,
+                                      .deliveries = message->deliveries,
+                                      .failures = message->failures,
+                                      .timeouts = message->timeouts,
+                                      .state = RK_MESSAGE_DELAYED,
+                                      .is_settled = true};
+    enum rk_status status = rk_object_touch(machine, &message->object);
+    if (status == RK_OK) status = rk_message_lift(machine, apply, message);
+    if (status == RK_OK) status = replace(machine, apply, &message, fields);
+    if (status == RK_OK) status = rk_message_attach(machine, apply, message, topic);
+    apply->reply->count++;
+    return status == RK_OK ? rk_message_make_ready(machine, apply, message) : status;
 }
 
 static enum rk_status revive(const struct redrive *redrive, struct rk_message *message,
@@ -113,7 +169,7 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
     enum rk_status status;
     if (!has_arrived(redrive, message) && is_direct(redrive, name)) {
         struct rk_topic *to = rk_topic_find(machine, name);
-        if (to != NULL && is_full(to, message)) return RK_EBUSY;
+        if (to != NULL && is_full(to, cost_after(redrive, message))) return RK_EBUSY;
         status = to == NULL ? rk_topic_enter(machine, name, 0, &to)
                             : rk_object_touch(machine, &to->object);
         if (status == RK_OK) status = revive(redrive, message, to);
@@ -194,8 +250,8 @@ static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice 
     enum rk_status status = thaw(&message, redrive, ref);
     if (status != RK_OK) return status;
     if (is_dead || has_arrived(redrive, message)) return move(redrive, message);
-    if (message->state != RK_MESSAGE_DELAYED || rk_request_repairs(redrive->apply->request))
-        return RK_OK;
+    if (rk_request_repairs(redrive->apply->request)) return edit(redrive, message);
+    if (message->state != RK_MESSAGE_DELAYED) return RK_OK;
     redrive->apply->reply->count++;
     status = rk_object_touch(machine, &message->object);
     return status == RK_OK ? rk_message_make_ready(machine, redrive->apply, message)

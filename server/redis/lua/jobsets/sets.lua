@@ -124,17 +124,27 @@ function jobsets()
         end)
     end
 
-    -- Sets the timer. A set outlives its unacked steps.
+    -- A set outlives its unacked steps.
+    local function deadline_of(jobset)
+        if not awaits_steps(jobset) then return jobset.expires_at end
+        return math.max(jobset.expires_at, jobset.ended_at + STEP_WAIT_MS)
+    end
+
+    -- Sets the timer. As in rk_jobset_outlasts_keep, an ended set stays while it is retained.
     local function schedule(jobset)
-        local topic, at = jobset.topic, jobset.expires_at
-        if at == 0 then return call('ZREM', topic.base .. ':sets:due', jobset.name) end
-        if awaits_steps(jobset) then at = math.max(at, jobset.ended_at + STEP_WAIT_MS) end
-        if jobset.retained ~= 0 then at = math.min(at, jobset.retained) end
+        local topic, at = jobset.topic, deadline_of(jobset)
+        if jobset.expires_at == 0 then
+            return call('ZREM', topic.base .. ':sets:due', jobset.name)
+        end
+        if jobset.retained ~= 0 then
+            local outlasts = jobset.ended_at ~= 0 and jobset.released == 0
+            at = outlasts and jobset.retained or math.min(at, jobset.retained)
+        end
         call('ZADD', topic.base .. ':sets:due', text(at), jobset.name)
         if topic.sets_due == 0 or at < topic.sets_due then set(topic, 'sets_due', at) end
     end
 
-    -- Until that time, or no longer for 0, the set is not evicted.
+    -- Until that time, or no longer for 0, the set is neither evicted nor deleted.
     function sets.retain(jobset, until_ms)
         jobset.retained = until_ms
         sets.touch(jobset, 0)
@@ -332,7 +342,10 @@ function jobsets()
 
     local function run_timer(jobset, at)
         local CANCEL_WAIT_MS = 100
-        if jobset.retained ~= 0 and jobset.retained <= at then return sets.retain(jobset, 0) end
+        if jobset.retained ~= 0 and jobset.retained <= at then
+            sets.retain(jobset, 0)
+            if at < deadline_of(jobset) then return end
+        end
         if jobset.state == OPEN then return sets.abort(jobset, EXPIRED, at) end
         if jobset.pending > 0 and jobset.is_extended then -- on_abort follows their removal
             return sets.state_set(jobset, jobset.state, jobset.ended_at, now + CANCEL_WAIT_MS)

@@ -6,20 +6,43 @@ local to_name, flags = ARGV[RK_MADE_NAME], ARGV[RK_REDRIVE_FLAGS]
 local is_far, has_to = flags:find(RK_MOVE_FAR), flags:find(RK_MOVE_NAMED)
 local is_denied -- it has stopped at a message whose source the caller may not write to
 
-local function is_full(to, m)
-    return (to.messages_max ~= 0 and to.count >= to.messages_max) or
-        (to.bytes_max ~= 0 and to.bytes + m.cost > to.bytes_max)
+local new_data = ARGV[RK_REDRIVE_DATA] or ''
+
+-- The body of a loaded message with the request's data.
+local function repaired_body(from, m)
+    local body = body_load(from, m)
+    local size, at = number_read(body, 2)
+    return new_data:sub(1, 1) .. number_write(#new_data - 1) .. new_data:sub(2) ..
+        body:sub(at + size)
 end
 
-local new_data = ARGV[RK_REDRIVE_DATA] or ''
+local function is_full(to, from, m)
+    local cost = new_data ~= '' and cost_of(m, repaired_body(from, m)) or m.cost
+    return (to.messages_max ~= 0 and to.count >= to.messages_max) or
+        (to.bytes_max ~= 0 and to.bytes + cost > to.bytes_max)
+end
 
 -- Gives a loaded message the request's data, if there is any. The move then stores that body.
 local function repair(from, m)
-    if new_data == '' then return end
-    local body = body_load(from, m)
-    local size, at = number_read(body, 2)
-    m.size = #new_data - 1
-    m.body = new_data:sub(1, 1) .. number_write(m.size) .. new_data:sub(2) .. body:sub(at + size)
+    if new_data ~= '' then m.body, m.size = repaired_body(from, m), #new_data - 1 end
+end
+
+-- As `edit` in core/state/queues/operations/queues_redrive.c. Returns whether it has done that.
+local function edit(topic, m)
+    if has_to or not (m.state == 'D' or m.state == 'R' and m.failures ~= 0) then return false end
+    is_denied = not is_in_scope(ARGV[RK_REDRIVE_SCOPE], to_name)
+    local body = repaired_body(topic, m)
+    local growth = cost_of(m, body) - m.cost
+    if is_denied or topic.bytes_max ~= 0 and growth > 0 and topic.bytes + growth > topic.bytes_max
+    then
+        return false
+    end
+    call('HSET', topic.base .. ':msg', m.id, body)
+    add(topic, 'bytes', growth)
+    if topic.tenants then topic.tenants.resize(topic, m, growth) end
+    m.body, m.size, m.cost, m.settled = body, #new_data - 1, m.cost + growth, 's'
+    make_ready(topic, m)
+    return true
 end
 
 -- Each of these moves a message, or returns false if its destination is full or not permitted.
@@ -35,7 +58,7 @@ local function movers(topic, from, to)
         if topic == from and (m.source or '') ~= '' then return move_letter(m) end
         is_denied = new_data ~= '' and not has_to and
             not is_in_scope(ARGV[RK_REDRIVE_SCOPE], to_name)
-        if is_denied or to and is_full(to, m) then return false end
+        if is_denied or to and is_full(to, from, m) then return false end
         repair(from, m)
         -- One that also failed in its dead_topic returns there as a dead letter.
         if to then
@@ -91,7 +114,9 @@ local function redrive_named(topic, base, from, to)
         local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
         if m and m.state ~= 'F' and (m.source or '') ~= '' and topic == base then
             is_moved = move_letter(m)
-        elseif m and m.state == 'D' and new_data == '' then
+        elseif m and new_data ~= '' then
+            is_moved = edit(base, m)
+        elseif m and m.state == 'D' then
             make_ready(base, m)
             is_moved = true
         end
