@@ -5,10 +5,10 @@ import re
 from collections.abc import Iterator
 
 COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
-#: Include guards, includes and the C++ wrapper. Constants are kept.
+#: Include guards, includes, forward declarations and the C++ wrapper. Constants are kept.
 BOILERPLATE = re.compile(
     r"^#if(?:def __cplusplus| defined\(SWIG\))\n.*?^#endif\n|^#(?:if|endif|include)[^\n]*\n"
-    r"|^#define \w+_H\n", re.DOTALL | re.MULTILINE)
+    r"|^#define \w+_H\n|^struct \w+;\n", re.DOTALL | re.MULTILINE)
 
 
 def declarations(text: str) -> Iterator[str]:

@@ -50,6 +50,12 @@ def rukun_asyncio(topics: list[str], jobs: list[Data]) -> None:
     return rukun(topics, jobs) if jobs else asyncio.run(work())
 
 
+def rukun_c(topics: list[str], jobs: list[Data]) -> None:
+    if jobs:
+        return rukun(topics, jobs)
+    os.execl(os.environ["C_WORKER"], "bench_worker")
+
+
 def bullmq(topics: list[str], jobs: list[Data]) -> None:
     async def run() -> None:
         if not jobs:

@@ -74,6 +74,7 @@ def drain(servers: Servers, system: str, jobs: int, *, topics: int = 1, order: s
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith(("RUKUN_", "LD_LIBRARY_PATH"))}
     environment |= {"URL": servers.url, "PYTHONPATH": str(build / "bindings/python"),
+                    "C_WORKER": str(build / "tests/bench/bench_worker"),
                     "ORDER": order, "PYTHONWARNINGS": "ignore"}
     program = [python, "-B", str(pathlib.Path(__file__).with_name("worker_apps.py"))]
     subprocess.run([*program, "fill", system, str(topics), str(jobs)], env=environment, check=True)

@@ -13,6 +13,7 @@
 #include "queue/queue.h"
 #include "queue/unreceived.h"
 #include "topology/discovery.h"
+#include "worker/worker.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -96,10 +97,12 @@ static void call_created(struct rk_call *call, const struct rk_request *request)
     rk_barrier_call_begin(call, request);
     rk_keepalive_call_begin(call, request);
     rk_acks_call_begin(call);
+    rk_drain_call_begin(call, request);
 }
 
 static bool call_prepare(struct rk_call *call)
 {
+    if (rk_drain_ends(call)) return false;
     rk_barrier_prepare(call);
     bool is_ready =
         call->session != NULL ? rk_session_give(call) : !rk_unreceived_holds_back(call);
@@ -118,6 +121,7 @@ static void call_decoded(struct rk_call *call, const struct rk_reply *reply)
 {
     rk_near_note(call, reply);
     rk_barrier_note(call, reply);
+    rk_work_note(call, reply);
     if (call->change == NULL ||
         (reply->status != RK_OK && reply->outcome == RK_OUTCOME_UNKNOWN))
         return;
@@ -151,6 +155,7 @@ static void call_freed(struct rk_call *call)
 
 static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 {
+    rk_drain_tick(client, now);
     rk_session_tick(client, now);
     rk_keepalive_tick(client, now);
     rk_acks_tick(client, now);
@@ -197,6 +202,7 @@ struct layers {
     struct rk_fills fills;
     struct rk_near_stream near;
     struct rk_locks locks;
+    struct rk_workers workers;
 };
 
 static void destroy(struct rukun_client *client)
@@ -204,6 +210,7 @@ static void destroy(struct rukun_client *client)
     rk_leases_fini(&client->locks->leases);
     rk_buf_fini(&client->locks->told.after);
     rk_fills_fini(client);
+    rk_workers_fini(client->workers);
     rk_keepalives_fini(client->keepalives);
     rk_calls_fini(client->calls);
     rk_free(client->transport->token.file);
@@ -231,6 +238,7 @@ struct rukun_client *rk_client_new(void)
     client->fills = &all->fills;
     client->near = &all->near;
     client->locks = &all->locks;
+    client->workers = &all->workers;
 
     atomic_init(&client->references, 1);
     client->destroy = destroy;
@@ -253,6 +261,8 @@ struct rukun_client *rk_client_new(void)
     rk_calls_init(&all->calls, &features);
     rk_keepalives_init(&all->keepalives);
     rk_unreceived_init(&all->unreceived);
+    rk_workers_init(&all->workers);
+    rk_list_init(&client->awaited);
     rk_list_init(&all->fills.abandoned);
     rk_list_init(&all->near.all);
     rk_holds_init(&all->locks.holds);

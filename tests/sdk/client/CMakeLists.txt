@@ -1,8 +1,11 @@
 # Programs on librukun that pytest runs against a cluster (tests/api/protocols/test_client.py).
 if(TARGET rukun_client AND RK_TESTS)
-    foreach(name IN ITEMS stress async jobs)
+    foreach(name IN ITEMS stress async jobs drain)
         add_executable(client_${name} ${name}.c)
         target_link_libraries(client_${name} PRIVATE rk_flags rukun_client)
         add_dependencies(threaded client_${name})
     endforeach()
+    add_executable(example_invoices ${PROJECT_SOURCE_DIR}/docs/examples/invoices/invoices.c)
+    target_link_libraries(example_invoices PRIVATE rk_flags rukun_client)
+    add_dependencies(threaded example_invoices)
 endif()

@@ -219,8 +219,10 @@ bool rk_call_try_submit(struct rk_call *call)
     }
     struct rk_calls *calls = client->calls;
     struct rk_list *list = call->is_batched ? &calls->batched.calls : &calls->submitted;
+    if (call->ends_hold) calls->batched.held_until_ms = 0;
     bool is_held = call->is_batched && calls->batched.held_until_ms != 0;
-    bool is_first = rk_list_is_empty(list) && !is_held && !client->drive.is_starting;
+    bool is_first = (rk_list_is_empty(list) || call->ends_hold) && !is_held &&
+                    !client->drive.is_starting;
     rk_list_push_back(list, &call->submit);
     if (call->has_caller && client->drive.callers == 0) /* a non-blocking call */
         atomic_store(&client->drive.has_lone_caller, false);

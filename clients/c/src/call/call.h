@@ -75,7 +75,9 @@ struct rk_call {
     bool is_raw;       /* made by name, so no handle tracks a lock that it acquires */
     bool is_wait;      /* its answer may take as long as it asks for */
     bool may_name_grant; /* an acquire of a handle whose owner may hold the lock */
+    bool is_drainable;   /* rukun_client_drain ends it */
     bool is_batched;     /* an ack that can share a request */
+    bool ends_hold;      /* no other ack will join it soon, so the held ones leave now */
     uint16_t slot;       /* of a batched ack */
     uint32_t group;      /* UINT32_MAX: any node */
     uint64_t barrier; /* of a read that sends no position: the grants before it; else 0 */

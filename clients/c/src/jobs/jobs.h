@@ -69,6 +69,20 @@ enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,
 enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
                             const rukun_peek_opts *opts, rukun_error *err);
 
+/* awaited.c. A worker starts an awaited job even beside a suspect, which may be the one
+ * that waits. */
+struct rk_awaited {
+    struct rk_list link;
+    const char *message_id;     /* or NULL */
+    const char *topic, *jobset; /* or NULL */
+};
+
+/* The client is checked. */
+void rk_await_begin(struct rk_awaited *awaited, rukun_client *client);
+void rk_await_end(struct rk_awaited *awaited, rukun_client *client);
+/* (lock) */
+bool rk_is_awaited(rukun_client *client, const rukun_deliveries *deliveries, size_t index);
+
 /* job.c */
 enum rk_status rk_cancel_call(struct rk_call **out, rukun_client *client, const char *id,
                               rukun_error *err);

@@ -8,8 +8,9 @@ enum column_kind {
     COLUMN_TEXT,
     COLUMN_U64,
     COLUMN_U32,
-    COLUMN_BYTE, /* a uint8_t or a bool, as an int or an enum */
-    COLUMN_WORD, /* a text, as its index in `words` */
+    COLUMN_INDEX, /* an int32_t, as an int64_t */
+    COLUMN_BYTE,  /* a uint8_t or a bool, as an int or an enum */
+    COLUMN_WORD,  /* a text, as its index in `words` */
     COLUMN_MESSAGE,
     COLUMN_OPTIONAL, /* a message that stays empty if it is absent */
     COLUMN_JSON,     /* a value, as a JSON text */
@@ -150,11 +151,19 @@ TABLE(quota_table, QUOTA_LIST, quotas, quota_count, SAME(TEXT, prefix),
 #undef LINE
 #undef ITEM
 
+#define LINE struct rk_member_line
+#define ITEM rukun_jobset_result
+TABLE(member_table, JOBSET_RESULTS, members, member_count, SAME(TEXT, id),
+      SAME(INDEX, index), SAME(TEXT, state), SAME(OPTIONAL, result), SAME(TEXT, reason));
+#undef LINE
+#undef ITEM
+
 static const struct table *table_of(enum rk_op op)
 {
     static const struct table *const tables[] = {
-        &subscription_table, &tenant_table,   &outbox_table, &consumer_table, &peeked_table,
-        &holder_table,       &schedule_table, &quota_table,  &failure_table};
+        &subscription_table, &tenant_table, &outbox_table,   &consumer_table,
+        &peeked_table,       &holder_table, &schedule_table, &quota_table,
+        &failure_table,      &member_table};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
         if (tables[i]->op == op) return tables[i];
     return NULL;
@@ -231,6 +240,7 @@ static enum rk_status column_take(void *to, rukun_list *list, const rukun_client
     case COLUMN_HEADERS: return headers_take(to, list, from);
     case COLUMN_U64: *(uint64_t *)to = *(const uint64_t *)from; break;
     case COLUMN_U32: *(uint32_t *)to = *(const uint32_t *)from; break;
+    case COLUMN_INDEX: *(int64_t *)to = *(const int32_t *)from; break;
     case COLUMN_BYTE: *(int *)to = *(const uint8_t *)from; break;
     case COLUMN_WORD: word_take(to, column->words, *(const struct rk_slice *)from); break;
     case COLUMN_END: break;
@@ -398,4 +408,9 @@ const rukun_schedule *rukun_list_schedule(const rukun_list *list, size_t index)
 const rukun_quota *rukun_list_quota(const rukun_list *list, size_t index)
 {
     return item_at(list, &quota_table, index);
+}
+
+const rukun_jobset_result *rukun_list_jobset_result(const rukun_list *list, size_t index)
+{
+    return item_at(list, &member_table, index);
 }

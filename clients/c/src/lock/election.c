@@ -9,7 +9,7 @@
 
 enum { VALUE_MAX = 400, LOOK_MS = 200, SLICE_MS = 50 };
 
-#define PREFIX "election/"
+#define PREFIX RK_ELECTION_PREFIX
 
 static enum rk_status name_fill(char out[RK_NAME_MAX + 1], rukun_client *client,
                                 const char *election, rukun_error *err)

@@ -6,12 +6,16 @@
 #ifndef RUKUN_SHARED_CLIENT_H
 #define RUKUN_SHARED_CLIENT_H
 
+#include "base/containers/list.h"
 #include "base/random.h"
 #include "shared/error.h"
 #include "util/platform.h"
 #include "util/process.h"
 
 #include <stdatomic.h>
+
+/* An election is the lock with this prefix and its name. */
+#define RK_ELECTION_PREFIX "election/"
 
 /* Who runs the loop: see call/drive.c (lock). */
 struct rk_drive {
@@ -55,6 +59,7 @@ struct rukun_client {
     bool is_closing;
     bool is_closed;
     uint64_t interrupts;
+    struct rk_list awaited; /* see jobs/awaited.c */
 
     /* (io) */
     struct event_base *base;
@@ -72,6 +77,7 @@ struct rukun_client {
     struct rk_fills *fills;
     struct rk_near_stream *near;
     struct rk_locks *locks;
+    struct rk_workers *workers;
 };
 
 static inline uint64_t rk_sooner(uint64_t a_ms, uint64_t b_ms)

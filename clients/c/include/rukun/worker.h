@@ -1,0 +1,103 @@
+/* rukun/worker.h - runs a handler for each job of a topic, and stops gracefully.
+ * Part of rukun.h, which is the one to include. */
+#ifndef RUKUN_WORKER_H
+#define RUKUN_WORKER_H
+
+#include "../rukun.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+struct rukun_limit_opts;
+struct rukun_follow_up;
+
+/* A job that a worker is running. It is valid until its handler returns. Later versions may
+ * append members. */
+typedef struct rukun_work {
+    rukun_client *client;
+    const char *id; /* of this delivery */
+    const char *message_id;
+    rukun_message message; /* the data is followed by a NUL, which `size` does not count */
+    /* For rukun_delivery_attempt, rukun_delivery_header_name and the like. */
+    const rukun_deliveries *deliveries;
+    size_t index;
+} rukun_work;
+
+/* RUKUN_OK acks the job. Any other status nacks it with the topic's backoff, and with
+ * err->message as the reason. `err` is initialized and never NULL.
+ *
+ * A handler can also settle the job itself, with rukun_work_ack or with any function of
+ * this client that takes work->id, such as rukun_queue_snooze. Those calls outlast an
+ * outage. If the cluster rejects one for good, the worker nacks the job. */
+typedef rukun_status (*rukun_handler)(rukun_work *work, void *context, rukun_error *err);
+
+typedef struct rukun_run_opts {
+    uint32_t struct_size;
+    const char *consumer;   /* NULL: the client's name */
+    uint64_t visibility_ms; /* 0: the topic's, which needs the permission queue.info */
+    /* NULL, or the name of a rate limiter that must grant each job its tokens. A job that
+     * is denied stays in the topic, and uses no attempt. */
+    const char *limiter;
+    const struct rukun_limit_opts *limit; /* required with `limiter`; wait_ms is ignored */
+    /* Receives each failure that the worker survives, in the worker's thread. `work` is
+     * NULL if the failure concerns no job. Default: one line on stderr. */
+    void (*on_error)(void *context, const rukun_work *work, const rukun_error *err);
+    const rukun_member *later; /* reserved for later versions */
+} rukun_run_opts;
+
+static inline void rukun_run_opts_init(rukun_run_opts *opts)
+{
+    if (opts == NULL) return;
+    memset(opts, 0, sizeof(*opts));
+    opts->struct_size = (uint32_t)sizeof(*opts);
+}
+
+/* Calls the handler for one job after another, in the calling thread. It keeps the job
+ * alive meanwhile, and continues through outages. `context` is passed to both callbacks.
+ *
+ * Call it from several threads to run several jobs at once. Threads with the same topic and
+ * options share one long poll. A job that may have crashed earlier workers pauses the other
+ * threads of the client for a few seconds.
+ *
+ * RUKUN_OK: the client was drained, and the last job is settled.
+ * RUKUN_ECANCELLED: it was interrupted.  RUKUN_ECLOSED: the client was closed.
+ * Any other status is an error of the consume that a retry cannot fix. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status
+rukun_queue_run(rukun_client *client, const char *topic, rukun_handler handler,
+                void *context, const rukun_run_opts *opts, rukun_error *err);
+
+/* Acks the job with a result (may be NULL) and 0 to 1000 follow-ups, as
+ * rukun_queue_ack_publish does. It waits for space if a quota or the cluster is full.
+ *
+ * RUKUN_EFULL: the data can never fit, or the worker has acked nothing for a deadline. The
+ * handler can then settle the job in another way. If it returns RUKUN_OK or RUKUN_EFULL
+ * instead, the worker keeps repeating this ack. A result that can never fit its job set
+ * then makes the job a dead letter. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status
+rukun_work_ack(rukun_work *work, const rukun_message *job_result,
+               const struct rukun_follow_up *follow_ups, size_t count, rukun_error *err);
+/* Reports the job's progress, a JSON or msgpack value of up to 4096 bytes. In an outage,
+ * the latest value is sent before the ack. A value that a full cluster rejects is dropped.
+ */
+RUKUN_API rukun_status rukun_work_progress(rukun_work *work, const rukun_message *value,
+                                           rukun_error *err);
+/* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,
+                                                         rukun_error *err);
+
+/* Starts a graceful stop, which cannot be undone. It is safe in a signal handler, and does
+ * not block.
+ *
+ * Consumes and campaigns, now and later, fail with RUKUN_ECANCELLED, except those that a
+ * running handler makes in its own thread. Each rukun_queue_run returns after its current
+ * job. An ack or nack no longer outlasts an outage. Held locks and all
+ * other calls are not affected. */
+RUKUN_API void rukun_client_drain(rukun_client *client);
+/* Not 0 after rukun_client_drain. A long handler can then save its state and return. */
+RUKUN_API int rukun_client_is_draining(const rukun_client *client);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,201 @@
+/* pool.c - the threads that run the same topic take turns at one long poll. */
+#include "worker/worker.h"
+
+#include "base/alloc.h"
+#include "base/hash.h"
+
+enum {
+    POLL_MS = 20000,
+    IDLE_CHECK_MS = 1000, /* a waiting member notices an interrupt within this time */
+    ERROR_PAUSE_MS = 500,
+    POSTPONE_MS = 1000,
+    VISIBILITY_DEFAULT_MS = 30000,
+    VISIBILITY_KEPT_MS = 10000,
+};
+
+/* (lock) */
+struct rk_pool {
+    struct rk_list link;
+    uint64_t selection; /* a hash of the topic and the options of the consume */
+    pthread_cond_t changed;
+    uint32_t member_count, idle_count;
+    struct rk_list ready; /* never longer than idle_count */
+    bool is_polling;
+    /* Only the member that polls uses these. */
+    uint64_t visibility_ms, visibility_until_ms;
+    bool has_polled;
+};
+
+enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err)
+{
+    struct rukun_client *client = runner->client;
+    const char *consumer = runner->opts.consumer != NULL ? runner->opts.consumer : "";
+    uint64_t selection = rk_hash_seeded(
+        rk_slice_of_string(runner->topic),
+        rk_hash_seeded(rk_slice_of_string(consumer), runner->opts.visibility_ms));
+    pthread_mutex_lock(&client->lock);
+    struct rk_pool *pool = NULL;
+    rk_list_each (at, &client->workers->pools)
+        if (RK_CONTAINER(at, struct rk_pool, link)->selection == selection)
+            pool = RK_CONTAINER(at, struct rk_pool, link);
+    if (pool == NULL && (pool = rk_calloc(1, sizeof(*pool))) != NULL) {
+        pool->selection = selection;
+        rk_cond_init(&pool->changed);
+        rk_list_init(&pool->ready);
+        rk_list_push_back(&client->workers->pools, &pool->link);
+    }
+    if (pool != NULL) pool->member_count++;
+    runner->pool = pool;
+    runner->interrupts = client->interrupts;
+    pthread_mutex_unlock(&client->lock);
+    return pool != NULL ? RK_OK : rk_error_set(err, RK_ENOMEM, "out of memory");
+}
+
+void rk_pool_leave(struct rk_runner *runner)
+{
+    struct rk_pool *pool = runner->pool;
+    pthread_mutex_lock(&runner->client->lock);
+    bool is_last = --pool->member_count == 0;
+    if (is_last) rk_list_remove(&pool->link);
+    pthread_cond_broadcast(&pool->changed);
+    pthread_mutex_unlock(&runner->client->lock);
+    if (!is_last) return;
+    pthread_cond_destroy(&pool->changed);
+    rk_free(pool);
+}
+
+static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_error *err)
+{
+    struct rk_pool *pool = runner->pool;
+    if (runner->opts.visibility_ms != 0) pool->visibility_ms = runner->opts.visibility_ms;
+    if (runner->opts.visibility_ms != 0 || rk_now_ms() < pool->visibility_until_ms)
+        return RK_OK;
+    struct rk_request request;
+    struct rk_reply reply;
+    struct rk_call *call = NULL;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    rk_request_about(&request, RK_OP_QUEUE_INFO, runner->topic);
+    enum rk_status status =
+        rk_call_run(&call, runner->client, &request, 0, &arena, &reply, err);
+    if (status == RK_OK || status == RK_ENOENT) {
+        pool->visibility_ms = status == RK_OK && reply.topic_stats != NULL
+                                  ? reply.topic_stats->settings.visibility_ms
+                                  : VISIBILITY_DEFAULT_MS;
+        pool->visibility_until_ms = rk_now_ms() + VISIBILITY_KEPT_MS;
+        status = RK_OK;
+    }
+    rk_call_free(call);
+    rk_arena_fini(&arena);
+    return status;
+}
+
+/* Moves the admitted jobs of the batch to `admitted`, and returns the others. Suspects are
+ * judged first, because the isolation of one excludes the rest. */
+static void triage(struct rk_list *admitted, const struct rk_runner *runner,
+                   struct rk_work_batch *batch)
+{
+    struct rukun_client *client = runner->client;
+    size_t count = rukun_deliveries_count(batch->deliveries);
+    for (size_t at = 0; at < 2 * count; at++) {
+        bool is_suspect = rukun_delivery_alone(batch->deliveries, at % count) != 0;
+        if (is_suspect != (at < count)) continue;
+        struct rk_work *work = rk_work_new(client, batch, at % count);
+        if (work == NULL) continue; /* it is redelivered after its timeout */
+        pthread_mutex_lock(&client->lock);
+        enum rk_admission admission = rk_gate_admit(client, work);
+        pthread_mutex_unlock(&client->lock);
+        if (admission == RK_ADMIT || admission == RK_ADMIT_ISOLATED) {
+            rk_list_push_back(admitted, &work->ready);
+            continue;
+        }
+        (void)rk_work_postpone(runner, work, admission == RK_RETURN ? 0 : POSTPONE_MS);
+        rk_work_free(work);
+    }
+}
+
+static enum rk_status consume(struct rk_list *admitted, const struct rk_runner *runner,
+                              uint32_t max, rukun_error *err)
+{
+    enum rk_status status = learn_visibility(runner, err);
+    if (status != RK_OK) return status;
+    struct rk_work_batch *batch = rk_calloc(1, sizeof(*batch));
+    if (batch == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
+    atomic_init(&batch->references, 1);
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.consumer = runner->opts.consumer;
+    opts.max = (uint32_t)rk_sooner(max, RK_BATCH_MAX);
+    opts.wait_ms = POLL_MS;
+    opts.visibility_ms = runner->pool->visibility_ms;
+    opts.keepalive = 1;
+    status = (enum rk_status)rukun_queue_consume(&batch->deliveries, runner->client,
+                                                 runner->topic, &opts, err);
+    if (status == RK_OK) triage(admitted, runner, batch);
+    rk_work_batch_release(batch);
+    return status;
+}
+
+/* A worker that has worked outlasts a change of its role or token too. */
+static bool is_temporary(const struct rk_pool *pool, const rukun_error *err)
+{
+    enum rk_status status = (enum rk_status)err->code;
+    if (status == RK_ECANCELLED || status == RK_ECLOSED || status == RK_EFORK) return false;
+    return pool->has_polled || err->retryable || rk_status_is_outage(status) ||
+           status == RK_EFULL;
+}
+
+/* (lock) Unlocks during the request. */
+static enum rk_status poll_once(const struct rk_runner *runner, rukun_error *err)
+{
+    struct rk_pool *pool = runner->pool;
+    struct rk_list admitted;
+    rk_list_init(&admitted);
+    uint32_t max = pool->idle_count;
+    pool->is_polling = true;
+    pthread_mutex_unlock(&runner->client->lock);
+    enum rk_status status = consume(&admitted, runner, max, err);
+    pool->has_polled = pool->has_polled || status == RK_OK;
+    if (status != RK_OK && is_temporary(pool, err)) {
+        rk_runner_report(runner, NULL, err);
+        (void)rk_runner_pause(runner, ERROR_PAUSE_MS);
+        status = RK_OK;
+    }
+    pthread_mutex_lock(&runner->client->lock);
+    pool->is_polling = false;
+    if (!rk_list_is_empty(&admitted)) rk_list_splice_back(&pool->ready, &admitted);
+    pthread_cond_broadcast(&pool->changed);
+    return status;
+}
+
+/* A member stays until the poll has ended, because that may bring a job for it. */
+enum rk_status rk_pool_next(struct rk_work **out, const struct rk_runner *runner,
+                            rukun_error *err)
+{
+    struct rukun_client *client = runner->client;
+    struct rk_pool *pool = runner->pool;
+    enum rk_status status = RK_OK;
+    pthread_mutex_lock(&client->lock);
+    pool->idle_count++;
+    while (status == RK_OK && rk_list_is_empty(&pool->ready)) {
+        uint64_t closed_ms = rk_gate_closed_ms(client->workers, rk_now_ms());
+        if (pool->is_polling)
+            rk_cond_wait_ms(&pool->changed, &client->lock, IDLE_CHECK_MS);
+        else if ((status = rk_runner_stop_reason(runner)) != RK_OK)
+            (void)rk_error_set(err, status, "%s",
+                               status == RK_ECLOSED ? "client is closed"
+                                                    : "cancelled by the caller");
+        else if (closed_ms != 0)
+            rk_cond_wait_ms(&client->workers->changed, &client->lock,
+                            rk_sooner(closed_ms, IDLE_CHECK_MS));
+        else
+            status = poll_once(runner, err);
+    }
+    pool->idle_count--;
+    if (status == RK_OK) {
+        *out = RK_CONTAINER(rk_list_first(&pool->ready), struct rk_work, ready);
+        rk_list_remove(&(*out)->ready);
+    }
+    pthread_mutex_unlock(&client->lock);
+    return status;
+}

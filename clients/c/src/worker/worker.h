@@ -1,0 +1,120 @@
+/* worker.h - what the threads in rukun_queue_run share.
+ *
+ * Threads with the same topic and options form a pool. One idle member consumes a job for
+ * each idle member, so a worker never holds a job that it cannot start. All pools of a
+ * client follow the same rules for suspects, which are jobs that may crash the process.
+ * See "Worker scheduling" in docs/internals/sdk-behavior.md. */
+#ifndef RUKUN_WORKER_WORKER_H
+#define RUKUN_WORKER_WORKER_H
+
+#include "jobs/jobs.h"
+
+#include <sys/types.h>
+
+struct rk_workers {
+    pid_t pid;
+    atomic_bool is_draining;
+    bool has_announced_drain; /* (io) */
+    /* (lock) */
+    pthread_cond_t changed;
+    struct rk_list pools;
+    struct rk_list works;     /* those that are admitted, until they are settled */
+    atomic_uint work_count;   /* can be read without the lock */
+    atomic_uint acking_count; /* of those, how many wait for their plain ack */
+    /* While a suspect is isolated, no pool consumes. */
+    const struct rk_work *isolated;
+    uint64_t isolation_end_ms;
+    uint64_t budget_ms, budget_at_ms; /* the time left for isolation, as of that moment */
+    bool has_waited_for_suspect;
+    uint32_t ramp; /* how many more suspects with one failure may run beside the first */
+    uint64_t ramp_at_ms;
+    /* The current series of rejected follow-ups. */
+    uint64_t stalled_since_ms, rejected_at_ms;
+};
+
+/* The response to one consume, which its jobs share. */
+struct rk_work_batch {
+    atomic_uint references;
+    rukun_deliveries *deliveries;
+};
+
+struct rk_work {
+    rukun_work shown; /* first, so that a handler's pointer converts to this struct */
+    struct rk_work_batch *batch;
+    rukun_keepalive *keepalive;
+    /* (lock) */
+    struct rk_list link;  /* in workers->works */
+    struct rk_list ready; /* in its pool, until a thread takes it */
+    bool is_started;
+    bool is_settled;
+    char settle_error[256]; /* of the last attempt to settle it, or "" */
+    /* Only the handler uses these. */
+    struct rk_call *pending_ack; /* built but not sent; see rukun_work_ack */
+    rukun_error rejection;       /* of the pending ack */
+    struct rk_buf late_progress;
+    uint8_t late_encoding; /* RK_ENCODING_NONE: there is no such report */
+    char data[];
+};
+
+/* One call of rukun_queue_run. */
+struct rk_runner {
+    rukun_client *client;
+    const char *topic;
+    void *context;
+    rukun_run_opts opts;
+    struct rk_pool *pool;
+    uint64_t interrupts;
+};
+
+/* drain.c */
+void rk_workers_init(struct rk_workers *workers);
+void rk_workers_fini(struct rk_workers *workers);
+/* Marks whether the calling thread runs a handler. Returns the former mark. */
+bool rk_handler_mark(bool is_running);
+/* (lock) */
+void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request);
+/* (io) Ends the call instead of sending it, if the drain applies to it. */
+bool rk_drain_ends(struct rk_call *call);
+/* (io) */
+void rk_drain_tick(struct rukun_client *client, uint64_t now);
+/* (lock) Why the runner must stop, or RK_OK. A drain is RK_ECANCELLED. */
+enum rk_status rk_runner_stop_reason(const struct rk_runner *runner);
+/* Sleeps, and returns false as soon as the runner must stop. */
+bool rk_runner_pause(const struct rk_runner *runner, uint64_t ms);
+
+/* work.c */
+/* Retains the batch. NULL: out of memory. */
+struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch,
+                            size_t index);
+void rk_work_free(struct rk_work *work);
+void rk_work_batch_release(struct rk_work_batch *batch);
+/* Records the result of a call that settles a running job. */
+void rk_work_note(const struct rk_call *call, const struct rk_reply *reply);
+/* Settles the job after its handler has returned this status and error. */
+void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
+                    enum rk_status status, rukun_error *err);
+/* Returns a job that has not started, and reports a failure. */
+bool rk_work_postpone(const struct rk_runner *runner, struct rk_work *work,
+                      uint64_t delay_ms);
+/* work may be NULL. */
+void rk_runner_report(const struct rk_runner *runner, const struct rk_work *work,
+                      const rukun_error *err);
+
+/* gate.c: which jobs may run beside each other. */
+enum rk_admission { RK_ADMIT, RK_ADMIT_ISOLATED, RK_RETURN, RK_RETURN_LATER };
+/* (lock) The time until pools may consume again, or 0. */
+uint64_t rk_gate_closed_ms(const struct rk_workers *workers, uint64_t now);
+/* (lock) Decides on a job that has just arrived, and lists it if it is admitted. */
+enum rk_admission rk_gate_admit(struct rukun_client *client, struct rk_work *work);
+/* Waits until an admitted job can start. False: it was returned instead. */
+bool rk_gate_enter(const struct rk_runner *runner, struct rk_work *work);
+/* Unlists and frees an admitted job. */
+void rk_gate_leave(struct rukun_client *client, struct rk_work *work);
+
+/* pool.c */
+enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err);
+void rk_pool_leave(struct rk_runner *runner);
+/* Waits for an admitted job. An error ends the run. */
+enum rk_status rk_pool_next(struct rk_work **out, const struct rk_runner *runner,
+                            rukun_error *err);
+#endif
