@@ -37,7 +37,8 @@ if(RK_LUA)
     endif()
 endif()
 
-set(public_headers rukun.h rukun/async.h rukun/cache.h rukun/election.h rukun/limit.h rukun/lock.h rukun/near.h rukun/queue.h)
+set(public_headers rukun.h rukun/async.h rukun/cache.h rukun/election.h rukun/fill.h rukun/jobset.h
+    rukun/worker.h rukun/limit.h rukun/lock.h rukun/near.h rukun/queue.h)
 list(TRANSFORM public_headers PREPEND ${PROJECT_SOURCE_DIR}/clients/c/include/)
 
 # rk_binding(TARGET LANGUAGE OUTPUT-FOLDER swig options ...): _rukun.so in the folder.
@@ -50,7 +51,8 @@ function(rk_binding target language folder)
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
         DEPENDS rukun.i hooks.h losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
-                ${language}/hooks.i ${language}/values.i unpack.h python/arguments.i python/follow_ups.i ${public_headers}
+                ${language}/hooks.i ${language}/values.i unpack.h lua/bytes.i lua/stopping.i
+                python/arguments.i python/follow_ups.i ${public_headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
     add_library(${target} MODULE ${generated})
@@ -93,7 +95,8 @@ rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
     init.lua async.lua cache.lua calls.lua failures.lua handlers.lua held.lua hooks.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
     resty_election.lua resty_http.lua resty_json.lua
-    resty_calls.lua resty_cluster.lua resty_leases.lua stale.lua values.lua versions.lua)
+    resty_calls.lua resty_cluster.lua resty_leases.lua stale.lua values.lua versions.lua
+    jobset.lua memoize.lua resty_encode.lua resty_exit.lua stopping.lua submission.lua)
 endif()
 
 if(NOT RK_PYTHON)
@@ -115,7 +118,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
     arrivals.py job.py memoize_space.py memoize_stale.py aio/runner.py
     aio/jobset.py jobsets/__init__.py jobsets/deadlock.py jobsets/keys.py jobsets/steps.py
-    jobsets/retention.py jobsets/submission.py handling/nesting.py handling/results.py
+    jobsets/retention.py jobsets/submission.py handling/nesting.py handling/results.py extensions.py
     handling/__init__.py handling/crashes.py handling/follow_ups.py
     handling/limits.py handling/live.py handling/progress.py handling/scheduler.py
     handling/acks.py handling/timeouts.py handling/waits.py worker/declarations.py

@@ -90,7 +90,9 @@ struct rukun_completions {};
 %include "python/follow_ups.i"
 %include "python/values.i"
 #else
+%include "lua/stopping.i"
 %include "lua/lua.i"
+%include "lua/bytes.i"
 %include "lua/hooks.i"
 %include "lua/async.i"
 %include "lua/values.i"

@@ -15,13 +15,47 @@ static double monotonic_seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
+static const char tokens_key;
+
+/* A blocked write can be repeated under its own ID only if it gets a new token while it waits.
+ * loss_count changes whenever a client needs one. */
+static void tokens_supply(lua_State *L)
+{
+    static _Thread_local uint32_t seen;
+    static _Thread_local bool is_running;
+    if (is_running || seen == loss_count || !lua_checkstack(L, 2)) return;
+    seen = loss_count;
+    kept_push(L, &tokens_key);
+    lua_State *helper = lua_tothread(L, -1);
+    lua_pop(L, 1);
+    /* A thread of its own leaves the stack and the hook of the blocked one alone. */
+    if (helper == NULL) return;
+    is_running = true;
+    lua_pushvalue(helper, 1);
+    (void)lua_pcall(helper, 0, 0, 0);
+    lua_settop(helper, 1);
+    is_running = false;
+}
+
+static int tokens_use(lua_State *L)
+{
+    luaL_checktype(L, 1, LUA_TFUNCTION);
+    lua_State *helper = lua_newthread(L);
+    lua_pushvalue(L, 1);
+    lua_xmove(L, helper, 1);
+    kept_take(L, &tokens_key);
+    return 0;
+}
+
 /* --- Ctrl-C: lua(1) answers SIGINT with a hook that raises at the next instruction. While a
  * call blocks there is none, so the call asks whether that hook is there. */
 static int interrupted(void *context)
 {
     lua_State *L = context;
     if (interrupt_seconds > 0 && monotonic_seconds() >= interrupt_seconds) return 1;
+    if (is_past_grace(monotonic_seconds())) return 1;
     if (L == NULL) return 0;
+    tokens_supply(L);
     int everything = LUA_MASKCALL | LUA_MASKRET | LUA_MASKLINE | LUA_MASKCOUNT;
     return lua_gethook(L) != NULL && lua_gethookmask(L) == everything &&
            lua_gethookcount(L) == 1;
@@ -285,6 +319,7 @@ SWIGEXPORT int luaopen_rukun__rukun(lua_State *L)
 }
 %}
 
+%native(tokens_use) int tokens_use(lua_State *L);
 %native(losses_use) int losses_use(lua_State *L);
 
 /* --- typemaps in */

@@ -68,11 +68,28 @@ static bool msgpack_map_push(lua_State *L, struct unpack *in, int count, int dep
     return true;
 }
 
+/* A timestamp becomes seconds since 1970, and any other extension { type = N, data = BYTES }. */
+static void msgpack_extension_push(lua_State *L, const struct unpack_item *item)
+{
+    int64_t seconds;
+    uint32_t nanoseconds;
+    if (unpack_timestamp(&seconds, &nanoseconds, item)) {
+        if (nanoseconds != 0 || !integer_push(L, (uint64_t)seconds, seconds < 0))
+            lua_pushnumber(L, (lua_Number)seconds + nanoseconds / 1e9);
+        return;
+    }
+    lua_createtable(L, 0, 2);
+    lua_pushinteger(L, item->extension);
+    lua_setfield(L, -2, "type");
+    lua_pushlstring(L, item->data, (size_t)item->number);
+    lua_setfield(L, -2, "data");
+}
+
 static bool msgpack_push(lua_State *L, struct unpack *in, int depth)
 {
     struct unpack_item item;
     if (!unpack_next(&item, in, depth)) return false;
-    if (item.kind >= UNPACK_ARRAY) luaL_checkstack(L, 4, "msgpack");
+    if (item.kind >= UNPACK_EXTENSION) luaL_checkstack(L, 4, "msgpack");
     switch (item.kind) {
     case UNPACK_NIL: lua_pushvalue(L, NULL_AT); break;
     case UNPACK_BOOLEAN: lua_pushboolean(L, (int)item.number); break;
@@ -82,6 +99,7 @@ static bool msgpack_push(lua_State *L, struct unpack *in, int depth)
     case UNPACK_REAL: lua_pushnumber(L, item.real == item.real ? item.real : NAN); break;
     case UNPACK_TEXT:
     case UNPACK_BYTES: lua_pushlstring(L, item.data, (size_t)item.number); break;
+    case UNPACK_EXTENSION: msgpack_extension_push(L, &item); break;
     case UNPACK_ARRAY: return msgpack_array_push(L, in, (int)item.number, depth + 1);
     case UNPACK_MAP: return msgpack_map_push(L, in, (int)item.number, depth + 1);
     }

@@ -82,8 +82,24 @@ local function take(self, number, ...)
     return true
 end
 
+-- For rukun.stopping: after SIGTERM, the task's calls are cancelled after that many seconds.
+function Loop:stop_after(thread, seconds)
+    local task = self.tasks[thread]
+    task.grace, task.stops_at = seconds, nil
+end
+
+local function cancel_stopped(self)
+    local now = core.clock_now()
+    for _, task in pairs(self.waiting) do
+        task.stops_at = task.grace and (task.stops_at or now + task.grace)
+        if task.stops_at and now >= task.stops_at then task:cancel() end
+    end
+end
+
 --- Goes on with all tasks whose calls have ended. Never waits.
 function Loop:step()
+    hooks.supply_tokens()
+    if core.is_stopping() then cancel_stopped(self) end
     while take(self, core.completions_take(completions_of(self))) do end
 end
 

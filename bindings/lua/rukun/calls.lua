@@ -95,17 +95,18 @@ for name, shape in pairs {
         core.interrupt_at(ends_at)
         return restore_interrupt(pcall(calls.with_retry, retry, block, ...))
     end
-    local function repeat_with_new_token(arguments, ...)
+    -- A task gets its token too late if another event loop does not step meanwhile.
+    local function repeat_with_new_token(changes, arguments, ...)
         local _, _, code, details = ...
-        if code == "unauthorized" and hooks.renew_tokens() and details.outcome == "not_done" and
-            name ~= "lock_release" then
+        if code == "unauthorized" and hooks.token_changes ~= changes and
+            details.outcome == "not_done" and name ~= "lock_release" then
             return attempt(versions.unpack(arguments, 1, arguments.n))
         end
         return ...
     end
     calls[name] = function(...)
         if not hooks.has_token_functions then return attempt(...) end
-        return repeat_with_new_token(versions.pack(...), attempt(...))
+        return repeat_with_new_token(hooks.token_changes, versions.pack(...), attempt(...))
     end
 end
 

@@ -12,17 +12,20 @@ function failures.reason(problem)
     return (text:sub(1, 1024):gsub("[^\1-\255]", "\\0"))
 end
 
---- Like pcall(handle, job), with the reason as a third result after an error. An optional
---- on_raise() runs first when the handler raises one.
+--- Like pcall(handle, job), with the reason as a third result after a failure. A handler also fails
+--- by returning nil, message. An optional on_raise() runs first when it raises an error.
 function failures.call(handle, job, on_raise)
     local reason
-    local ok, result = xpcall(function() return (handle(job)) end, function(problem)
+    local ok, result, failure = xpcall(function() return handle(job) end, function(problem)
         if on_raise then on_raise() end
         local message = failures.reason(problem) or "nil"
         if #message > MESSAGE_BYTES then message = message:sub(1, MESSAGE_BYTES) .. "..." end
         reason = debug.traceback(message, 2)
         return problem
     end)
+    if ok and result == nil and failure ~= nil then
+        return false, failure, failures.reason(failure)
+    end
     return ok, result, reason
 end
 

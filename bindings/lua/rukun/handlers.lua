@@ -3,6 +3,7 @@
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
 local shared = require "rukun.jobs"
+local stopping = require "rukun.stopping"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
@@ -10,7 +11,6 @@ local HOOK_INSTRUCTIONS = 10000 -- between two checks of the clock
 local ERROR_SECONDS = 1 -- the delay of a job whose limiter cannot be asked
 local TASK_PAUSE_SECONDS = 0.01
 local FULL_PAUSE_SECONDS = 0.25
-local DEADLINE_DEFAULT_SECONDS = 10
 local UNLIMITED_MS = 365 * 86400000
 local STALL_SECONDS_MIN = 2 -- as in the other SDKs
 
@@ -45,9 +45,9 @@ local function call_with_timeout(handle, job, timeout)
             restore()
             error(expired, 0)
         end, "", HOOK_INSTRUCTIONS)
-        local returned = handle(job)
+        local returned, failure = handle(job)
         restore()
-        return returned
+        return returned, failure
     end, job, restore)
     local expired = ok and handlers.timeout_of(job)
     if expired then return false, expired, expired end
@@ -64,7 +64,7 @@ end
 -- Records a rejection. Returns whether they have continued for a deadline without any progress.
 local function is_stalled(job)
     local stall, now = job.stall, core.clock_now()
-    local span = math.max(job.client.deadline or DEADLINE_DEFAULT_SECONDS, STALL_SECONDS_MIN)
+    local span = math.max(job.client.deadline, STALL_SECONDS_MIN)
     if not stall.rejected_at or now - stall.rejected_at > span then stall.since = now end
     stall.rejected_at = now
     return now - stall.since >= span
@@ -83,7 +83,7 @@ function handlers.wait_for_space(job, send)
         is_unknown = is_unknown or details and details.outcome == "unknown"
         if details and is_unknown then details.outcome = "unknown" end
         local never_fits = details and (details.field == "publish" or details.field == "value")
-        if code ~= "full" or never_fits or is_stalled(job) then
+        if code ~= "full" or never_fits or is_stalled(job) or stopping.is_stopping() then
             job.pending_ack = code == "full" and
                 { send = send, rejection = message, field = details and details.field } or nil
             job.times_out_at = not ok and times_out_at or nil
@@ -111,7 +111,7 @@ end
 
 --- Call this before settling the job, which then accepts no report. The wait is no timeout.
 function handlers.flush_progress(job)
-    while job.late_progress and job:check() do
+    while job.late_progress and job:check() and not stopping.is_stopping() do
         job.times_out_at = nil
         if job.keepalive then core.keepalive_stop_after(job.keepalive, UNLIMITED_MS) end
         send_progress(job, job.late_progress, core.RETRY_UNTIL_DEADLINE)
@@ -135,12 +135,16 @@ function Admission:report(what, message, job)
     if self.on_error then self.on_error(what .. ": " .. message, job) end
 end
 
+function Admission:wait()
+    return stopping.within(0, self.limiter.take, self.limiter, { wait = math.huge })
+end
+
 --- Call this before each poll. Returns whether there is a token for the next job; or nil,
 --- message, code if the run must end.
 function Admission:prepare()
     if not self.must_wait then return false end
     self.must_wait = false
-    local allowed, message, code = self.limiter:take({ wait = math.huge })
+    local allowed, message, code = self:wait()
     if ends_the_run[code] then return nil, message, code end
     return allowed == true
 end
@@ -148,7 +152,7 @@ end
 -- The job waits in the worker, because the cluster has rejected its snooze.
 function Admission:keep(job)
     while job:check() do
-        local allowed, message, code = self.limiter:take({ wait = math.huge })
+        local allowed, message, code = self:wait()
         if allowed then return job:check() == true end
         if ends_the_run[code] then
             job:release()

@@ -1,10 +1,11 @@
 -- The callbacks of clients: on_state, on_call and a function that supplies the token. Lua has no
--- threads, so they run at the end of calls of the library.
+-- threads, so they run at the end of calls of the library. The token function also runs while a
+-- call waits.
 
 local core = require "rukun._rukun"
 local versions = require "rukun.versions"
 
-local hooks = { has_token_functions = false }
+local hooks = { has_token_functions = false, token_changes = 0 }
 
 local clients = setmetatable({}, { __mode = "v" }) -- those that have callbacks, by address
 local is_reporting = false
@@ -43,26 +44,37 @@ function hooks.report_states()
     is_reporting = false
 end
 
---- Asks for the tokens again after a rejection. Returns whether one has changed.
-function hooks.renew_tokens()
-    local due, has_changed = {}, false
+local function supply_token(client)
+    local own = client.hooks
+    local token = own.get_token()
+    local ok, message = core.client_set_token(client.handle, token)
+    if not ok then error(message, 0) end
+    if token ~= own.token then own.token, hooks.token_changes = token, hooks.token_changes + 1 end
+end
+
+--- Calls the token function of each client whose token a node has rejected.
+function hooks.supply_tokens()
+    if not hooks.has_token_functions then return end
+    local due = {}
     for _, client in pairs(clients) do
-        if client.hooks.get_token and not is_inherited(client) then due[#due + 1] = client end
-    end
-    for _, client in ipairs(due) do
-        local token = client.hooks.get_token()
-        if token ~= client.hooks.token and core.client_set_token(client.handle, token) then
-            client.hooks.token, has_changed = token, true
+        local own = client.hooks
+        if own.get_token and not is_inherited(client) then
+            local requests = core.client_token_requests(client.handle)
+            if requests ~= own.token_requests then due[#due + 1] = client end
+            own.token_requests = requests
         end
     end
-    return has_changed
+    for _, client in ipairs(due) do run("the token function", supply_token, client) end
 end
+
+core.tokens_use(hooks.supply_tokens)
 
 --- given: on_state, on_call, get_token, and the token that it has returned.
 function hooks.add(client, given)
     if not (given.on_state or given.on_call or given.get_token) then return end
     given.state, given.switches, given.process = "connecting", 0, core.process_id()
     if given.get_token then hooks.has_token_functions = true end
+    given.token_requests = core.client_token_requests(client.handle)
     client.hooks, clients[core.client_address(client.handle)] = given, client
     hooks.report_states()
 end

@@ -76,6 +76,7 @@ core.losses_use(function(count)
     hooks.report_calls()
     if count == seen then return end
     seen = count
+    hooks.supply_tokens()
     hooks.report_states()
     call_on_lost()
 end)
@@ -272,6 +273,14 @@ jobs.extend_client(Client, function(client, name, fields, wait_ms)
     return core.limit_take(client.handle, name, fields)
 end)
 
+--- The job sets whose topics start with `prefix`, optionally those in options.state; or nil,
+--- message, code.
+function Client:jobsets(prefix, options)
+    return jobs.list(self, "jobset.list", "jobsets", {
+        prefix = prefix ~= "" and prefix or nil,
+        state = values.check(options, values.set("state")).state })
+end
+
 --- The cache of that name; nil or "" is the default one. No I/O.
 --- options.near: keep copies of what is read in this process, which the nodes keep right: true,
 --- or a table with bytes_max and stale (seconds that a value may be behind).
@@ -322,7 +331,7 @@ local client_known = values.set("endpoints", "name", "token", "session_ttl", "de
 --- 127.0.0.1:7500 or, where nothing listens there, 7501 to 7503), name, token,
 --- session_ttl (10), deadline (10), forward;
 --- for TLS files in PEM: ca (RUKUN_CA), cert (RUKUN_CERT), key (RUKUN_KEY).
---- token can be a function, which is called again when a call is rejected as unauthorized.
+--- token can be a function, which is called again when a node rejects the token.
 --- token_file (RUKUN_TOKEN_FILE) is read for each connection. lazy: do not wait for the cluster.
 --- on_state gets client:connection() when it changes. on_call gets a table with operation,
 --- duration, code and outcome for each request.
@@ -346,6 +355,7 @@ function rukun.connect(options)
         lazy = options.lazy,
         on_state = given.on_state,
         on_call = given.on_call,
+        on_token_needed = given.get_token,
         forward = options.forward,
         ca = options.ca,
         cert = options.cert,
@@ -354,7 +364,7 @@ function rukun.connect(options)
         deadline_ms = values.milliseconds(options.deadline, "deadline"),
     })
     if not handle then return nil, message, code, details end
-    local client = setmetatable({ handle = handle, deadline = options.deadline }, Client)
+    local client = setmetatable({ handle = handle, deadline = options.deadline or 10 }, Client)
     hooks.add(client, given)
     return client
 end

@@ -159,19 +159,22 @@ function Queue:cancel(id)
     return field("deleted", response, message, code, details)
 end
 
-local ended_states = set("done", "dead", "removed")
+local ended_states = set("done", "dead", "removed", "complete", "cancelled", "expired")
 local outages = set("unavailable", "connect", "unknown_outcome", "not_leader", "dropped")
 
--- A node can respond before the time is up, and an outage can outlast one request.
-local function wait_for_job(client, id, timeout_ms, now)
+-- A node can respond before the time is up, and an outage can outlast one request. A client with
+-- `long_poll` decides how a request is sent.
+local function wait_for_end(client, operation, fields, timeout_ms, now)
     local ends = timeout_ms and now() + timeout_ms / 1000 or math.huge
+    local function request() return client:call(operation, fields) end
+    local send = client.long_poll or function() return request() end
     while true do
         local began = now()
         local seconds = math.min(math.max(ends - began, 0), WAIT_SECONDS_MAX)
-        local job, message, code, details = client:call("queue.job", {
-            id = id, wait_ms = seconds > 0 and math.ceil(seconds * 1000) or nil })
-        if job and (ended_states[job.state] or now() >= ends) then return job end
-        if not job and not (outages[code] and began + seconds <= now() and now() < ends) then
+        fields.wait_ms = seconds > 0 and math.ceil(seconds * 1000) or nil
+        local status, message, code, details = send(ends, request)
+        if status and (ended_states[status.state] or now() >= ends) then return status end
+        if not status and not (outages[code] and began + seconds <= now() and now() < ends) then
             return nil, message, code, details
         end
     end
@@ -287,7 +290,7 @@ function Client:quotas(prefix)
     return list(self, "quota.list", "quotas", prefixed(prefix))
 end
 
-local jobs = { outages = outages }
+local jobs = { outages = outages, list = list, wait_for_end = wait_for_end }
 
 --- Adds the methods to a queue class, whose objects have `client` and `topic`. now() returns the
 --- seconds of a monotonic clock.
@@ -296,7 +299,8 @@ function jobs.extend_queue(class, now)
 
     --- Like status, once the job is done, dead or removed, or after `timeout` seconds (nil: never).
     function class:wait(id, timeout)
-        return wait_for_job(self.client, id, options_of.wait(timeout, "timeout"), now)
+        return wait_for_end(self.client, "queue.job", { id = id },
+                            options_of.wait(timeout, "timeout"), now)
     end
 end
 
@@ -317,6 +321,20 @@ end
 
 local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "priority", "ttl",
                             "raw", "headers", "unique", "unique_until", "deliver_at", "jobset")
+
+jobs.follow_up_known = follow_up_known
+
+--- The options of publish as the fields of a request.
+function jobs.message_fields(topic, options)
+    return {
+        topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
+        delay_ms = milliseconds(options.delay, "delay", 3), priority = options.priority,
+        ttl_ms = milliseconds(options.ttl, "ttl", 3), headers = options.headers,
+        deliver_at = milliseconds(options.deliver_at, "deliver_at", 3),
+        fence = options.fence, fence_name = options.fence_name, jobset = options.jobset,
+        unique = options.unique and { key = options.unique, scope = options.unique_until },
+    }
+end
 
 --- The `publish` option of job:ack, with `convert` applied to each item. nil: there is none.
 function jobs.follow_ups(options, convert)

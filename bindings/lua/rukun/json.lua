@@ -108,7 +108,7 @@ function encode_value(value, out, depth)
     if value == json.null or kind == "nil" then
         out[#out + 1] = "null"
     elseif kind == "string" then
-        out[#out + 1] = encode_string(value)
+        out[#out + 1] = out.quote and out.quote(value) or encode_string(value)
     elseif kind == "number" then
         out[#out + 1] = encode_number(value)
     elseif kind == "boolean" then
@@ -134,9 +134,10 @@ local function guarded(run, ...)
     error(result, 0)
 end
 
-function json.encode(value)
+--- quote: an optional function that returns the JSON of a string, or nil to leave it to this module.
+function json.encode(value, quote)
     return guarded(function()
-        local out = {}
+        local out = { quote = type(quote) == "function" and quote or nil }
         encode_value(value, out, 0)
         return table.concat(out)
     end)

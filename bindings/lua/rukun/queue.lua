@@ -3,7 +3,9 @@
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
 local handlers = require "rukun.handlers"
+local new_jobset = require "rukun.jobset"
 local shared = require "rukun.jobs"
+local stopping = require "rukun.stopping"
 local values = require "rukun.values"
 
 local VISIBILITY_DEFAULT_MS = 30000
@@ -144,6 +146,12 @@ function Job:check()
     return core.keepalive_check(self.keepalive)
 end
 
+--- Whether the job's worker has received SIGTERM. The handler can still finish, or save its state
+--- and release the job.
+function Job:is_stopping()
+    return self.stall ~= nil and stopping.is_stopping()
+end
+
 --- Stops extending the job. Unless it is settled, it is redelivered after its timeout.
 function Job:stop_keepalive()
     if self.keepalive then core.keepalive_stop(self.keepalive) end
@@ -163,14 +171,12 @@ local function resume_ack(job, on_error)
     local never_fits = pending.field == "value"
     local problem = (never_fits and "its result does not fit: "
                      or "the ack stays pending until its follow-ups fit: ") .. pending.rejection
-    if on_error then on_error(problem, job) end
-    local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
+    on_error(problem, job)
     if never_fits then
         job:reject(problem)
     elseif not acked(job, pending.send()) then
-        finish(job)
+        if stopping.is_stopping() then job:release() else finish(job) end
     end
-    core.retry_use(before)
 end
 
 function Job:__close(problem)
@@ -359,50 +365,88 @@ local function can_keep_alive(self)
         self.client:call("queue.extend", { id = "none", visibility_ms = 1000 })) ~= "forbidden"
 end
 
---- Calls handle(job) for each message, one after the other. It returns when handle returned
---- `false`, or with nil, message, code at a failure that trying again will not mend. An
---- error in handle gives the message back with backoff; options.on_error(message, job) hears.
---- The error and its traceback become the job's failure reason. The job's visibility is extended
---- while handle runs. options.timeout (seconds) fails a longer attempt. options.limit is a rate
---- limiter: each job takes a token, or stays in the topic until there is one.
-function Queue:run(handle, options)
-    values.callable(handle, "handle")
-    options = options or {}
-    local call, admission = handlers.new(handle, options)
+local function report(problem, job)
+    io.stderr:write("rukun: ", job.topic, ": job ", job.message_id, ": ",
+                    failures.reason(problem) or "nil", "\n")
+end
+
+local function settle(job, ok, reason, on_error)
+    if handlers.keeps_ack(job, reason) then return resume_ack(job, on_error) end
+    if job.is_settled then return end
+    if ok then finish(job) else job:nack(nil, reason) end
+end
+
+-- Runs the handler, and settles its job. Returns whether the handler has ended the run.
+local function process(job, call, on_error)
+    local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
+    local ok, result, reason = call(job)
+    if not ok and stopping.is_interrupt(result) then
+        core.retry_use(before)
+        if not job.is_settled then job:release() end
+        error(result, 0)
+    end
+    local keeps_ack = handlers.keeps_ack(job, reason)
+    stopping.finally(function() core.retry_use(before) end, stopping.within, job.client.deadline,
+                     settle, job, ok, reason, on_error)
+    if not ok and not keeps_ack then on_error(result, job) end
+    return ok and result == false
+end
+
+local function work(self, call, admission, options)
     local take = { visibility = options.visibility,
                    keepalive = options.visibility ~= nil or can_keep_alive(self) }
     local stall = {} -- since when follow-ups have been rejected, and when that last happened
-    while true do
+    while not stopping.is_stopping() do
         local may_start, why, why_code = not admission, nil, nil
         if admission then may_start, why, why_code = admission:prepare() end
         if may_start == nil then return nil, why, why_code end
         take.wait = admission and may_start and 0 or 20 -- a token is not saved for later
-        local jobs, message, code, details = self:take(take)
+        local jobs, message, code, details = stopping.within(0, self.take, self, take)
         if not jobs and not outages[code] and not (type(details) == "table" and details.retryable)
         then
             if code then return nil, message, code, details end
         end
         local job = jobs and jobs[1]
+        if job and stopping.is_stopping() then
+            job:release()
+            break
+        end
         if job and not may_start then may_start, why, why_code = admission:admit(job) end
         if may_start == nil then return nil, why, why_code end
         if job and may_start then
-            local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
             job.stall = stall
-            local ok, result, reason = call(job)
-            local keeps_ack = handlers.keeps_ack(job, reason)
-            if not (job.is_settled or keeps_ack) then
-                if ok then finish(job) else job:nack(nil, reason) end
-            end
-            core.retry_use(before)
-            if keeps_ack then
-                resume_ack(job, options.on_error)
-            elseif not ok and options.on_error then
-                options.on_error(result, job)
-            end
-            if ok and result == false then return true end
+            if process(job, call, options.on_error or report) then break end
         end
     end
+    return true
 end
+
+local run_known = values.set("visibility", "timeout", "limit", "on_error")
+
+--- Calls handle(job) for each message, one after the other. It returns true when handle returned
+--- `false` or after SIGTERM, or nil, message, code at a failure that trying again will not mend.
+--- If handle raises an error or returns nil, message, the job is nacked with that reason, and
+--- options.on_error(message, job) is called. The job's visibility is extended
+--- while handle runs. options.timeout (seconds) fails a longer attempt. options.limit is a rate
+--- limiter: each job takes a token, or stays in the topic until there is one.
+function Queue:run(handle, options)
+    values.callable(handle, "handle")
+    options = options or {}
+    for name in pairs(options) do
+        if not run_known[name] then
+            io.stderr:write("rukun: run: ignoring the unknown option ", tostring(name), "\n")
+        end
+    end
+    local call, admission = handlers.new(handle, options)
+    return stopping.guard(self.topic or table.concat(self.topics, "\0"), function()
+        local ok, message, code, details = work(self, call, admission, options)
+        if ok or code == "cancelled" and stopping.is_stopping() then return true end
+        return nil, message, code, details
+    end)
+end
+
+--- The job set of that name in this topic. No I/O.
+Queue.jobset = new_jobset
 
 --- What became of a message, by the id that publish gave: state, attempts, failures, reason; and
 --- where the topic is configured with keep_ms consumer, progress, result and tries, for that time

@@ -12,8 +12,10 @@
 -- time returns nil, message, code, details, wrong arguments raise, and durations are seconds.
 -- A lock has a lease of its own here, which extend() begins anew: no session stands behind it.
 
+local exit = require "rukun.resty_exit"
 local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
+local memoize = require "rukun.memoize"
 local new_calls = require "rukun.resty_calls"
 local new_election = require "rukun.resty_election"
 local options_of = require "rukun.options"
@@ -124,14 +126,7 @@ end
 -- queues ---------------------------------------------------------------------------------
 
 local function message_fields(topic, data, options)
-    local fields = {
-        topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
-        delay_ms = milliseconds(options.delay, "delay", 2), priority = options.priority,
-        ttl_ms = milliseconds(options.ttl, "ttl", 2), headers = options.headers,
-        deliver_at = milliseconds(options.deliver_at, "deliver_at", 2),
-        fence = options.fence, fence_name = options.fence_name, jobset = options.jobset,
-        unique = options.unique and { key = options.unique, scope = options.unique_until },
-    }
+    local fields = shared.message_fields(topic, options)
     put_value(fields, "data", data, options.raw)
     return fields
 end
@@ -175,21 +170,22 @@ function Job:release() return settle(self, "queue.return", {}) end
 
 local SNOOZE_VERSION = 16 -- of the state machine
 
--- Whether all nodes accept the field `snooze`. Versions only increase.
-local function has_snooze(client)
-    if client.has_snooze then return true end
+-- Whether all nodes have this state machine version. Versions only increase.
+local function has_version(client, version)
+    if (client.machine_version or 0) >= version then return true end
     local cluster = client:call("cluster.info", {})
     for _, group in ipairs(cluster and cluster.groups or { {} }) do
-        if (group.machine_version or 0) < SNOOZE_VERSION then return false end
+        if (group.machine_version or 0) < version then return false end
     end
-    client.has_snooze = true
+    client.machine_version = version
     return true
 end
 
 --- Postpones the job by `delay` seconds without using an attempt.
 function Job:snooze(delay)
-    return settle(self, "queue.return", { delay_ms = milliseconds(delay or false, "delay"),
-                                          snooze = has_snooze(self.client) or nil })
+    return settle(self, "queue.return", {
+        delay_ms = milliseconds(delay or false, "delay"),
+        snooze = has_version(self.client, SNOOZE_VERSION) or nil })
 end
 
 --- From now on the message stays out of others' sight for that many seconds.
@@ -261,7 +257,7 @@ Cache.__index = Cache
 local function ask(cache, operation, key, fields)
     fields.key = key
     if cache.name ~= "" then fields.cache = cache.name end
-    return cache.calls:call(operation, "c/" .. key, fields)
+    return cache.calls:call(operation, "c/" .. key, fields, fields.wait_ms)
 end
 
 --- The value, its version and whether it is stale; nil alone if there is none; or nil,
@@ -308,9 +304,25 @@ function Cache:add(key, delta, options)
     return answer.value
 end
 
+--- An operation on one key of this cache, with the fields of the API reference.
+function Cache:call(operation, fields)
+    local request = {}
+    for name, value in pairs(fields) do request[name] = value end
+    return ask(self, operation, fields.key, request)
+end
+
+memoize.extend(Cache, {
+    now = leases.now,
+    from_json = require "rukun.resty_json",
+    encode_base64 = ngx.encode_base64,
+    decode_base64 = ngx.decode_base64,
+    has_version = has_version,
+    wait_seconds_max = WAIT_MS_MAX / 1000,
+})
+
 -- the client -----------------------------------------------------------------------------
 
-local Client = {}
+local Client = { long_poll = exit.race }
 Client.__index = Client
 
 --- Takes a lock; or nil, message, code: held (wait is 0), wait_timeout, deadlock ...
@@ -383,13 +395,14 @@ shared.extend_client(Client, function(client, name, fields, wait_ms)
         if not response then return nil, message, code, details end
         local pause = response.retry_after_ms / 1000
         if response.allowed or leases.now() + pause >= ends then return response end
-        ngx.sleep(pause + 0.001)
+        local _, why, cancelled, more = exit.race(ends, function() ngx.sleep(pause + 0.001) end)
+        if cancelled then return nil, why, cancelled, more end
     end
 end)
 
 --- The cache of that name; nil or "" is the default one. No I/O.
 function Client:cache(name)
-    return setmetatable({ calls = self.calls, name = name or "" }, Cache)
+    return setmetatable({ client = self, calls = self.calls, name = name or "" }, Cache)
 end
 
 -- The name whose leader serves the request. "" is group 0, and false is any node.

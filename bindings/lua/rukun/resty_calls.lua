@@ -2,8 +2,8 @@
 -- again at another node, under the same number, where an answer was lost.
 
 local decode = require "rukun.resty_json"
+local encode = require "rukun.resty_encode"
 local http = require "rukun.resty_http"
-local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local new_cluster = require "rukun.resty_cluster"
 
@@ -288,7 +288,7 @@ end
 
 -- Sends a request for one deadline. Returns whether the cluster has decided, and any response.
 local function insist(self, operation, request)
-    local body = json.encode(request)
+    local body = encode(request)
     local answer, _, code = travel(self, json_route(operation), false, function() return body end,
                                    now() + self.deadline_ms / 1000)
     return code ~= "unknown_outcome" and code ~= "connect", answer
@@ -352,7 +352,7 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
     local identity = identity_of(self)
     local seq = number(identity, ends)
     request.client, request.seq, request.first_unanswered = identity.id, seq, identity.first
-    local body, why = json.encode(request)
+    local body, why = encode(request)
     if not body then
         settle(identity, seq)
         error(why, 4)
@@ -361,7 +361,7 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
     local function next_body() -- A retry that waited in full again would outlast the deadline.
         if not waits then return body end
         request.wait_ms = wait_left_ms(fields.wait_ms, started)
-        return request.wait_ms == fields.wait_ms and body or json.encode(request), request.wait_ms
+        return request.wait_ms == fields.wait_ms and body or encode(request), request.wait_ms
     end
     local answer, message, code, details =
         travel(self, json_route(operation), name, next_body, ends)

@@ -1,6 +1,7 @@
 -- Leader election for rukun.resty. As in all SDKs, the leader holds the lock election/NAME, and
 -- its owner is a unique ID, "=" and its value. The leadership has a lease, which extend() restarts.
 
+local exit = require "rukun.resty_exit"
 local options_of = require "rukun.options"
 local now = require("rukun.resty_leases").now
 
@@ -61,9 +62,11 @@ function Election:campaign(value, options)
     end
     local ends, wait = end_of(options.wait), options.wait
     while true do
-        local lock, message, code, details = self.client:lock(PREFIX .. self.name, {
-            owner = self.client.calls:new_owner() .. "=" .. value, wait = wait,
-            lease = options.lease, priority = options.priority })
+        local lock, message, code, details = exit.race(ends, function()
+            return self.client:lock(PREFIX .. self.name, {
+                owner = self.client.calls:new_owner() .. "=" .. value, wait = wait,
+                lease = options.lease, priority = options.priority })
+        end)
         if lock then
             lock.client, lock.resign = self.client, resign
             return lock
@@ -94,6 +97,7 @@ function Election:observe(wait, options)
     return function()
         local ends = end_of(wait)
         while true do
+            if exit.ends_wait(ends) then return exit.failure() end
             local value, fence, code, details = self:leader()
             if code == "not_found" and has_vacancies then value, fence = false, 0 end
             if value ~= nil and fence ~= seen then

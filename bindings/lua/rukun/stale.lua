@@ -37,6 +37,11 @@ local function fallback(cache, key, options)
     return nil
 end
 
+local function mark_failure(cache, retry_key)
+    cache:call("cache.put",
+               { key = retry_key, value = true, soft_ttl_ms = REST_MS, ttl_ms = MARK_MS })
+end
+
 local function report(key, options, failure)
     if options.on_error then return options.on_error(failure[1], failure[2]) end
     io.stderr:write("rukun: the function for ", key, " failed; returning the stale value: ",
@@ -44,8 +49,8 @@ local function report(key, options, failure)
 end
 
 --- Replaces a stale entry, and returns what call.fill returns or else the old value. `call` has
---- key, options, wait_for_turn(key), fill(), and failure: a list of what the function has raised
---- or returned after nil.
+--- key, options, wait_for_turn(key), value_of(response), fill(), and failure: a list of what the
+--- function has raised or returned after nil.
 function stale.refresh(cache, call)
     local key, options = call.key, call.options
     local old, message, code = cache:call("cache.get", { key = key })
@@ -57,8 +62,11 @@ function stale.refresh(cache, call)
     turn, message, code = call.wait_for_turn(retry_key, may_serve and 0 or nil)
     if not turn then return nil, message, code end
     if not turn.fill_token then
-        old = may_serve and old or turn.found and fallback(cache, key, options)
-        if old then return old.value end
+        -- A function that outlasts the whole wait counts as failed.
+        old = may_serve and old or
+            (turn.found or turn.has_timed_out) and fallback(cache, key, options)
+        if old and old.stale and turn.has_timed_out then mark_failure(cache, retry_key) end
+        if old then return call.value_of(old) end
     end
     local function pass_on()
         if not turn.fill_token then return end
@@ -71,12 +79,11 @@ function stale.refresh(cache, call)
             if not outcome[1] then error(outcome[2], 0) end
             return versions.unpack(outcome, 2, outcome.n)
         end
-        cache:call("cache.put",
-                   { key = retry_key, value = true, soft_ttl_ms = REST_MS, ttl_ms = MARK_MS })
+        mark_failure(cache, retry_key)
         local failure = call.failure
         call.failure = nil
         report(key, options, failure)
-        return old.value
+        return call.value_of(old)
     end)
 end
 

@@ -19,6 +19,16 @@ function values.encode(value, raw)
     return { text, core.JSON }
 end
 
+--- Adds the data of a message to the fields of a request, and returns those.
+function values.put_payload(fields, data, raw)
+    if raw then
+        fields.data_base64 = core.encode_base64(values.encode(data, raw)[1])
+    else
+        fields.data = data == nil and json.null or data
+    end
+    return fields
+end
+
 local array_mark = getmetatable(json.array())
 
 --- json.decode, but in C for all but the texts that it rejects, and a few rare ones.

@@ -105,7 +105,7 @@ for _, pair in ipairs(packed) do
     check(same(msgpack.decode(pair[1]), pair[2]), string.format("msgpack %q", pair[1]))
 end
 for _, data in ipairs { "", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "\xc1", "\x92\1", "\xa5abc", "\xdd\xff\xff\xff\xff", "\1\2", "\xcf\0",
-                        ("\x91"):rep(500), "\xc7\1\1a", "\x81\xcb\x7f\xf8\0\0\0\0\0\0\1" } do
+                        ("\x91"):rep(500), "\xc7\2\1a", "\x81\xcb\x7f\xf8\0\0\0\0\0\0\1" } do
     local value, message = msgpack.decode(data)
     check(value == nil and message:find("^msgpack: ") ~= nil, string.format("refused %q", data))
 end

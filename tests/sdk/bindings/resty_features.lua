@@ -87,4 +87,35 @@ function pages.add()
     end
 end
 
+function pages.large_values()
+    local cache, runs = resty.new({ endpoints = ngx.var.arg_nodes }):cache("large"), 0
+    local bytes = ("\31\139\0"):rep(1000)
+    for _, text in ipairs({ ("plain"):rep(100), ('é"\\/\n\0'):rep(100) }) do
+        assert(cache:put("text", { text }))
+        same(cache:get("text")[1], text)
+    end
+    assert(not pcall(cache.put, cache, "text", bytes))
+    local page = cache:memoize(function()
+        runs = runs + 1
+        return bytes
+    end, { name = "page", ttl = 600 })
+    assert(page() == bytes and page() == bytes and runs == 1)
+    assert(cache:forget(page) and page() == bytes and runs == 2)
+end
+
+-- Starts endless waits in timers, and logs how each one ends.
+function pages.endless_waits()
+    local waiter = resty.new({ endpoints = ngx.var.arg_nodes })
+    local election, queue = waiter:election("reloaded"), waiter:queue("reloaded")
+    local id, observe = assert(queue:publish(1)), election:observe()
+    assert(observe())
+    for name, wait in pairs({
+        observe = observe,
+        campaign = function() return election:campaign("second") end,
+        wait = function() return queue:wait(id) end,
+    }) do
+        ngx.timer.at(0, function() ngx.log(ngx.ERR, name, " ended: ", (select(3, wait()))) end)
+    end
+end
+
 return pages

@@ -79,14 +79,14 @@ def test_a_token_function_is_called_again_after_a_rejection():
             end }))
             local admin = assert(rukun.connect({ endpoints = arg[1], token = arg[4] }))
             assert(admin:call("token.revoke", { name = arg[2]:match("^[^.]+") }))
-            -- The node closes the connection. A write that it cuts off is not repeated.
-            while client:connection().state == "connected" do os.execute("sleep 0.05") end
-            assert(client:queue("t"):publish(1))
+            -- The node learns of the revocation by itself, and no write fails meanwhile.
+            repeat assert(client:queue("t"):publish(1)) until count > 1
             print(count)
         """, roles.address, *tokens, roles.admin._options["token"]) == ["2"]
 
 
-def test_a_write_that_a_revocation_cuts_off_is_not_sent_twice(node):
+@pytest.mark.parametrize("start", ["work()", "loop:spawn(work); loop:run()"])
+def test_a_write_that_a_revocation_cuts_off_is_repeated_under_its_id(node, start):
     def answer(operation, fields, usual=node.answer):
         if operation == "hello" and fields["token"] == "old" and node.asked("queue.publish"):
             raise Problem("unauthorized", 401)
@@ -102,7 +102,8 @@ def test_a_write_that_a_revocation_cuts_off_is_not_sent_twice(node):
         local tokens = { "new", "old" }
         local client = assert(rukun.connect({ endpoints = arg[1],
             token = function() return table.remove(tokens) end }))
-        print(select(4, client:queue("t"):publish(1)).outcome)
-        print(client:queue("t"):publish(2))
-    """, node.address) == ["unknown", "m2"]
-    assert len(node.asked("queue.publish")) == 2
+        local loop = require("rukun.async").loop()
+        local function work() print(client:queue("t"):publish(1)) end
+    """ + start, node.address) == ["m2"]
+    first, second = node.asked("queue.publish")
+    assert first["seq"] == second["seq"]

@@ -28,6 +28,10 @@ def test_page(nginx, page):  # noqa: F811
     run(nginx, page)
 
 
+def test_large_values(nginx, cluster):  # noqa: F811
+    run(nginx, f"large_values?nodes={cluster['n1'].http}")
+
+
 def test_hits(nginx, cluster):  # noqa: F811
     packed = msgpack.packb({"cache": "hits", "key": "no JSON form", "value": {1: b"\xff"}})
     assert cluster["n1"].request("POST", "/cache/put", packed,

@@ -11,6 +11,7 @@ import threading
 import urllib.error
 
 import pytest
+import rukun
 from harness.rukun_cluster import Cluster, wait_until
 from test_resty import MODULES, Nginx, authority  # noqa: F401
 
@@ -97,3 +98,16 @@ def test_without_a_response(nginx, page):
             pytest.fail(nginx.log()[-2000:])
         finally:
             server.shutdown()
+
+
+def test_endless_waits_end_with_their_worker(nginx, cluster):
+    with rukun.Client(cluster["n1"].rpc) as client, client.election("reloaded").campaign("first"):
+        def waiters():
+            return client.call("lock.info", resource="election/reloaded")["waiters"]
+
+        assert nginx.get(f"endless_waits?nodes={cluster['n1'].http}") == "done\n"
+        wait_until(waiters)
+        nginx.process.send_signal(signal.SIGHUP)
+        for name in "observe", "campaign", "wait":
+            wait_until(lambda: f"{name} ended: cancelled" in nginx.log(), what=name)
+        wait_until(lambda: not waiters())
