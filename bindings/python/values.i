@@ -53,6 +53,21 @@ static PyObject *dict_build(struct builder *builder, Py_ssize_t count, int depth
     return dict;
 }
 
+static PyObject *extension_build(const struct unpack_item *item)
+{
+    int64_t seconds = 0;
+    uint32_t nanoseconds = 0;
+    bool is_timestamp = unpack_timestamp(&seconds, &nanoseconds, item);
+    PyObject *module = PyImport_ImportModule("rukun.extensions");
+    if (module == NULL) return NULL;
+    PyObject *object = PyObject_CallMethod(
+        module, "decode", "iNN", item->extension,
+        PyBytes_FromStringAndSize(item->data, (Py_ssize_t)item->number),
+        is_timestamp ? Py_BuildValue("LI", (long long)seconds, nanoseconds) : Py_BuildValue(""));
+    Py_DECREF(module);
+    return object;
+}
+
 static PyObject *object_build(struct builder *builder, int depth, bool is_key)
 {
     struct unpack_item item;
@@ -71,6 +86,7 @@ static PyObject *object_build(struct builder *builder, int depth, bool is_key)
         return is_key ? key_build(builder, item.data, (size_t)size)
                       : PyUnicode_DecodeUTF8(item.data, size, NULL);
     case UNPACK_BYTES: return PyBytes_FromStringAndSize(item.data, size);
+    case UNPACK_EXTENSION: return extension_build(&item);
     case UNPACK_ARRAY: return list_build(builder, size, depth + 1);
     case UNPACK_MAP: return dict_build(builder, size, depth + 1);
     }

@@ -77,19 +77,23 @@ func (c *Cache) Entry(ctx context.Context, key string) (Entry, error) {
 	return Entry{response.Found, response.Value, response.Version, response.Stale}, err
 }
 
-// GetMany reads up to 1,000 keys, and returns the entries that exist.
+// GetMany returns the entries that exist. It sends one request per 1,000 keys.
 func (c *Cache) GetMany(ctx context.Context, keys ...string) (map[string]Entry, error) {
 	entries := map[string]Entry{}
-	if len(keys) == 0 {
-		return entries, nil
-	}
-	response, err := fetch[api.CacheGetResponse](ctx, c.client, &api.CacheGetRequest{Cache: c.name, Keys: keys})
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range response.Entries {
-		if entry.Found {
-			entries[entry.Key] = Entry{true, entry.Value, entry.Version, entry.Stale}
+	for len(keys) > 0 {
+		batch := keys
+		if len(batch) > batchMax {
+			batch = batch[:batchMax]
+		}
+		keys = keys[len(batch):]
+		response, err := fetch[api.CacheGetResponse](ctx, c.client, &api.CacheGetRequest{Cache: c.name, Keys: batch})
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range response.Entries {
+			if entry.Found {
+				entries[entry.Key] = Entry{true, entry.Value, entry.Version, entry.Stale}
+			}
 		}
 	}
 	return entries, nil

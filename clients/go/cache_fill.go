@@ -31,8 +31,8 @@ type FillOptions struct {
 	// without caching it. While the client is unavailable, that happens without waiting for the
 	// deadline. By default, Fill returns the error.
 	OnError func(error)
-	// StaleIfError is the time after TTL during which callers get the old value if compute returns
-	// an error. That error goes to OnError, or else to the log, and compute then runs at most once
+	// StaleIfError is the time after TTL during which callers get the old value if compute hangs or
+	// returns an error. That error goes to OnError, or else to the log, and compute then runs at most once
 	// per second in the whole cluster. It requires TTL, and a key of at most 485 bytes.
 	StaleIfError time.Duration
 }
@@ -119,7 +119,7 @@ func (f *fill) fill(ctx context.Context) error {
 		}
 	}()
 	for try := 0; try < fillTriesMax; try++ {
-		response, err := f.waitForTurn(ctx, f.key, f.token, f.options.Wait)
+		response, err := f.waitForTurn(ctx, f.key, f.token, f.options.Wait, false)
 		if err != nil {
 			return err
 		}
@@ -140,8 +140,9 @@ func (f *fill) fill(ctx context.Context) error {
 }
 
 // waitForTurn releases the previous token. The response has a value, a token, both or neither.
-func (f *fill) waitForTurn(ctx context.Context, key, token string,
-	wait time.Duration) (response api.CacheGetResponse, err error) {
+// With isOnce, it does not ask again after a whole wait.
+func (f *fill) waitForTurn(ctx context.Context, key, token string, wait time.Duration,
+	isOnce bool) (response api.CacheGetResponse, err error) {
 	fillTime := minDuration(wait, fillTimeMax)
 	if fillTime < fillTimeMin {
 		fillTime = fillTimeMin
@@ -158,7 +159,7 @@ func (f *fill) waitForTurn(ctx context.Context, key, token string,
 		began := time.Now()
 		err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
 		// A node that cannot issue tokens responds at once.
-		if err != nil || response.Found || response.FillToken != "" || time.Since(began) < wait/2 {
+		if err != nil || isOnce || response.Found || response.FillToken != "" || time.Since(began) < wait/2 {
 			return response, err
 		}
 		// After a long wait, the token has passed to another waiter. A short one has to ask for that.
@@ -174,6 +175,7 @@ func (f *fill) waitForTurn(ctx context.Context, key, token string,
 
 // run computes f.value.
 func (f *fill) run(ctx context.Context) error {
+	f.computeFailed = true // It may panic.
 	result, err := f.compute(ctx)
 	if err == nil {
 		f.value, err = encodeValue("the computed value", result)

@@ -47,32 +47,54 @@ func (f *fill) refresh(ctx context.Context, old *api.CacheGetResponse) error {
 	if mayServe {
 		wait = 0
 	}
-	turn, err := f.waitForTurn(ctx, retryKey, "", wait)
+	began := time.Now()
+	turn, err := f.waitForTurn(ctx, retryKey, "", wait, true)
 	switch {
 	case err != nil:
 		return err
 	case turn.FillToken != "":
-		defer f.cache.client.background(func(ctx context.Context) { f.release(ctx, retryKey, turn.FillToken) })
 	case mayServe:
 		f.value = old.Value
 		return nil
 	case turn.Found && f.fallBack(ctx):
 		return nil
+	// A computation that outlasts the whole wait counts as failed.
+	case !turn.Found && wait > 0 && time.Since(began) >= wait/2 && f.fallBack(ctx):
+		f.markFailure(ctx, retryKey)
+		return nil
 	}
+	hasReturned := false
+	defer func() {
+		// A caller whose context has ended, or that panics, does not wait for the mark.
+		isCutShort := f.computeFailed && (!hasReturned || ctx.Err() != nil)
+		f.cache.client.background(func(ctx context.Context) {
+			if isCutShort {
+				f.markFailure(ctx, retryKey)
+			}
+			if turn.FillToken != "" {
+				f.release(ctx, retryKey, turn.FillToken)
+			}
+		})
+	}()
 	err = f.fill(ctx)
+	hasReturned = true
 	if !f.computeFailed || ctx.Err() != nil || !f.fallBack(ctx) {
 		return err
 	}
-	// Without the mark, the next caller computes at once.
-	mark, _ := encodeValue("the mark", true)
-	_ = f.invoke(ctx, &api.CachePutRequest{Cache: f.cache.name, Key: retryKey, Value: mark,
-		SoftTTLMs: millis(failureRest), TTLMs: millis(failureMarkTTL)}, nil, callOptions{})
+	f.markFailure(ctx, retryKey)
 	if f.options.OnError != nil {
 		f.options.OnError(err)
 	} else {
 		log.Printf("rukun: the function for %s failed; returning the stale value: %v", f.key, err)
 	}
 	return nil
+}
+
+// markFailure lets other callers get the old value. Without the mark, the next one computes at once.
+func (f *fill) markFailure(ctx context.Context, retryKey string) {
+	mark, _ := encodeValue("the mark", true)
+	_ = f.invoke(ctx, &api.CachePutRequest{Cache: f.cache.name, Key: retryKey, Value: mark,
+		SoftTTLMs: millis(failureRest), TTLMs: millis(failureMarkTTL)}, nil, callOptions{})
 }
 
 // fallBack sets f.value to the entry, unless that was invalidated meanwhile or is too old.

@@ -104,7 +104,7 @@ func TestManyEntries(t *testing.T) {
 	must(t, cache.Configure(ctx, api.CacheConfigureRequest{Policy: "lru"}))
 	stats := ok(cache.Stats(ctx))
 	equal(t, []any{stats.Entries, stats.Policy}, []any{int64(300), "lru"})
-	found := ok(cache.GetMany(ctx, "99", "absent"))
+	found := ok(cache.GetMany(ctx, append(strings.Fields(strings.Repeat("absent ", 1000)), "99")...))
 	equal(t, []any{len(found), found["99"].Value.String(), found["99"].Version}, []any{1, "99", versions["99"]})
 	equal(t, ok(cache.DeleteMany(ctx, "1", "2", "absent")), 2)
 	equal(t, ok(cache.Invalidate(ctx, "29")), 11)

@@ -31,7 +31,7 @@ type Client struct {
 	keepalives keepalives
 	watches    chan struct{} // a semaphore, see Job.watch
 	notifier   stateNotifier
-	recentSets recentSets
+	wakes      wakes
 	// tokenAdvice says how to replace a rejected token. It is empty if the token is fixed.
 	tokenAdvice string
 

@@ -46,7 +46,7 @@ type Job struct {
 	kept        atomic.Bool
 	settled     atomic.Bool
 	progress    progressSender
-	awaited     recentSets            // Its ack releases these.
+	sets        *handlerSets
 	processed   atomic.Bool           // Its worker is done with it.
 	abandoned   atomic.Bool           // A stopping worker has given up on settling it.
 	settleErr   atomic.Pointer[error] // Of the last attempt to settle that failed.
@@ -58,9 +58,13 @@ func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job 
 	if d.Topic != "" {
 		topic = d.Topic
 	}
-	return &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
+	job := &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
 		Topic: topic, Headers: d.Headers, Group: d.Group, Tenant: d.Tenant, Priority: int(d.Priority),
-		Failures: int(d.Failures), JobSet: d.Jobset, client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
+		Failures: int(d.Failures), JobSet: d.Jobset, client: c, alone: d.Alone, lastAttempt: d.LastAttempt}
+	// A wait ends a delivery without a failure.
+	job.sets = &handlerSets{messageID: job.MessageID, mayBeRerun: job.Attempt > job.Failures+1}
+	job.ctx = context.WithValue(ctx, handlerSetsKey{}, job.sets)
+	return job
 }
 
 // String identifies the job in logs.

@@ -9,8 +9,15 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
+const nestingSnoozeMin, nestingSnoozeMax = 20 * time.Second, 5 * time.Minute
+
 // nestingSnooze is the time after which a waiting job runs again even if its worker has died.
-const nestingSnooze = 5 * time.Minute
+func nestingSnooze(set *JobSetInfo) time.Duration {
+	if quarter := time.Since(time.UnixMilli(set.CreatedAt)) / 4; quarter > nestingSnoozeMin {
+		return minDuration(quarter, nestingSnoozeMax)
+	}
+	return nestingSnoozeMin
+}
 
 var lateWakeWarning sync.Once
 
@@ -19,8 +26,7 @@ var lateWakeWarning sync.Once
 // meanwhile, and uses no attempt. Its handler then runs again from the start. It fails with
 // ErrDeadlock if the set needs this job to end first.
 func (j *Job) WaitFor(ctx context.Context, set *JobSet) (JobSetInfo, error) {
-	j.awaited.add(set)
-	j.client.recentSets.add(set)
+	j.sets.add(set, true)
 	info, err := set.Info(ctx)
 	if err != nil || info.HasEnded() {
 		return info, err
@@ -31,15 +37,16 @@ func (j *Job) WaitFor(ctx context.Context, set *JobSet) (JobSetInfo, error) {
 	if err := j.retainSets(ctx); err != nil {
 		return info, err
 	}
-	until := time.Now().Add(nestingSnooze)
-	if err := j.Snooze(ctx, nestingSnooze); err != nil {
+	delay := nestingSnooze(&info)
+	until := time.Now().Add(delay)
+	if err := j.Snooze(ctx, delay); err != nil {
 		return info, err
 	}
 	if j.runner != nil {
 		j.runner.active.Add(1)
 	}
 	go j.wakeAfter(set, until)
-	return info, Snooze(nestingSnooze)
+	return info, Snooze(delay)
 }
 
 // wakeAfter makes the snoozed job ready when the set has ended. A stopping worker does so at once,
@@ -60,13 +67,60 @@ func (j *Job) wakeAfter(set *JobSet, until time.Time) {
 	case <-j.Stopping():
 		endWaiting()
 	}
-	ctx, cancel := context.WithTimeout(snooze, requeueTimeout)
+	j.client.wakes.wake(j, until)
+}
+
+// wakes sends one redrive per topic at a time. Jobs that become due meanwhile share the next one.
+type wakes struct {
+	mu      sync.Mutex
+	pending map[string][]pendingWake // It has a topic while a request for that is in flight.
+}
+
+type pendingWake struct {
+	id    string
+	until time.Time
+}
+
+// wake returns at once if another goroutine is sending, which a stopping worker waits for too.
+func (w *wakes) wake(j *Job, until time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.pending == nil {
+		w.pending = map[string][]pendingWake{}
+	}
+	others, isSending := w.pending[j.Topic]
+	if w.pending[j.Topic] = append(others, pendingWake{j.MessageID, until}); isSending {
+		return
+	}
+	for len(w.pending[j.Topic]) > 0 {
+		batch := w.pending[j.Topic]
+		if len(batch) > batchMax {
+			batch = batch[:batchMax]
+		}
+		w.pending[j.Topic] = w.pending[j.Topic][len(batch):]
+		w.mu.Unlock()
+		j.client.redriveSnoozed(j.Topic, batch)
+		w.mu.Lock()
+	}
+	delete(w.pending, j.Topic)
+}
+
+func (c *Client) redriveSnoozed(topic string, batch []pendingWake) {
+	request := api.QueueRedriveRequest{Topic: topic}
+	for _, job := range batch {
+		if time.Now().Before(job.until) {
+			request.IDs = append(request.IDs, job.id)
+		}
+	}
+	if len(request.IDs) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requeueTimeout)
 	defer cancel()
-	err := j.client.send(ctx, &api.QueueRedriveRequest{Topic: j.Topic, IDs: []string{j.MessageID}}, nil, callOptions{})
-	if codeOf(err) == ErrForbidden {
+	if codeOf(c.send(ctx, &request, nil, callOptions{})) == ErrForbidden {
 		lateWakeWarning.Do(func() {
 			log.Printf("rukun: %s: without the permission queue.redrive, a job notices the end of a job set "+
-				"up to 5 minutes late", j.Topic)
+				"up to 5 minutes late", topic)
 		})
 	}
 }

@@ -16,6 +16,8 @@ const submitShrink = 8
 // Submit opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
 // jobs that are missing. Without keys, it fails unless the list begins with the set's jobs. After the
 // seal, it fails unless it has the same jobs. It fails with ErrGone if the set was cancelled or has expired.
+// When a job runs again after WaitFor, its Submit of a set whose name contains its MessageID only
+// returns the state, unless the set is still open. Pass the handler's context for that.
 func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -28,12 +30,14 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 	if o.Key != nil && o.KeyByData {
 		return JobSetInfo{}, newError(ErrInvalid, "set either Key or KeyByData, not both")
 	}
+	if info, exists, err := s.earlierSubmit(ctx); exists || err != nil {
+		return info, err
+	}
 	u := submission{set: s, options: o, requestMax: batchMax}
 	if o.Key != nil || o.KeyByData {
 		u.keys = &memberKeys{key: o.Key, occurrences: map[[keyHashSize]byte]int{}}
 	}
 	info, err := u.run(ctx, jobs)
-	s.client.recentSets.add(s)
 	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
 		err = withUnknownOutcome(err)
 	}

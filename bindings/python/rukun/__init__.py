@@ -31,6 +31,7 @@ from .errors import (
     RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
 )
+from .extensions import Extension
 from .hooks import CallInfo, Connection
 from .job import Snooze
 from .jobsets import JobSet
@@ -58,5 +59,5 @@ __all__ = [
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
     "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
     "HungHandlers",
-    "JobSetResult",
+    "JobSetResult", "Extension",
 ]

@@ -13,6 +13,7 @@ Encoded = tuple[bytes, int]
 #: Requests in flight at once. A write within the window shares its fsync with the others.
 _WINDOW = 256
 _WINDOW_BYTES = 8 << 20
+_KEYS_MAX = 1000  # of one read
 
 
 class Batch:
@@ -76,6 +77,11 @@ def put_all(client: Any, cache: str, batch: Batch, options: dict[str, Any]) -> d
                     outcomes[started.pop(number)] = outcome
             batch.record(outcomes)
     return batch.versions()
+
+
+def of_keys(keys: list[str]) -> Iterator[list[str]]:
+    """Splits the keys of `get_many` into requests."""
+    return (keys[at:at + _KEYS_MAX] for at in range(0, len(keys), _KEYS_MAX))
 
 
 def get_all(client: Any, cache: str, keys: list[str]) -> dict[str, Any]:

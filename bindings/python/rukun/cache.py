@@ -59,12 +59,12 @@ class Cache:
                      _rukun.value_version(value), bool(_rukun.value_is_stale(value)))
 
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
-        """The values of those keys that have one; up to 1000 keys."""
-        wanted = values.several(keys, "keys")
-        if not wanted:
-            return {}
-        return self._objects(_rukun.cache_get_many(self._client._handle(), self._name, wanted),
-                             wanted)
+        """The values of those keys that have one. It sends one request per 1000 keys."""
+        found: dict[str, Any] = {}
+        for wanted in batches.of_keys(values.several(keys, "keys")):
+            found |= self._objects(
+                _rukun.cache_get_many(self._client._handle(), self._name, wanted), wanted)
+        return found
 
     def _objects(self, found: Any, keys: list[str]) -> dict[str, Any]:
         objects = values.of_values(found, keys)

@@ -91,7 +91,8 @@ class BaseJob:
     _group: str | None = None
     _result: str | None = None  # as JSON, if the last ack has that and nothing else
     _is_batched = False  # the worker acks it after its `with` block
-    _awaited: frozenset[tuple[str, str]] = frozenset()  # job sets, which its ack releases
+    _sets: retention.HandlerSets | None = None  # from its `with` block or first `wait_for`
+    _outer_sets: retention.HandlerSets | None = None  # of an enclosing `with` block
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
@@ -219,11 +220,28 @@ class BaseJob:
             return None
         return self._settler.result_acks.join(self.topic, self.id, self._result)
 
-    def _wake_after(self, jobset: dict[str, str], snoozed_at: float) -> Snooze:
+    def _own_sets(self) -> retention.HandlerSets:
+        if self._sets is None:
+            self._sets = retention.HandlerSets(self.message_id, self.attempt > self.failures + 1)
+        return self._sets
+
+    def _note_wait(self, jobset: dict[str, str]) -> retention.HandlerSets:
+        sets = self._own_sets()
+        sets.add(jobset)
+        sets.has_waited = True
+        return sets
+
+    @property
+    def _has_waited(self) -> bool:
+        """Its ack then releases its sets."""
+        return self._sets is not None and self._sets.has_waited
+
+    def _wake_after(self, jobset: dict[str, str], snoozed_at: float, seconds: float) -> Snooze:
         """Returns the exception that ends the handler of the snoozed job."""
         waker = nesting.Waker() if self._settler is None else self._settler.waker
-        waker.add(nesting.Waiter(self._client, self.topic, self.message_id, jobset, snoozed_at))
-        return Snooze(nesting.SNOOZE_SECONDS)
+        waker.add(nesting.Waiter(self._client, self.topic, self.message_id, jobset, snoozed_at,
+                                 snoozed_at + seconds))
+        return Snooze(seconds)
 
     def _adds_data(self, request: Request) -> bool:
         """Whether it is an ack that needs space: for follow-ups, or for a result in a job set."""
@@ -329,7 +347,13 @@ class BaseJob:
     def _enter(self: J) -> J:
         self._process = process.current()
         self._is_kept = True
+        self._outer_sets = retention.current.get()
+        retention.current.set(self._own_sets())
         return self
+
+    def _leave_block(self) -> None:
+        retention.current.set(self._outer_sets)
+        self._outer_sets = None
 
     def _at_exit(self, error: BaseException | None) -> Literal["ack", "nack", "release", None]:
         """How the end of a `with` block settles the job, after any snooze."""
@@ -344,7 +368,7 @@ class BaseJob:
     def _may_batch(self) -> bool:
         """Whether a handler that has returned leaves only a plain ack to a running worker."""
         return self._settler is not None and self._at_exit(None) == "ack" and \
-            self not in self._settler.late_reports and not self._awaited
+            self not in self._settler.late_reports and not self._has_waited
 
     @property
     def _is_open(self) -> bool:
@@ -409,11 +433,10 @@ class Job(BaseJob):
                 self._lead(joined[0], request, wait)
             elif self.id not in joined[0].confirmed.result():
                 self._send(request, wait)
-        if self._awaited and _is_ack(request):
+        if self._has_waited and _is_ack(request):
             before = _rukun.deadline_use(1000 * retention.RELEASE_SECONDS)
             try:
-                paging.run(self._client._recent_sets.release(self.message_id, self._awaited),
-                           self._client.call)
+                paging.run(self._own_sets().release(), self._client.call)
             finally:
                 _rukun.deadline_use(before)
 
@@ -483,15 +506,14 @@ class Job(BaseJob):
         raises `Snooze` to end the handler. The job holds no slot meanwhile, and uses no attempt.
         Its handler then runs again from the start. Raises `Deadlock` if the set needs this job to
         end first."""
-        self._awaited |= {self._client._recent_sets.add(jobset._key)}
+        sets = self._note_wait(jobset._key)
         if (info := jobset.info()).has_ended:
             return info
         paging.run(deadlock.check(self, jobset._key), self._client.call)
-        paging.run(self._client._recent_sets.retain(self.message_id, self._awaited),
-                   self._client.call)
-        snoozed_at = time.monotonic()
-        self.snooze(nesting.SNOOZE_SECONDS)
-        raise self._wake_after(jobset._key, snoozed_at)
+        paging.run(sets.retain(), self._client.call)
+        snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
+        self.snooze(seconds)
+        raise self._wake_after(jobset._key, snoozed_at, seconds)
 
     def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds. A
@@ -508,6 +530,7 @@ class Job(BaseJob):
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: types.TracebackType | None) -> bool:
+        self._leave_block()
         if isinstance(error, Snooze) and self._is_open:
             with self._snoozing():
                 self.snooze(error.delay)

@@ -14,7 +14,7 @@ from . import _rukun, errors, paging, process, retries, values
 from .memoize_copies import READ, Copy
 from .memoize_keys import Arguments, Keys, Named
 from .memoize_space import Space
-from .memoize_stale import Grace, log_failure, retry_key_of
+from .memoize_stale import MARK, Grace, log_failure, retry_key_of
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -52,12 +52,18 @@ class Settings:
         self._times = values.options(ttl_ms=ttl_ms + self.grace.keep_ms,
                                      soft_ttl_ms=ttl_ms if self.grace.keep_ms else None)
 
+    def turn_fields(self, may_wait: bool) -> dict[str, int]:
+        return self.get_fields | ({} if may_wait else {"wait_ms": 0})
+
+    def has_timed_out(self, asked_at: float) -> bool:
+        """A node that cannot issue tokens responds at once."""
+        return 0 < self.get_fields["wait_ms"] / 2000 <= time.monotonic() - asked_at
+
     def next_wait(self, response: dict[str, Any], asked_at: float) -> dict[str, int] | None:
         """The fields with which to ask again after a whole wait, so that only one waiter gets the
-        fill token. A node that cannot issue tokens responds at once."""
+        fill token."""
         wait_ms = self.get_fields["wait_ms"]
-        if response["found"] or "fill_token" in response or wait_ms == 0 or \
-                time.monotonic() - asked_at < wait_ms / 2000:
+        if response["found"] or "fill_token" in response or not self.has_timed_out(asked_at):
             return None
         if wait_ms >= _FILL_MS_MIN:  # the token has expired, and has passed to another waiter
             return self.get_fields
@@ -156,10 +162,13 @@ class Call:
             return self._get_or_fill()
         retry_key, holder = retry_key_of(self._key, response["version"]), process.current()
         old = response if grace.may_serve(response) else None
-        turn = self._wait_for_fill(retry_key, NO_TOKEN, may_wait=old is None)
+        fields, asked_at = self._settings.turn_fields(may_wait=old is None), time.monotonic()
+        turn = self._step("cache.get", key=retry_key, fill_token=NO_TOKEN, **fields)
         token = turn.get("fill_token")
-        if token is None and old is None and turn["found"]:
-            old = paging.run(grace.fallback(self._key, self._copy), self._step)
+        if token is None and old is None:
+            old = paging.run(grace.instead_of_turn(
+                self._key, self._copy, retry_key, turn, self._settings.has_timed_out(asked_at)),
+                self._step)
         if token is None and old is not None:
             return self._cache._value_of(old)
         try:
@@ -175,6 +184,12 @@ class Call:
             else:
                 retries.call_with_fallback(False, functools.partial(on_error, error))
             return self._cache._value_of(old)
+        except BaseException:  # such as gevent.Timeout
+            if self._computation.has_failed and holder == process.current():
+                with contextlib.suppress(errors.Error):
+                    retries.call_with_fallback(
+                        True, lambda: self._step("cache.put", key=retry_key, **MARK))
+            raise
         finally:
             if holder == process.current():
                 self._pass_on(token, retry_key)
@@ -201,13 +216,13 @@ class Call:
                 break
         return value
 
-    def _wait_for_fill(self, key: str, token: str, may_wait: bool = True) -> dict[str, Any]:
+    def _wait_for_fill(self, key: str, token: str) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
-        fields = self._settings.get_fields | ({} if may_wait else {"wait_ms": 0})
+        fields = self._settings.get_fields
         while True:
             asked_at = time.monotonic()
             response = self._cache._call("cache.get", key=key, fill_token=token, **fields)
-            if not may_wait or (again := self._settings.next_wait(response, asked_at)) is None:
+            if (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
             fields = again
 

@@ -20,7 +20,7 @@ from .paging import Steps
 
 #: After a failure, the function rests until the mark is stale. While the mark exists, callers get
 #: the old value without waiting for the next attempt.
-_MARK = {"value": True, "soft_ttl_ms": 1000, "ttl_ms": 61000}
+MARK = {"value": True, "soft_ttl_ms": 1000, "ttl_ms": 61000}
 
 
 class Grace:
@@ -50,8 +50,16 @@ class Grace:
         with contextlib.suppress(errors.Error):  # the function's error is the one to report
             response = yield from self.fallback(key, copy)
             if response is not None:
-                yield "cache.put", {"key": retry_key, **_MARK}
+                yield "cache.put", {"key": retry_key, **MARK}
         return response
+
+    def instead_of_turn(self, key: str, copy: Copy, retry_key: str, turn: dict[str, Any],
+                        has_timed_out: bool) -> Steps[dict[str, Any] | None]:
+        """The entry for a caller that got no token for the retry key. A function that outlasts the
+        whole wait counts as failed."""
+        if turn["found"]:
+            return (yield from self.fallback(key, copy))
+        return (yield from self.after_failure(key, copy, retry_key)) if has_timed_out else None
 
     def _is_within(self, response: dict[str, Any], span_ms: int) -> bool:
         return not response.get("stale") or \

@@ -32,7 +32,7 @@ describe("caches", () => {
     const entries = new Map(Array.from({ length: 300 }, (_, i) => [`k${i}`, i]));
     assert.deepEqual([...(await cache.putMany(entries)).keys()], [...entries.keys()]);
     await cache.putMany({ ["__proto__"]: 1 });
-    assert.deepEqual(await cache.getMany(["k299", "none", "__proto__"]),
+    assert.deepEqual(await cache.getMany(["k299", ...Array<string>(1000).fill("none"), "__proto__"]),
       new Map([["k299", 299], ["__proto__", 1]]));
     assert.deepEqual([await cache.deleteMany(["k0", "none"]), await cache.deleteMany([])], [1, 0]);
     assert.equal(await cache.invalidate({ prefix: "k" }), 299);

@@ -88,7 +88,7 @@ def test_reads_msgpack_of_others(value):
 
 
 @pytest.mark.parametrize("data", [b"", b"\xc1", b"\x92\x01", b"\xa5abc", b"\xdd\xff\xff\xff\xff",
-                                  b"\x01\x02", b"\xcf\0", b"\x91" * 500, b"\xc7\x01\x01a"])
+                                  b"\x01\x02", b"\xcf\0", b"\x91" * 500, b"\xc7\x02\x01a"])
 def test_refuses_what_is_no_msgpack(data):
     with pytest.raises(ValueError):
         values.decode(data, _rukun.MSGPACK)

@@ -157,7 +157,8 @@ def test_a_batch_read_checks_its_keys(doors):
     cache.put_many({key: [key] for key in keys[::7]})
     assert cache.get_many(keys) == {key: [key] for key in keys[::7]}
     assert cache.get_many([keys[0], keys[1], keys[0]]) == {keys[0]: [keys[0]]}
-    for wrong in ([1], ['a\0b'], [None], [''], ['k' * 513], [*keys, 'more']):
+    assert cache.get_many(['more', *keys[::-1]]) == cache.get_many(keys)
+    for wrong in ([1], ['a\0b'], [None], [''], ['k' * 513], [*keys, '']):
         with pytest.raises(rukun.Error) as before:
             doors.client.call('cache.get', keys=wrong)
         with pytest.raises(type(before.value)):

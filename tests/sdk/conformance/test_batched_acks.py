@@ -5,7 +5,7 @@ from harness.conformance.drivers import Command, Fields
 from harness.conformance.proxy import DropResponse, HoldRequest, Proxy, Reject
 from harness.conformance.sdk import LONG_MS, Sdk, scaled
 
-pytestmark = pytest.mark.needs("worker_concurrency")
+pytestmark = pytest.mark.needs("worker_concurrency", "worker_slots")
 JOBS = 200
 
 

@@ -124,6 +124,20 @@ class TestStaleIfError:
         calls[-1].control("resume", value=encode("new"))
         assert calls[-1].result()["value"] == expired.start().result()["value"] == "new"
 
+    @pytest.mark.needs("cancel")
+    def test_a_cancelled_function_counts_as_failed(self, sdk: Sdk) -> None:
+        expired = Expired(sdk, wait_ms=LONG_MS)
+        first, waiter = expired.start_running(), expired.start_waiting()
+        first.cancel()
+        assert waiter.result()["value"] == "old"
+
+    def test_a_function_that_outlasts_the_wait_counts_as_failed(self, sdk: Sdk) -> None:
+        expired = Expired(sdk, wait_ms=200)
+        hung = expired.start_running()
+        assert expired.start().result()["value"] == "old"
+        hung.control("resume", value=encode("new"))
+        assert hung.result()["value"] == expired.start().result()["value"] == "new"
+
     def test_an_invalidated_value_covers_for_nothing(self, sdk: Sdk) -> None:
         expired = Expired(sdk)
         command = expired.start_running()

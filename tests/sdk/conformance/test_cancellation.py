@@ -146,7 +146,7 @@ def test_a_stopped_worker_leaves_no_long_poll(sdk: Sdk) -> None:
     assert sdk.connect().take(topic).data == 1
 
 
-@needs("fill")
+@needs("fill", "cancel")
 class TestFill:
     def test_a_cancelled_waiter_keeps_no_fill_token(self, sdk: Sdk) -> None:
         fill = {"cache": sdk.name("cache"), "key": "k", "ttl_ms": LONG_MS}

@@ -9,7 +9,8 @@ from harness.conformance.job_sets import ITEMS, key_of, submit, take_all
 from harness.conformance.proxy import HoldRequest, Reject
 from harness.conformance.sdk import Job, Sdk
 
-pytestmark = pytest.mark.needs("jobsets")
+needs = pytest.mark.needs
+pytestmark = needs("jobsets")
 
 
 def interrupt(sdk: Sdk, key: dict[str, Any], items: list[Any], method: str = "jobset.seal",
@@ -130,6 +131,7 @@ def test_a_dead_job_is_repaired(sdk: Sdk, data: Any) -> None:
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
+@needs("wait_for")
 def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: bool) -> None:
     client, key = sdk.connect(), key_of(sdk, deliveries_max=1)
     client.publish(key["topic"], "parent")
@@ -163,6 +165,7 @@ def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: boo
 
 @pytest.mark.parametrize("child_group, error", [
     (None, "its own job set"), ("a", 'behind this one in group "a"'), ("b", None)])
+@needs("wait_for")
 def test_a_wait_that_cannot_end_fails(sdk: Sdk, child_group: str | None, error: str | None) -> None:
     key = key_of(sdk, deliveries_max=1)
     topic, member = key["topic"], {"jobset": key["name"]}
@@ -187,6 +190,7 @@ def test_a_wait_that_cannot_end_fails(sdk: Sdk, child_group: str | None, error: 
     worker.result()
 
 
+@needs("wait_for")
 def test_a_forbidden_deadlock_check_is_reported(sdk: Sdk) -> None:
     proxy, key = sdk.proxy(), key_of(sdk)
     proxy.script("jobset.results", Reject("forbidden"))
@@ -200,26 +204,68 @@ def test_a_forbidden_deadlock_check_is_reported(sdk: Sdk) -> None:
     worker.result()
 
 
+@needs("wait_for")
 def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
     proxy, slow, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
-    fast = slow | {"name": "fast"}
     proxy.script("jobset.retain", Reject("not_found"), Reject("forbidden"))  # 0.4.0; a narrow role
     client = sdk.connect(proxy)
     submit(sdk.connect(), slow, ["child"]).result()
-    submit(client, fast, []).result()
+    submit(client, slow | {"name": "of no handler"}, []).result()
     client.publish(parents, "parent")
     worker = client.start("queue.run", topic=parents, concurrency=1)
     parent = Job(sdk.process, worker.event())
-    worker.control("resume", job=parent.id, wait_for_set=slow)
+    worker.control("resume", job=parent.id, wait_for_set=slow | {
+        "submit": [{"name": "fast", "count": 0}]})
     sdk.wait_for_stats(parents, delayed=1, failed=0)
     assert [(it.request["name"], it.request["owner"]) for it in proxy.exchanges("jobset.retain")] \
-        == [("import", parent.message_id), ("fast", "*")]
+        == [("fast", parent.message_id), ("import", parent.message_id)]
     sdk.wait(lambda: "permission jobset.retain" in sdk.process.read_log(), "the warning")
     worker.control("stop")
     worker.result()
 
 
+@needs("wait_for")
+@pytest.mark.parametrize("verb", ["ack", "cancel"])
+def test_a_rerun_accepts_its_set_whatever_its_list(sdk: Sdk, verb: str) -> None:
+    proxy, topic, parents = sdk.proxy(), sdk.topic(), sdk.topic("parents", deliveries_max=1)
+    name = sdk.admin("queue.publish", topic=parents, data="parent")["id"] + "/first"
+    worker = sdk.connect(proxy).start("queue.run", topic=parents, concurrency=1)
+
+    def run(count: int) -> None:
+        worker.control("resume", job=worker.event()["id"], wait_for_set={
+            "topic": topic, "name": name, "submit": [{"name": name, "count": count}]})
+
+    run(2)
+    sdk.wait_for_stats(parents, delayed=1)
+    assert proxy.exchanges("queue.return")[0].request["delay_ms"] == 20_000
+    if verb == "ack":
+        sdk.admin("queue.ack", ids=[job["id"] for job in take_all(sdk, topic)])
+    else:
+        sdk.admin("jobset.cancel", topic=topic, name=name)
+    run(3)
+    sdk.wait_for_stats(parents, acked=1, dead=0)
+    sdk.wait_for_stats(topic, published=2)
+    worker.control("stop")
+    worker.result()
+
+
+@needs("wait_for")
+def test_the_jobs_that_wait_for_one_set_are_woken_together(sdk: Sdk) -> None:
+    proxy, key, parents, count = sdk.proxy(), key_of(sdk), sdk.topic("parents"), 30
+    sdk.admin("jobset.open", **key)
+    sdk.admin("queue.publish", topic=parents, messages=[{"data": n} for n in range(count)])
+    worker = sdk.connect(proxy).start("queue.run", topic=parents, concurrency=1)
+    for _ in range(count):
+        worker.control("resume", job=worker.event()["id"], wait_for_set=key)
+    sdk.wait_for_stats(parents, delayed=count)
+    worker.control("stop")  # which leaves the waiting to other workers
+    worker.result()
+    sdk.wait_for_stats(parents, ready=count)
+    assert len(proxy.exchanges("queue.redrive")) < count
+
+
 @pytest.mark.parametrize("concurrency", [1, 4])
+@needs("wait_for")
 def test_an_acked_job_releases_the_set_that_it_has_waited_for(sdk: Sdk, concurrency: int) -> None:
     proxy, key, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
     client = sdk.connect(proxy)
@@ -239,6 +285,7 @@ def test_an_acked_job_releases_the_set_that_it_has_waited_for(sdk: Sdk, concurre
 
 
 @pytest.mark.full
+@needs("wait_for")
 def test_a_stalled_release_delays_a_worker_only_briefly(sdk: Sdk) -> None:
     proxy, key, parents, hold = sdk.proxy(), key_of(sdk), sdk.name("parents"), HoldRequest()
     proxy.script("jobset.retain", hold)
@@ -255,6 +302,7 @@ def test_a_stalled_release_delays_a_worker_only_briefly(sdk: Sdk) -> None:
     worker.result()
 
 
+@needs("worker_concurrency", "worker_slots")
 def test_acks_with_results_share_requests(sdk: Sdk) -> None:
     proxy, key, count = sdk.proxy(), key_of(sdk), 1000
     client = sdk.connect(proxy)

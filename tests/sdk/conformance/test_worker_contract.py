@@ -46,7 +46,7 @@ def test_a_worker_repeats_an_ack_and_extends_under_backpressure(sdk: Sdk, code: 
 
 
 @pytest.mark.full
-@needs("worker_concurrency")
+@needs("worker_concurrency", "worker_slots")
 @pytest.mark.parametrize("code, has_suspect", [("full", False), ("busy", True)])
 def test_a_worker_drains_the_topic_that_holds_back_its_acks(sdk: Sdk, code: str,
                                                             has_suspect: bool) -> None:

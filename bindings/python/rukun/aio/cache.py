@@ -43,11 +43,11 @@ class Cache:
             _rukun.cache_get_start, await self._handle(), self.name, key) or None)
 
     async def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
-        wanted = values.several(keys, "keys")
-        if not wanted:
-            return {}
-        return self._inner._objects(await self._calls.run(
-            _rukun.cache_get_many_start, await self._handle(), self.name, wanted), wanted)
+        found: dict[str, Any] = {}
+        for wanted in batches.of_keys(values.several(keys, "keys")):
+            found |= self._inner._objects(await self._calls.run(
+                _rukun.cache_get_many_start, await self._handle(), self.name, wanted), wanted)
+        return found
 
     async def _entries(self, keys: list[str]) -> dict[str, _cache.Entry | None]:
         if len(keys) == 1 or isinstance(self, NearCache):

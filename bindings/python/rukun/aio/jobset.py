@@ -44,14 +44,13 @@ class JobSet:
             self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
             keys_of(key, key_by_data))
-        await paging.run_async(submission.open(), self._call)
+        if (earlier := await paging.run_async(submission.begin(), self._call)) is not None:
+            return earlier
         async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
             if submission.add(data):
                 await paging.run_async(submission.flush(), self._call)
                 await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
-        info = await paging.run_async(submission.seal(), self._call)
-        self._inner._client._recent_sets.add(self._inner._key)
-        return info
+        return await paging.run_async(submission.seal(), self._call)
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
                    ttl: Duration | None = None, keep: Duration | None = None,

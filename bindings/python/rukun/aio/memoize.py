@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from .. import _rukun, errors, paging, process, retries
 from ..memoize import NO_TOKEN, TRIES_MAX, Computation, OnError, Settings
 from ..memoize_copies import READ, Copy
-from ..memoize_stale import log_failure, retry_key_of
+from ..memoize_stale import MARK, log_failure, retry_key_of
 from .calls import awaited
 from .lock import Lock
 
@@ -79,10 +79,13 @@ class Call:
             return await self._get_or_fill()
         retry_key, holder = retry_key_of(self._key, response["version"]), process.current()
         old = response if grace.may_serve(response) else None
-        turn = await self._wait_for_fill(retry_key, NO_TOKEN, may_wait=old is None)
+        fields, asked_at = self._settings.turn_fields(may_wait=old is None), time.monotonic()
+        turn = await self._wait_once(retry_key, NO_TOKEN, fields)
         token = turn.get("fill_token")
-        if token is None and old is None and turn["found"]:
-            old = await paging.run_async(grace.fallback(self._key, self._copy), self._step)
+        if token is None and old is None:
+            old = await paging.run_async(grace.instead_of_turn(
+                self._key, self._copy, retry_key, turn, self._settings.has_timed_out(asked_at)),
+                self._step)
         if token is None and old is not None:
             return self._cache._inner._value_of(old)
         try:
@@ -99,6 +102,10 @@ class Call:
                 with retries.task_fallback(False):
                     await awaited(on_error(error))
             return self._cache._inner._value_of(old)
+        except BaseException:  # a cancellation, which must not wait for the mark
+            if self._computation.has_failed and holder == process.current():
+                self._cache._calls.send("cache.put", **self._fields(**MARK) | {"key": retry_key})
+            raise
         finally:
             if holder == process.current():
                 self._pass_on(token, retry_key)
@@ -125,13 +132,13 @@ class Call:
                 break
         return value
 
-    async def _wait_for_fill(self, key: str, token: str, may_wait: bool = True) -> dict[str, Any]:
+    async def _wait_for_fill(self, key: str, token: str) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
-        fields = self._settings.get_fields | ({} if may_wait else {"wait_ms": 0})
+        fields = self._settings.get_fields
         while True:
             asked_at = time.monotonic()
             response = await self._wait_once(key, token, fields)
-            if not may_wait or (again := self._settings.next_wait(response, asked_at)) is None:
+            if (again := self._settings.next_wait(response, asked_at)) is None:
                 return response
             fields = again
 

@@ -70,9 +70,8 @@ class Job(BaseJob):
                 await self._lead(joined[0], lambda: self._send(outside_worker, request, wait))
             elif self.id not in await asyncio.wrap_future(joined[0].confirmed):
                 await self._send(outside_worker, request, wait)
-        if self._awaited and _is_ack(request):
-            release = paging.run_async(
-                self._client._recent_sets.release(self.message_id, self._awaited), self._calls.call)
+        if self._has_waited and _is_ack(request):
+            release = paging.run_async(self._own_sets().release(), self._calls.call)
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(release, retention.RELEASE_SECONDS)
 
@@ -154,15 +153,14 @@ class Job(BaseJob):
         await self._settle(self._calls.run, self._snooze(delay))
 
     async def wait_for(self, jobset: JobSet) -> records.JobSetInfo:
-        self._awaited |= {self._client._recent_sets.add(jobset._inner._key)}
+        sets = self._note_wait(jobset._inner._key)
         if (info := await jobset.info()).has_ended:
             return info
         await paging.run_async(deadlock.check(self, jobset._inner._key), self._calls.call)
-        await paging.run_async(self._client._recent_sets.retain(self.message_id, self._awaited),
-                               self._calls.call)
-        snoozed_at = time.monotonic()
-        await self.snooze(nesting.SNOOZE_SECONDS)
-        raise self._wake_after(jobset._inner._key, snoozed_at)
+        await paging.run_async(sets.retain(), self._calls.call)
+        snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
+        await self.snooze(seconds)
+        raise self._wake_after(jobset._inner._key, snoozed_at, seconds)
 
     async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,
@@ -188,6 +186,7 @@ class Job(BaseJob):
     async def __aexit__(self, kind: type[BaseException] | None,
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> bool:
+        self._leave_block()
         if isinstance(error, Snooze) and self._is_open:
             with self._snoozing():
                 await self._settle(self._calls.finish, self._snooze(error.delay))

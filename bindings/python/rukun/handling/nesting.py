@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import logging
 import threading
@@ -12,14 +13,22 @@ from .. import errors, notices, process
 
 if TYPE_CHECKING:
     from ..client import Client
+    from ..records import JobSetInfo
 
 log = logging.getLogger("rukun")
 
-#: The job runs again after this time even if its worker has died, and then waits again.
-SNOOZE_SECONDS = 300.0
+_SNOOZE_SECONDS_MIN, _SNOOZE_SECONDS_MAX = 20.0, 300.0
+_SNOOZE_SHARE = 4  # of the set's age
+_BATCH_MAX = 1000
 _POLL_SECONDS_MIN, _POLL_SECONDS_MAX = 0.05, 5.0
 _POLL_SHARE = 8  # a set is checked after this part of the time that it has been awaited
 _CLOSE_SECONDS = 2.0
+
+
+def snooze_seconds(info: JobSetInfo) -> float:
+    """The job runs again after this time even if its worker has died, and then waits again."""
+    age = time.time() - info.created_at / 1000
+    return float(min(max(age / _SNOOZE_SHARE, _SNOOZE_SECONDS_MIN), _SNOOZE_SECONDS_MAX))
 
 
 @dataclasses.dataclass(eq=False)
@@ -29,6 +38,7 @@ class Waiter:
     message_id: str
     jobset: dict[str, str]
     snoozed_at: float  # no later than the snooze began
+    until: float  # no later than it ends
     check_at: float = 0
 
 
@@ -62,10 +72,18 @@ class Waker:
 
     def _run(self) -> None:
         while due := self._await_due():
+            done, ready = [], collections.defaultdict(list)
             for waiter in due:
-                if self._is_over(waiter):
-                    with self._changed:
-                        self._waiters.discard(waiter)
+                if time.monotonic() >= waiter.until:  # a redrive could hit another delivery
+                    done.append(waiter)
+                elif self._is_closed or _has_ended(waiter):
+                    ready[waiter.client, waiter.topic].append(waiter)
+            for waiters in ready.values():
+                for at in range(0, len(waiters), _BATCH_MAX):
+                    if _wake(batch := waiters[at:at + _BATCH_MAX]) or self._is_closed:
+                        done += batch
+            with self._changed:
+                self._waiters.difference_update(done)
 
     def _await_due(self) -> list[Waiter]:
         with self._changed:
@@ -77,27 +95,28 @@ class Waker:
             self._thread = None
             return []
 
-    def _is_over(self, waiter: Waiter) -> bool:
-        age = time.monotonic() - waiter.snoozed_at
-        pause = min(max(age / _POLL_SHARE, _POLL_SECONDS_MIN), _POLL_SECONDS_MAX)
-        waiter.check_at = time.monotonic() + pause
-        try:
-            if age < SNOOZE_SECONDS:  # a later redrive could hit another delivery of the job
-                if not (self._is_closed or _has_ended(waiter)):
-                    return False
-                waiter.client.call("queue.redrive", topic=waiter.topic, ids=[waiter.message_id])
-        except errors.Forbidden:
-            notices.warn_once("rukun: %s: without the permission queue.redrive, a job notices the "
-                              "end of a job set up to 5 minutes late", waiter.topic,
-                              subject=waiter.topic)
-        except errors.Error as error:
-            log.debug("rukun: %s: cannot wake job %s: %s", waiter.topic, waiter.message_id, error)
-            return self._is_closed or isinstance(error, errors.Closed)
-        return True
-
 
 def _has_ended(waiter: Waiter) -> bool:
+    """Also plans the next check. After a lasting error, the job's next run finds out more."""
+    age = time.monotonic() - waiter.snoozed_at
+    waiter.check_at = time.monotonic() + min(max(age / _POLL_SHARE, _POLL_SECONDS_MIN),
+                                             _POLL_SECONDS_MAX)
     try:
         return "ended_at" in waiter.client.call("jobset.info", **waiter.jobset)
-    except errors.NotFound:
-        return True
+    except errors.Error as error:
+        return isinstance(error, (errors.NotFound, errors.Closed))
+
+
+def _wake(waiters: list[Waiter]) -> bool:
+    """Takes jobs of one client and topic. Returns False if it is worth trying again."""
+    topic, now = waiters[0].topic, time.monotonic()
+    try:
+        if ids := [waiter.message_id for waiter in waiters if now < waiter.until]:
+            waiters[0].client.call("queue.redrive", topic=topic, ids=ids)
+    except errors.Forbidden:
+        notices.warn_once("rukun: %s: without the permission queue.redrive, a job notices the "
+                          "end of a job set up to 5 minutes late", topic, subject=topic)
+    except errors.Error as error:
+        log.debug("rukun: %s: cannot wake %d jobs: %s", topic, len(waiters), error)
+        return isinstance(error, errors.Closed)
+    return True

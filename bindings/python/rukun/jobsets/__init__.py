@@ -42,7 +42,8 @@ class JobSet:
         """Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
         jobs that are missing. Without keys, it raises unless the list begins with the set's jobs.
         After the seal, it raises unless it has the same jobs. It raises Gone if the set was
-        cancelled or has expired.
+        cancelled or has expired. When a job runs again after `Job.wait_for`, its submit of a set
+        whose name contains its message ID only returns the state, unless the set is still open.
 
         key: returns a str or an int that identifies an item, such as its row ID. A repeat can then
             have other items, in any order. Items with the same key are one job.
@@ -57,13 +58,12 @@ class JobSet:
             self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
             keys_of(key, key_by_data))
-        paging.run(submission.open(), self._client.call)
+        if (earlier := paging.run(submission.begin(), self._client.call)) is not None:
+            return earlier
         for data in jobs:
             if submission.add(data):
                 paging.run(submission.flush(), self._client.call)
-        info = paging.run(submission.seal(), self._client.call)
-        self._client._recent_sets.add(self._key)
-        return info
+        return paging.run(submission.seal(), self._client.call)
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
              ttl: Duration | None = None, keep: Duration | None = None,

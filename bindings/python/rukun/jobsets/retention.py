@@ -1,73 +1,56 @@
-"""Keeps the job sets that a snoozed job needs from being evicted. See `Job.wait_for`."""
+"""Tracks the job sets that a handler needs when it runs again. See `Job.wait_for`."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection
+import contextvars
 
 from .. import errors, notices
 from ..paging import Steps
 
-#: The topic and the name.
-SetName = tuple[str, str]
-
 #: An acked job holds its slot until its sets are released.
 RELEASE_SECONDS = 2
-_SETS_MAX = 256
 _TTL_MS_MIN = 100
-_ANY_OWNER = "*"
+
+#: Those of the job whose handler or `with` block is running.
+current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
+    "rukun.jobsets", default=None)
 
 
-class RecentSets:
-    """The sets that a client has submitted or waited for since a job last snoozed for one.
+class HandlerSets:
+    """The sets that one run of a job has submitted or waited for.
 
-    A handler runs again from the start, so it needs all its sets, also those that it has not waited
-    for yet. Retaining some sets of other handlers too is cheaper than following each handler.
+    is_rerun: an earlier delivery has ended without a failure, as a wait does."""
 
-    Threads share it without a lock, because each call of the dictionary is atomic."""
+    __slots__ = ("has_waited", "_owner", "_is_rerun", "_names")
 
-    def __init__(self) -> None:
-        self._names: dict[SetName, None] = {}  # oldest first
+    def __init__(self, message_id: str, is_rerun: bool):
+        self.has_waited = False
+        self._owner = message_id
+        self._is_rerun = is_rerun
+        self._names: dict[tuple[str, str], None] = {}
 
-    def add(self, key: dict[str, str]) -> SetName:
-        name = key["topic"], key["name"]
-        self._names.pop(name, None)
-        self._names[name] = None
-        for oldest in list(self._names)[:-_SETS_MAX]:
-            self._names.pop(oldest, None)
-        return name
+    def add(self, key: dict[str, str]) -> None:
+        self._names[key["topic"], key["name"]] = None
 
-    def retain(self, owner: str, awaited: Collection[SetName]) -> Steps[None]:
-        """The other sets may belong to other jobs, so any job can release them."""
-        for name in awaited:
-            self._names.pop(name, None)
-            yield from self._retain(name, owner)
-        for _ in range(len(self._names)):
+    def has_submitted(self, name: str) -> bool:
+        """Whether a set of this name that is no longer open comes from an earlier run."""
+        return self._is_rerun and self._owner in name
+
+    def retain(self) -> Steps[None]:
+        for topic, name in list(self._names):
             try:
-                name = self._names.popitem()[0]
-            except KeyError:  # another thread has taken it
-                return
-            yield from self._retain(name, _ANY_OWNER)
+                # Nodes before 0.5.0 lack the operation, and evict no sets.
+                with contextlib.suppress(errors.NotFound, errors.Unsupported):
+                    yield "jobset.retain", {"topic": topic, "name": name, "owner": self._owner}
+            except errors.Forbidden:
+                notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "
+                                  "evicted while a job waits", topic, subject=topic)
 
-    def _retain(self, name: SetName, owner: str) -> Steps[None]:
-        key = {"topic": name[0], "name": name[1]}
-        try:
-            # Nodes before 0.5.0 lack the operation, and evict no sets.
-            with contextlib.suppress(errors.NotFound, errors.Unsupported):
-                yield "jobset.retain", {**key, "owner": owner}
-        except errors.Forbidden:
-            notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "
-                              "evicted while a job waits", name[0], subject=name[0])
-        except BaseException:
-            self.add(key)
-            raise
-
-    def release(self, owner: str, names: Collection[SetName]) -> Steps[None]:
+    def release(self) -> Steps[None]:
         """Ends the protection of an acked job's sets. After an error, it expires by itself."""
-        for topic, name in names:
-            self._names.pop((topic, name), None)
         with contextlib.suppress(errors.Error):
-            for topic, name in names:
+            for topic, name in list(self._names):
                 with contextlib.suppress(errors.NotFound):
-                    yield "jobset.retain", {"topic": topic, "name": name, "owner": owner,
+                    yield "jobset.retain", {"topic": topic, "name": name, "owner": self._owner,
                                             "ttl_ms": _TTL_MS_MIN}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import zlib
 from typing import Any, NamedTuple
 
@@ -9,6 +10,7 @@ from .. import _rukun, errors, values
 from ..paging import Steps
 from ..records import JobSetInfo
 from ..serializers import Codec
+from . import retention
 from .keys import Keys
 from .steps import Fields, payload_of, to_sorted_json
 
@@ -51,6 +53,18 @@ class Submission:
         self._stored_count = self._stored_checksum = self._incarnation = self._digest = 0
         self._is_keyed = self._is_sealed = self._is_created = self._has_added = False
         self._has_stored_prefix = False  # the list has had the set's checksum at its position
+
+    def begin(self) -> Steps[JobSetInfo | None]:
+        """Opens the set. Returns its state instead if an earlier run of the calling job has
+        submitted it, because the list and the next steps may have changed since."""
+        if (sets := retention.current.get()) is not None:
+            sets.add(self._key)
+            if sets.has_submitted(self._key["name"]):
+                with contextlib.suppress(errors.NotFound, errors.Forbidden):
+                    if (info := (yield "jobset.info", self._key))["state"] != "open":
+                        return JobSetInfo._of(info | {"created": False})
+        yield from self.open()
+        return None
 
     def open(self) -> Steps[None]:
         info = yield from self._open()

@@ -60,6 +60,8 @@ export interface CacheSettings extends CallOptions {
 
 const EXPIRY_OPTIONS = optionNames<ExpiryOptions>("ttlMs", "softTtlMs");
 const DELETE_OPTIONS = optionNames<DeleteOptions>("ifVersion");
+/** Of one read. */
+const KEYS_MAX = 1000;
 const PUT_OPTIONS = optionNames<PutOptions>(
   "ttlMs", "softTtlMs", "ifVersion", "ifAbsent", "fence", "fenceName");
 const ADD_OPTIONS = optionNames<AddOptions>("initial", "ttlMs");
@@ -110,12 +112,15 @@ export class Cache<T = unknown> {
     return found ? { value: value as T, version, isStale: stale } : undefined;
   }
 
-  /** Returns the values of those keys that have one. It takes up to 1,000 keys. */
+  /** Returns the values of those keys that have one. It sends one request per 1,000 keys. */
   async getMany(keys: Iterable<string>, options: CallOptions = {}): Promise<Map<string, T>> {
-    const fields = { cache: this.name, keys: list("keys", keys) };
-    if (fields.keys.length === 0) return new Map();
-    const { entries = [] } = await this.core.request("cache.get", fields, callOptions(options));
-    return new Map(entries.filter(({ found }) => found).map(({ key, value }) => [key, value as T]));
+    const [wanted, values] = [list("keys", keys), new Map<string, T>()];
+    for (let at = 0; at < wanted.length; at += KEYS_MAX) {
+      const fields = { cache: this.name, keys: wanted.slice(at, at + KEYS_MAX) };
+      const { entries = [] } = await this.core.request("cache.get", fields, callOptions(options));
+      for (const { key, found, value } of entries) if (found) values.set(key, value as T);
+    }
+    return values;
   }
 
   /**

@@ -22,7 +22,7 @@ export interface FillOptions extends CallOptions {
   /** For this long after the TTL, other callers get the old value while one refreshes it. */
   staleMs?: number | undefined;
   /**
-   * For this long after the TTL, callers get the old value if the function throws. `onError`, or
+   * For this long after the TTL, callers get the old value if the function throws or hangs. `onError`, or
    * else the console, gets an error `unavailable` with that `cause`. The function then runs at most
    * once per second in the whole cluster. The key may have at most 485 bytes.
    */
@@ -128,18 +128,25 @@ export class Fill {
     const { cache, key } = this.entry;
     const retryKey = `${key}/retry/${String(old.version)}`;
     const mayServe = this.mayServe(old);
-    const { found, fill_token: token } = await this.waitForTurn(retryKey, mayServe ? 0 : this.waitMs);
+    const [began, waitMs] = [now(), mayServe ? 0 : this.waitMs];
+    const { found, fill_token: token } = await this.waitForTurn(retryKey, waitMs, true);
+    const mark = (call: RequestOptions<unknown>): Promise<unknown> =>
+      this.core.request("cache.put", { cache, key: retryKey, ...FAILURE_MARK }, call).catch(ignore);
     if (token === undefined) {
-      const entry = mayServe ? old : found ? await this.fallback() : undefined;
+      // A function that outlasts the whole wait counts as failed.
+      const isHung = !found && waitMs > 0 && now() - began >= waitMs / 2;
+      const entry = mayServe ? old : found || isHung ? await this.fallback() : undefined;
+      if (isHung && entry?.stale) await mark(this.call);
       if (entry !== undefined) return entry.value;
     }
     try {
       return await this.getOrFill();
     } catch (cause) {
       const entry = this.isComputing ? await this.fallback().catch(() => undefined) : undefined;
+      // An aborted caller gets no value, but the others must.
+      if (this.isComputing && this.call.signal?.aborted) void mark({ background: true });
       if (entry === undefined) throw cause;
-      await this.core.request("cache.put", { cache, key: retryKey, ...FAILURE_MARK }, this.call)
-        .catch(ignore);
+      await mark(this.call);
       const message = `the function for ${key} failed; returning the stale value`;
       if (this.options.onError === undefined) console.warn(`rukun: ${message}:`, cause);
       else await this.options.onError(new RukunError("unavailable", message, { cause }));
@@ -156,8 +163,8 @@ export class Fill {
     return response.found && this.isWithin(response, this.errorMs) ? response : undefined;
   }
 
-  /** Returns a response with the value, a fill token or neither. */
-  private async waitForTurn(key: string, waitMs: number): Promise<CacheGetResponse> {
+  /** Returns a response with the value, a fill token or neither. `isOnce`: after one wait. */
+  private async waitForTurn(key: string, waitMs: number, isOnce = false): Promise<CacheGetResponse> {
     const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
     const undo = (late: CacheGetResponse): void => this.release(key, late.fill_token);
     for (let takeoverMs: number | undefined; ;) {
@@ -167,7 +174,7 @@ export class Fill {
         { ...this.call, undo });
       // A node that cannot issue tokens responds at once.
       const hasWaited = waitMs > 0 && now() - began >= waitMs / 2;
-      if (response.found || response.fill_token !== undefined || !hasWaited) return response;
+      if (response.found || response.fill_token !== undefined || !hasWaited || isOnce) return response;
       // After a long wait, the token has passed to another waiter. A short one has to ask for that.
       if (waitMs >= FILL_MIN_MS) continue;
       if (!this.core.hasVersion(TAKEOVER_VERSION)) return response;

@@ -13,13 +13,12 @@ import { batchedResult } from "./acks";
 import { checkDeadlock } from "./deadlock";
 import type { JobSet } from "./job-set";
 import { Keepalive, Loss } from "./keepalive";
-import { NESTING_SNOOZE_MS, wakeAfter } from "./nesting";
+import { nestingSnoozeMs, wakeAfter } from "./nesting";
 import { ProgressSender } from "./progress";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
-import { addRecentSet, releaseSets, retainRecentSets } from "./retention";
-import type { SetName } from "./retention";
+import { HandlerSets } from "./retention";
 import {
   isRejection, isTransient, SendOptions, Settler, settleRepeatedly, wraps,
 } from "./settling";
@@ -99,7 +98,7 @@ export class Job<T = unknown> {
   /** What `waitFor` has thrown to end the handler. */
   private waitError: RukunError | undefined;
   /** The job sets that its ack releases. */
-  private awaited: SetName[] | undefined;
+  private sets: HandlerSets | undefined;
   private settled = false;
   private settlementsInFlight = 0;
   /** Called when no settlement is in flight any more. */
@@ -242,18 +241,25 @@ export class Job<T = unknown> {
    */
   async waitFor(set: Pick<JobSet, "topic" | "name" | "info">,
     options: CallOptions = {}): Promise<JobsetInfoResponse> {
-    addRecentSet(this.core, set);
-    (this.awaited ??= []).push(set);
+    const sets = this.handlerSets();
+    sets.add(set);
+    sets.hasWaited = true;
     this.mayBatch = false; // `batch` would not release the set.
     const info = await set.info(options);
     if (info.ended_at !== undefined) return info;
     await checkDeadlock(this.core, this, set, callOptions(options));
-    await retainRecentSets(this.core, this.messageId, this.awaited, callOptions(options));
-    const until = now() + NESTING_SNOOZE_MS;
-    await this.snooze(NESTING_SNOOZE_MS, options);
+    await sets.retain(callOptions(options));
+    const delayMs = nestingSnoozeMs(info);
+    const until = now() + delayMs;
+    await this.snooze(delayMs, options);
     void wakeAfter(this.core, this, set, until, this.worker?.stopSignal ?? this.stop);
     throw this.waitError =
       new RukunError("cancelled", `the job is snoozed until job set "${set.name}" has ended`);
+  }
+
+  /** @internal */
+  handlerSets(): HandlerSets {
+    return this.sets ??= new HandlerSets(this.core, this.messageId, this.attempt > this.failures + 1);
   }
 
   /** @internal Whether a handler that throws this error has ended because of `waitFor`. */
@@ -474,7 +480,7 @@ export class Job<T = unknown> {
 
   private sendAck(fields: QueueAckRequest, options: SendOptions, isProgress: boolean,
     isFinal?: (error: RukunError) => boolean): Promise<unknown> {
-    const { core, worker, awaited } = this;
+    const { core, worker, sets } = this;
     // A batch would not end with the caller's signal or deadline.
     let result = this.mayBatch && !options.signal && options.deadlineMs === undefined ?
       batchedResult(core, fields) : undefined;
@@ -485,7 +491,7 @@ export class Job<T = unknown> {
         await core.request("queue.ack", fields, attempt);
     }, isFinal);
     if (worker && isProgress) ack.then(() => worker.noteProgress(), ignore);
-    if (awaited) ack.then(() => releaseSets(core, this.messageId, awaited), ignore);
+    if (sets?.hasWaited) ack.then(() => sets.release(), ignore);
     return worker && this.addsData(fields) ? worker.watchAck(this, ack) : ack;
   }
 

@@ -9,6 +9,7 @@ import { requireFunction } from "../fields";
 import { Limiter } from "../limiter";
 import { Admission } from "./admission";
 import { Job } from "./job";
+import { currentJob } from "./retention";
 
 /** The options that a worker has for all handlers, and that each handler can replace. */
 export interface RouteOptions {
@@ -54,7 +55,7 @@ export class Route<T> {
     const { handler, timeoutMs } = this;
     const call = async (): Promise<void> => {
       try {
-        await handler(job);
+        await currentJob.run(job, handler, job);
       } finally {
         observer.onReturn(job);
       }

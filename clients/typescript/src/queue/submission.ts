@@ -7,7 +7,7 @@ import type * as api from "../generated/api";
 import type { Encoded } from "../msgpack/encode";
 import type { MemberKeys } from "./member-keys";
 import { DeliveryOptions, messageFields } from "./publish";
-import { addRecentSet } from "./retention";
+import { currentJob } from "./retention";
 import { BATCH_MAX } from "./source";
 
 const BATCH_BYTES = 512 << 10;
@@ -50,6 +50,8 @@ export class Submission<T> {
     const optionsBytes = JSON.stringify(each).length;
     let size = 0;
     try {
+      const earlier = await this.earlierSubmit();
+      if (earlier) return { ...earlier, created: false };
       await this.open();
       for await (const data of jobs) {
         size += this.add(data, messageFields(data, `jobs[${this.count}]`, each)) + optionsBytes;
@@ -60,10 +62,26 @@ export class Submission<T> {
       }
       await this.flush();
       const info = await this.seal();
-      addRecentSet(this.core, this.opening);
       return { ...info, created: this.isCreated };
     } catch (error) {
       throw this.isCreated || this.hasAdded ? withUnknownOutcome(error) : error;
+    }
+  }
+
+  /**
+   * Adds the set to the job whose handler is calling. Returns its state if an earlier run of that
+   * job has submitted it, because the list and the next steps may have changed since.
+   */
+  private async earlierSubmit(): Promise<api.JobsetInfoResponse | undefined> {
+    const [sets, { topic, name }] = [currentJob.getStore()?.handlerSets(), this.opening];
+    sets?.add({ topic, name });
+    if (!sets?.hasSubmitted(name)) return undefined;
+    try {
+      const info = await this.core.request("jobset.info", { topic, name }, this.options);
+      return info.state === "open" ? undefined : info;
+    } catch (error) {
+      if (isRukunError(error, "not_found") || isRukunError(error, "forbidden")) return undefined;
+      throw error;
     }
   }
 

@@ -18,6 +18,8 @@ struct command {
     json_t *request;
     json_t *result;
     rukun_error err;
+    const char *code; /* NULL, or what to report instead of the status */
+    json_t *resumes;  /* messages for its callbacks, by delivery ID */
     atomic_bool is_cancelled;
     /* What the command created, or else what its handles refer to. */
     rukun_client *client;
@@ -33,7 +35,7 @@ struct operation {
 };
 
 extern const struct operation client_operations[], lock_operations[], queue_operations[],
-    schedule_operations[], cache_operations[];
+    schedule_operations[], cache_operations[], callback_operations[], jobset_operations[];
 
 /* main.c */
 
@@ -59,6 +61,29 @@ json_t *items_of(const struct command *command, const char *field);
 rukun_message message_of(json_t *value);
 json_t *value_new(const void *data, size_t size, rukun_encoding encoding);
 
-/* queues.c: the client that received the delivery. */
+/* queues.c */
+
+struct job {
+    struct job *previous;
+    const char *id;
+    rukun_client *client;
+    rukun_keepalive *keepalive; /* NULL without that option */
+    rukun_work *_Atomic work;   /* while its handler waits for the harness */
+};
+
+struct follow_ups {
+    size_t count;
+    rukun_follow_up items[LIST_MAX];
+    rukun_publish_opts opts[LIST_MAX];
+};
+
+struct job *job_keep(rukun_client *client, const char *id, rukun_keepalive *keepalive,
+                     rukun_work *work);
+json_t *job_describe(const rukun_deliveries *deliveries, size_t index);
+/* The client that received the delivery. */
 rukun_client *job_client(const char *id);
+void follow_ups_of(struct follow_ups *out, const json_t *items);
+
+/* callbacks.c: handles `cancel`, `resume` and `stop`. */
+void callback_control(struct command *command, json_t *message);
 #endif

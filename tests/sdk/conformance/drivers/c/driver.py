@@ -7,11 +7,10 @@ from harness.rukun_cluster import BUILD, ROOT
 
 PROTOCOL = "rpc"
 LACKS = {
-    "jobsets": "it has only the plain operations",
-    "consume": "C applications call rukun_queue_consume in their own loop",
-    **dict.fromkeys(("worker", "worker_concurrency", "handler_timeout", "handler_limit"),
-                    "librukun has no worker"),
-    "fill": "librukun has no single-flight read",
+    "consume": "C has no iterators",
+    "handler_timeout": "C cannot abandon a function that runs in the caller's thread",
+    "worker_slots": "a slot is the caller's thread, which waits for its own ack",
+    "wait_for": "librukun has no wait_for",
 }
 
 

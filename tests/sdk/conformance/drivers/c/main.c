@@ -63,9 +63,9 @@ static void send_error(const struct command *command, const char *code, const ch
 
 static const struct operation *operation_find(const char *name)
 {
-    const struct operation *tables[] = {client_operations, lock_operations,
-                                        queue_operations, schedule_operations,
-                                        cache_operations};
+    const struct operation *tables[] = {
+        client_operations, lock_operations,     queue_operations, schedule_operations,
+        cache_operations,  callback_operations, jobset_operations};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
         for (const struct operation *at = tables[i]; at->name != NULL; at++)
             if (strcmp(at->name, name) == 0) return at;
@@ -84,7 +84,9 @@ static void *run(void *context)
     if (status == RUKUN_OK)
         send_line(command, "result", command->result);
     else
-        send_error(command, rukun_status_name(status), command->err.message);
+        send_error(command,
+                   command->code != NULL ? command->code : rukun_status_name(status),
+                   command->err.message);
     return NULL;
 }
 
@@ -95,6 +97,7 @@ static void start(json_t *request)
     command->id = json_integer_value(json_object_get(request, "id"));
     command->request = request;
     command->result = json_object();
+    command->resumes = json_object();
     rukun_error_init(&command->err);
 
     const struct command *connect = command_find(request, "client");
@@ -121,9 +124,8 @@ int main(void)
         if (request == NULL) die("invalid command", error.text);
         if (json_object_get(request, "id") != NULL) {
             start(request);
-        } else { /* `cancel` is the only control message that applies to librukun */
-            command_find(request, "target")->is_cancelled = true;
-            json_decref(request);
+        } else {
+            callback_control(command_find(request, "target"), request);
         }
     }
     _Exit(0); /* exit handlers must not run while commands are still in flight */

@@ -3,13 +3,6 @@
 
 #include <stdlib.h>
 
-struct job {
-    struct job *previous;
-    const char *id;
-    rukun_client *client;
-    rukun_keepalive *keepalive; /* NULL without that option */
-};
-
 static struct job *_Atomic newest;
 
 static const struct job *job_find(const char *id)
@@ -24,17 +17,18 @@ rukun_client *job_client(const char *id)
     return job_find(id)->client;
 }
 
-static void job_keep(rukun_client *client, rukun_deliveries *deliveries, size_t index)
+struct job *job_keep(rukun_client *client, const char *id, rukun_keepalive *keepalive,
+                     rukun_work *work)
 {
     struct job *job = malloc(sizeof(*job));
     if (job == NULL) die("out of memory", "job");
-    *job = (struct job){newest, rukun_delivery_id(deliveries, index), client,
-                        rukun_delivery_keepalive(deliveries, index)};
+    *job = (struct job){newest, strdup(id), client, keepalive, work};
     while (!atomic_compare_exchange_weak(&newest, &job->previous, job))
         continue;
+    return job;
 }
 
-static json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
+json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
 {
     json_t *headers = json_object();
     const char *name;
@@ -136,25 +130,46 @@ static rukun_status queue_take(struct command *command)
     if (status != RUKUN_OK) return status;
     json_t *jobs = json_array();
     for (size_t i = 0; i < rukun_deliveries_count(deliveries); i++) {
-        job_keep(command->client, deliveries, i);
+        (void)job_keep(command->client, rukun_delivery_id(deliveries, i),
+                       rukun_delivery_keepalive(deliveries, i), NULL);
         (void)json_array_append_new(jobs, job_describe(deliveries, i));
     }
     result_set(command, "jobs", jobs);
     return RUKUN_OK;
 }
 
+void follow_ups_of(struct follow_ups *out, const json_t *items)
+{
+    out->count = json_array_size(items);
+    for (size_t i = 0; i < out->count; i++) {
+        const struct command item = {.request = json_array_get(items, i)};
+        rukun_publish_opts_init(&out->opts[i]);
+        out->opts[i].jobset = text_of(&item, "jobset");
+        out->items[i] = (rukun_follow_up){
+            text_of(&item, "topic"), message_of(field_of(&item, "data")), &out->opts[i]};
+    }
+}
+
 static rukun_status job_ack(struct command *command)
 {
-    const json_t *items = items_of(command, "publish");
-    if (items == NULL) return rukun_queue_ack(command->client, command->job, &command->err);
-    rukun_follow_up follow_ups[LIST_MAX];
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        const json_t *item = json_array_get(items, i);
-        follow_ups[i] = (rukun_follow_up){json_string_value(json_object_get(item, "topic")),
-                                          message_of(json_object_get(item, "data")), NULL};
-    }
-    return rukun_queue_ack_publish(command->client, command->job, NULL, follow_ups,
-                                   json_array_size(items), &command->err);
+    struct follow_ups all;
+    follow_ups_of(&all, items_of(command, "publish"));
+    json_t *value = field_of(command, "value");
+    const rukun_message given = value != NULL ? message_of(value) : (rukun_message){0};
+    const rukun_message *result = value != NULL ? &given : NULL;
+    rukun_work *work = job_find(command->job)->work;
+    if (work != NULL)
+        return rukun_work_ack(work, result, all.items, all.count, &command->err);
+    if (result == NULL && all.count == 0)
+        return rukun_queue_ack(command->client, command->job, &command->err);
+    return rukun_queue_ack_publish(command->client, command->job, result, all.items,
+                                   all.count, &command->err);
+}
+
+static rukun_status job_progress(struct command *command)
+{
+    rukun_message value = message_of(field_of(command, "value"));
+    return rukun_work_progress(job_find(command->job)->work, &value, &command->err);
 }
 
 static rukun_status job_nack(struct command *command)
@@ -191,9 +206,11 @@ static rukun_status job_extend(struct command *command)
 
 static rukun_status job_state(struct command *command)
 {
-    const rukun_keepalive *keepalive = job_find(command->job)->keepalive;
-    rukun_status loss =
-        keepalive != NULL ? rukun_keepalive_check(keepalive, NULL) : RUKUN_OK;
+    const struct job *job = job_find(command->job);
+    const rukun_work *work = job->work;
+    rukun_status loss = work != NULL ? rukun_work_check(work, NULL) : RUKUN_OK;
+    if (job->keepalive != NULL) loss = rukun_keepalive_check(job->keepalive, NULL);
+    result_set(command, "stopping", json_boolean(rukun_client_is_draining(job->client)));
     result_set(command, "lost", json_boolean(loss != RUKUN_OK));
     result_set(command, "cancelled", json_boolean(loss == RUKUN_EGONE));
     return RUKUN_OK;
@@ -302,6 +319,7 @@ const struct operation queue_operations[] = {
     {"job.release", job_release},
     {"job.snooze", job_snooze},
     {"job.extend", job_extend},
+    {"job.progress", job_progress},
     {"job.state", job_state},
     {"queue.cancel", queue_cancel},
     {"queue.status", queue_status},

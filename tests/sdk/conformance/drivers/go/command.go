@@ -66,6 +66,7 @@ type command struct {
 	AbortTo                     string `json:"abort_to"`
 	State                       string
 	WaitForSet                  *command `json:"wait_for_set"`
+	Submit                      []*command
 	Verify                      *bool
 	Jobset                      string
 	WaitFor                     *command `json:"wait_for"`

@@ -154,7 +154,13 @@ func run(ctx context.Context, c *command) (fields, error) {
 			}
 			write(fields{"id": c.ID, "event": fields{"waited": job.ID, "state": status.State}})
 		case message.WaitForSet != nil:
-			_, err := job.WaitFor(ctx, c.client().Queue(message.WaitForSet.Topic).JobSet(message.WaitForSet.Name))
+			queue := c.client().Queue(message.WaitForSet.Topic)
+			for _, set := range message.WaitForSet.Submit {
+				if _, err := queue.JobSet(set.Name).Submit(ctx, make([]any, set.Count)); err != nil {
+					return err
+				}
+			}
+			_, err := job.WaitFor(ctx, queue.JobSet(message.WaitForSet.Name))
 			return err
 		case message.SnoozeMs != nil:
 			return rukun.Snooze(message.SnoozeMs.duration())

@@ -100,7 +100,8 @@ function common.follow_ups(items)
 end
 
 operations["job.ack"] = function(command)
-    check(jobs[command.job]:ack(nil, common.follow_ups(command.publish)))
+    local result = command.value and decode(command.value)
+    check(jobs[command.job]:ack(result, common.follow_ups(command.publish)))
 end
 
 operations["job.nack"] = function(command)
@@ -227,6 +228,20 @@ end
 operations["cache.add"] = function(command)
     local delta = decode(command.delta)
     return { value = encode(check(cache_of(command):add(command.key, delta))) }
+end
+
+--- call_harness(command, event) writes the event, and returns the `resume` message.
+function common.add_fill(call_harness)
+    operations["cache.fill"] = function(command)
+        local read = clients[command.client]:cache(command.cache):memoize(function()
+            local resume = call_harness(command, {})
+            if resume.fail then protocol.fail("callback", resume.fail) end
+            return (decode(resume.value))
+        end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
+               stale = seconds(command.stale_ms),
+               stale_if_error = seconds(command.stale_if_error_ms) })
+        return { value = encode(check(read(command.key))) }
+    end
 end
 
 return common

@@ -7,11 +7,11 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
-    "jobsets": "it has only the plain operations",
+    "wait_for": "the Lua SDK has no wait_for",
     "uint64": "Lua integers are signed",
-    "worker_concurrency": "queue:run handles one job at a time",
+    "worker_concurrency": "Lua has no threads, so queue:run handles one job at a time",
     "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",
-    "stop_notice": "only its own handler stops queue:run",
+    "stop_notice": "only SIGTERM stops queue:run from outside, and the driver shares its process",
     "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
 

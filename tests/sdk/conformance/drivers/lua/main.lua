@@ -143,8 +143,13 @@ operations["queue.run"] = function(command)
     let_stop_cancel(queue)
     if limit then let_stop_cancel(limit) end
     local ok, message, code, details = queue:run(function(job)
+        if command.quick then return not command.is_stopped end
+        if command.echo then
+            job:ack(job.data)
+            return not command.is_stopped
+        end
         local resume = call_harness(command, common.received(job))
-        if resume.fail then error(resume.fail, 0) end
+        if resume.fail then return nil, resume.fail end
         if resume.snooze_ms then job:snooze(seconds(resume.snooze_ms)) end
         if resume.publish then
             local _, why, ack_code = job:ack(nil, common.follow_ups(resume.publish))
@@ -168,14 +173,65 @@ operations["job.state"] = function(command)
     return { lost = not ok, cancelled = code == "gone" }
 end
 
-operations["cache.fill"] = function(command)
-    local read = clients[command.client]:cache(command.cache):memoize(function()
-        local resume = call_harness(command, {})
-        if resume.fail then protocol.fail("callback", resume.fail) end
-        return (decode(resume.value))
-    end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
-           stale = seconds(command.stale_ms), stale_if_error = seconds(command.stale_if_error_ms) })
-    return { value = encode(check(read(command.key))) }
+common.add_fill(call_harness)
+
+-- job sets -------------------------------------------------------------------------------
+
+local function set_of(command) return common.queue_of(command):jobset(command.name) end
+
+operations["jobset.submit"] = function(command)
+    local items, is_raw, field = {}, {}, command.key_field
+    for i, item in ipairs(command.items) do
+        local data, raw = decode(item)
+        items[i], is_raw[data] = data, raw
+    end
+    local info = check(set_of(command):submit(items, {
+        verify = command.verify, key_by_data = command.key_by_data,
+        key = field and function(item) return item[field] end,
+        raw = function(item) return is_raw[item] end,
+        on_complete = { topic = command.to, data = (decode(command.data)) },
+        on_abort = command.abort_to and { topic = command.abort_to },
+    }))
+    return { state = info.state, total = info.total, created = info.created }
+end
+
+operations["jobset.wait"] = function(command)
+    return { state = check(set_of(command):wait(seconds(command.wait_ms))).state }
+end
+
+operations["jobset.cancel"] = function(command)
+    return { state = check(set_of(command):cancel({ keep = seconds(command.ttl_ms) })).state }
+end
+
+operations["jobset.results"] = function(command)
+    local rows = {}
+    for i, row in ipairs((check(set_of(command):results()))) do
+        rows[i] = { index = row.index or -1, state = row.state, reason = row.reason or "",
+                    result = encode(row.result) }
+    end
+    return { rows = rows }
+end
+
+operations["jobset.pending"] = function(command)
+    local rows = check(set_of(command):results({ state = "pending" }))
+    for i, row in ipairs(rows) do rows[i] = row.index end
+    return { indexes = rows }
+end
+
+operations["jobset.redrive"] = function(command)
+    return { moved = check(set_of(command):redrive()) }
+end
+
+operations["jobset.repair"] = function(command)
+    local fields = require("rukun.values").put_payload({ ids = { command.message_id } },
+                                                       decode(command.data))
+    return { moved = check(common.queue_of(command):redrive(fields)).count }
+end
+
+operations["jobset.list"] = function(command)
+    local sets = check(clients[command.client]:jobsets(command.topic, { state = command.state }))
+    for i, set in ipairs(sets) do sets[i] = set.name end
+    return { names = sets }
 end
 
 -- the main loop --------------------------------------------------------------------------

@@ -7,7 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "http"
 LACKS = {
-    "jobsets": "it has only the plain operations",
+    **dict.fromkeys(("jobsets", "wait_for"), "it has only the plain operations"),
     "sessions": "rukun.resty has only leases",
     "eager_connect": "new() sends no request",
     "environment": "nginx clears the environment",
@@ -18,7 +18,7 @@ LACKS = {
     "keepalive": "rukun.resty has no background thread",
     **dict.fromkeys(("upgrade", "multi_locks", "reentrant", "publish_many",
                      "consume", "worker", "worker_concurrency", "handler_timeout", "handler_limit",
-                     "fill", "near"),
+                     "near"),
                     "rukun.resty does not have this function"),
     **dict.fromkeys(("int64", "uint64", "whole_floats"), "LuaJIT has only floating-point numbers"),
 }

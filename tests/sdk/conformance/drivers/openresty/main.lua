@@ -42,6 +42,15 @@ operations["election.observe"] = function(command)
     end
 end
 
+local resumes = {} -- by the ID of their command
+
+common.add_fill(function(command, event)
+    resumes[command.id] = nil
+    protocol.send_event(command, event)
+    while not resumes[command.id] do ngx.sleep(POLL_SECONDS) end
+    return resumes[command.id]
+end)
+
 ffi.cdef [[
     struct pollfd { int fd; short events; short revents; };
     int poll(struct pollfd *fds, unsigned long count, int timeout_ms);
@@ -60,6 +69,7 @@ local function read_input()
 end
 
 local feed = protocol.reader(function(line)
+    if line.op == "resume" then resumes[line.target] = line end
     if line.id then ngx.thread.spawn(protocol.run, operations, line) end
 end)
 

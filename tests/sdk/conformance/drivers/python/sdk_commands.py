@@ -85,6 +85,7 @@ class WaitFor(NamedTuple):
 class WaitForSet(NamedTuple):
     topic: str
     name: str
+    submit: tuple[Fields, ...] = ()
 
 
 def resumed(message: Fields) -> Any:
@@ -283,6 +284,9 @@ class Commands:
         if isinstance(result, OwnAck):
             return await result.run(job)
         if isinstance(result, WaitForSet):
+            for own in result.submit:
+                jobset = self._jobset(command | result._asdict() | own)
+                await done(jobset.submit([None] * own["count"]))
             await done(job.wait_for(self._jobset(command | result._asdict())))
             return None
         if not isinstance(result, WaitFor):

@@ -41,7 +41,7 @@ export interface Control {
   publish?: FollowUps;
   lazy?: boolean;
   wait_for?: { topic: string; message_id: string };
-  wait_for_set?: { topic: string; name: string };
+  wait_for_set?: { topic: string; name: string; submit?: { name: string; count: number }[] };
   on_full?: string;
 }
 

@@ -64,7 +64,13 @@ export const queueHandlers: Handlers = {
       if (c.echo) return job.ack({ result: job.data });
       const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other,
         wait_for_set: set } = await task.untilResumed(keep(job), job.id);
-      if (set) await job.waitFor(task.client.queue(set.topic).jobSet(set.name));
+      if (set) {
+        const parts = task.client.queue(set.topic);
+        for (const { name, count } of set.submit ?? []) {
+          await parts.jobSet(name).submit(Array<null>(count).fill(null));
+        }
+        await job.waitFor(parts.jobSet(set.name));
+      }
       if (other) {
         const { state } = await task.client.queue(other.topic).wait(other.message_id)
           .catch(() => ({ state: "interrupted" }));
