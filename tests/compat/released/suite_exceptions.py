@@ -57,9 +57,14 @@ ONE_POLL = [("bindings/test_sigterm.py", old, new) for old, new in (
 OWN_OPTION = ("bindings/test_python_layer.py", '"values", "mode"}',
               '"values", "mode", "unconverted_cache_values"}')
 
+# A wrong result: the SDKs rejected a valid msgpack extension. The new input is a truncated one.
+EXTENSION = [("bindings/test_python_layer.py", r"\xc7\x01\x01a", r"\xc7\x02\x01a"),
+             ("bindings/layer_json.lua", r"\xc7\1\1a", r"\xc7\2\1a")]
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
+        *EXTENSION,
         BATCHED_EXTEND,
         DROPPED_LUA_LOCK,
         # The fake node accepts a field that the real nodes of this release reject.
@@ -71,6 +76,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
          r'\x80\0\0\0\0\0\0\0", 2.0 ^ 63'),
     ],
     "bb09a4f": [
+        *EXTENSION,
         OWN_OPTION,
         BATCHED_EXTEND,
         DROPPED_LUA_LOCK,
@@ -90,6 +96,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_values_everywhere.py", " is an integer above 64 bits", " is an integer"),
     ],
     "2f6f8116": [
+        *EXTENSION,
         OWN_OPTION,
         *CACHE_BALLAST,
         *ONE_POLL,
@@ -107,8 +114,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
-    "e5ec8546": [OWN_OPTION, PINNED_HTTPX, *ONE_POLL],
+    "e5ec8546": [*EXTENSION, OWN_OPTION, PINNED_HTTPX, *ONE_POLL],
     "b43979c4": [
+        *EXTENSION,
         OWN_OPTION,
         # A wrong result: the retry of a hung attempt failed without running.
         ("bindings/test_python_scheduler.py", """    worker.now = 61
@@ -118,7 +126,11 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     assert [line["message"]["id"] for line in queue.peek(dead=True)] == [early.id]\n""", """    burst()
     assert require.get_result(early.id).status == "FAILED" and not queue.peek(dead=True)\n"""),
     ],
-    "39b9cda1": [],
+    "39b9cda1": [
+        *EXTENSION,
+        # get_many no longer limits the number of keys.
+        ("bindings/test_values_everywhere.py", "[*keys, 'more']", "[*keys, '']"),
+    ],
 }
 
 #: Helpers that a later release only added to. They count as equal when tests are compared.
@@ -151,5 +163,8 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
     },
     "e5ec8546": {},
     "b43979c4": {},
-    "39b9cda1": {},
+    "39b9cda1": {
+        "bindings/test_lua_connection.py::test_a_write_that_a_revocation_cuts_off_is_not_sent_twice":
+            "expects unknown_outcome; the write is now repeated under its request ID, and succeeds",
+    },
 }
