@@ -1,5 +1,6 @@
-/* Random calls of every kind on the state machine and on Redis: tests/model/twin/twin.c compares
- * each answer. There is no model here; what either engine should say is tested elsewhere.
+/* Random calls of every kind on the state machine and on Redis: tests/model/twin/twin.c
+ * compares each answer. There is no model here; what either engine should say is tested
+ * elsewhere.
  */
 #include "../../unit/state/data_bench.h"
 

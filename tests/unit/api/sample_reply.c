@@ -39,7 +39,7 @@ static void fill_lists(struct rk_reply *out)
         {TEXT("k2"), false, false, {{NULL, 0}, RK_ENCODING_NONE}, 0, false},
     };
     static struct rk_listed listed[] = {
-        {TEXT("one"), RK_MODE_SHARED, 1, 2, 3, 4, 5, {NULL, 0}, 0, 0, 0}};
+        {TEXT("one"), RK_MODE_SHARED, 1, 2, 3, 4, 5, {NULL, 0}, 0, 0, 0, 0}};
     static struct rk_slice ids[] = {TEXT("m1"), TEXT("m2")};
     out->holders = holders;
     out->holder_count = 2;
