@@ -90,6 +90,14 @@ def test_a_redis_without_lpos():
         assert redis("LLEN", "q:{t}") == 0
 
 
+def test_a_redis_without_lpos_removes_a_message_near_the_end_of_a_list():
+    with Redis(rename_command='LPOS ""') as redis, on(redis.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        ids = [ok(node, "/queue/publish", topic="t", data=i)["id"] for i in range(100)]
+        ok(node, "/queue/delete", topic="t", id=ids[-2])
+        assert redis("LLEN", "q:{t}") == 99
+
+
 def test_a_full_redis_still_answers_those_who_would_fill():
     with Redis() as redis, on(redis.url()) as nodes:
         node = nodes.wait_ready()["n1"]
