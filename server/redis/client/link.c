@@ -315,7 +315,10 @@ void rk_redis_link_flush(struct rk_redis_link *link)
     if (link->bev == NULL) return;
     rk_redis_batch_close(link);
     if (link->wait_most > 0) rk_redis_wait_send(link);
-    if (link->wait_most > 0) touch(link); /* no memory for it: in the next turn */
+    if (link->wait_most > 0) {
+        rk_redis_link_fail(link, "out of memory");
+        return;
+    }
     size_t at = 0;
     size_t size = link->out.size;
     if (size == 0) return;
