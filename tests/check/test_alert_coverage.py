@@ -49,7 +49,8 @@ def findings():
     for check, level in re.findall(r'rk_diagnosis_add\(\s*[^,]+,\s*"(\w+)",\s*([^,]+),', SOURCES):
         yield from ((check, one) for one in levels.get(level, both))
     names = dict(re.findall(r'\[(SCAN_\w+)\] = \{"(\w+)"', SOURCES))
-    for check, level in re.findall(r"finding(?:\)| finding = )\{(SCAN_\w+),[^,]+,\s*([^,]+),", SOURCES):
+    literal = r"finding(?:\)| finding = )\{(SCAN_\w+),[^,]+,\s*([^,]+),"
+    for check, level in re.findall(literal, SOURCES):
         yield from ((names[check], one) for one in levels.get(level, both))
 
 

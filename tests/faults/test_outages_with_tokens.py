@@ -87,6 +87,10 @@ def test_redis_confirms_permissions_until_it_may_have_lost_writes(on_redis):
     lose_quorum(cluster)
     assert [publish(one) for one in (expiring, rotated, tenant)] == [503, 503, 200]
 
+    redis("CLIENT", "KILL", "TYPE", "normal")
+    time.sleep(PROMISE_S)
+    assert publish(tenant) == 200
+
     redis.restart()
     time.sleep(PROMISE_S)
     assert publish(tenant) == 503
@@ -120,3 +124,31 @@ def test_a_revocation_needs_redis_or_every_node(on_redis):
     unknown = post(cluster["n1"], cluster.root, "token.revoke", name=second.name)
     assert unknown["code"] == "unknown_outcome" and "was applied" in unknown["detail"]
     assert publish(first) == publish(second) == 401
+    secret = admin(cluster, "token.rotate", name="new", ttl_ms=0)["token"]
+    assert post(cluster["n1"], secret, "cluster.info").status == 200
+
+
+@starts_redis
+def test_a_master_that_may_have_been_deposed_confirms_nothing(on_redis):
+    cluster, redis = on_redis
+    tenant = Tenant(cluster, "*", node="n3")
+    redis("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    with Redis() as replica:
+        replica("REPLICAOF", "127.0.0.1", redis.port)
+        wait_until(lambda: replica.info("master_link_status") == "up")
+        time.sleep(1)
+        lose_quorum(cluster)
+        assert publish(tenant) == 200
+        replica("REPLICAOF", "NO", "ONE")
+        time.sleep(PROMISE_S)
+        assert publish(tenant) == 503
+
+
+@starts_redis
+def test_a_node_with_optional_tokens_tells_redis_of_a_revocation():
+    with Redis() as redis, Cluster(1, flags=["--engine", "redis", "--redis-url", redis.url(),
+                                             "--auth-mode", "optional"]) as cluster:
+        tenant = Tenant(guard(cluster.wait_ready()), "*")
+        before = wait_until(lambda: redis("HGET", "rukun:meta", "permissions"))
+        admin(cluster, "token.revoke", name=tenant.name)
+        wait_until(lambda: redis("HGET", "rukun:meta", "permissions") != before)

@@ -31,6 +31,19 @@ static bool is_missing(const struct rk_grace *grace)
            NULL;
 }
 
+/* A restart or a promotion changes the replication ID. A replica that is gone may have been
+ * promoted, and then gets the changes instead of this master. */
+static bool note_replication(struct rk_grace *grace, const struct redisReply *reply)
+{
+    uint64_t replid = rk_answer_number(reply, RK_BEAT_OUT_REPLID);
+    uint64_t replicas = rk_answer_number(reply, RK_BEAT_OUT_REPLICAS);
+    bool is_unbroken =
+        replid != 0 && replid == grace->replid && replicas >= grace->replicas;
+    grace->replid = replid;
+    grace->replicas = replicas;
+    return is_unbroken;
+}
+
 static void note_permissions(struct rk_grace *grace, const struct redisReply *reply)
 {
     struct rk_stored_permissions *known = &grace->store->permissions;
@@ -40,7 +53,8 @@ static void note_permissions(struct rk_grace *grace, const struct redisReply *re
         return;
     }
     uint64_t index = rk_answer_number(reply, RK_BEAT_OUT_PERMISSIONS);
-    if (index < grace->stored_index) known->since_ms = rk_store_now();
+    if (!note_replication(grace, reply) || index < grace->stored_index)
+        known->since_ms = rk_store_now();
     if (index > known->newest) known->newest = index;
     known->has_tokens |= rk_answer_number(reply, RK_BEAT_OUT_HAS_TOKENS) != 0;
     grace->stored_index = index;
@@ -185,7 +199,6 @@ void rk_store_permissions(struct rk_stored_permissions *out, const struct rk_sto
 
 void rk_grace_connected(struct rk_store *store)
 {
-    store->permissions.since_ms = rk_store_now();
     for (uint32_t number = 1; number <= rk_redis_node_count(store->redis); number++) {
         store->graces[number].is_at_limit = false;
         store->graces[number].heard_ms = rk_store_now();

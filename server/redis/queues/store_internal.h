@@ -143,6 +143,7 @@ struct rk_grace {
     uint64_t beat_id;                    /* of the heartbeat in flight */
     uint64_t sent_index;                 /* the permission change that it carries */
     uint64_t stored_index, stored_ms; /* the master's last change, and when it was asked */
+    uint64_t replid, replicas;        /* of the master at that time */
 };
 
 struct rk_queue_store; /* queues_internal.h */

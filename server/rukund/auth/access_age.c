@@ -20,21 +20,22 @@ static bool store_can_confirm(const struct rk_access *access)
 bool rk_access_publish(struct rk_access *access, uint64_t index)
 {
     RK_ASSERT(!access->options.has_messages);
-    if (access->is_optional) return true;
     access->options.exchange_permissions(&access->stored, access->options.context, index);
-    return access->stored.published >= index || access->confirmation.members_index >= index;
+    return access->is_optional || access->stored.published >= index ||
+           access->confirmation.members_index >= index;
 }
 
 bool rk_access_age_run(struct rk_access *access)
 {
     struct rk_host *host = access->options.host;
+    /* Other nodes may require tokens even if this one does not. */
+    if (!access->options.has_messages)
+        (void)rk_access_publish(access, rk_access_is_open(access) ? 0 : access->version);
     /* In this mode every caller has full access, so there is nothing to revoke. */
     if (access->is_optional) return false;
     access->confirmation = rk_host_permissions_check(host);
     access->checked_ms = rk_host_now(host).boot_ms;
     access->checked_us = access->options.reactor->start_us;
-    if (!access->options.has_messages)
-        (void)rk_access_publish(access, rk_access_is_open(access) ? 0 : access->version);
     access->stored_until_ms = store_can_confirm(access) && access->stored.asked_ms != 0
                                   ? access->stored.asked_ms + RK_PERMISSIONS_TTL_MS
                                   : 0;

@@ -73,8 +73,8 @@ bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,
                           const struct rk_reply *reply)
 {
     const struct rk_services *services = calls->services;
-    bool may_remove = call->op == RK_OP_TOKEN_REVOKE || call->op == RK_OP_TOKEN_ROTATE ||
-                      call->op == RK_OP_ROLE_SET;
+    /* A response with a secret never waits, because it has the only copy. */
+    bool may_remove = call->op == RK_OP_TOKEN_REVOKE || call->op == RK_OP_ROLE_SET;
     if (!may_remove || reply->status != RK_OK || services->engine->ops->has_host_data)
         return false;
     RK_ASSERT(reply->position_group == 0 && reply->position_index != 0);
