@@ -154,3 +154,9 @@ def test_tls_and_tokens(secure):
     assert cache.set("a", [1]) and cache.get("a") == [1] and cache.clear()
     storage = limits.storage.storage_from_string(url, ca=ca)
     assert storage.check() and storage.incr("a", 60) == storage.get("a") == 1
+
+
+def test_the_timeouts_of_redis_become_the_deadline():
+    storage = limits.storage.storage_from_string("rukun://127.0.0.1:1", socket_timeout=2,
+                                                 socket_connect_timeout=1)
+    assert storage._cache._client._options["deadline_ms"] == 2000

@@ -20,6 +20,9 @@ def open_cache(url: str, name: str, options: dict[str, Any]) -> Cache:
         raise ValueError("the URL must start with rukun:// or rukuns://")
     location = urls.parse(url)
     lazy: dict[str, Any] = {**location.options, **options, "connect": False}
+    timeouts = [lazy.pop(name, None) for name in ("socket_timeout", "socket_connect_timeout")]
+    if any(timeouts):  # Options of the Redis backends.
+        lazy.setdefault("deadline", max(filter(None, timeouts)))
     return Client(**lazy).cache(location.prefix + name)
 
 
