@@ -378,8 +378,8 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
         !is_dead_queue && !holds_dead)
         look_up(scan, SCAN_BACKLOGS, topic);
     /* A message that waits for its group cannot be delivered, so it has no age here. */
-    if (topic->oldest_ms < SCAN_STUCK_MS && stats->ready > 0 && stats->in_flight > 0 &&
-        !stats->paused && options->heads != NULL)
+    if (topic->oldest_ms < SCAN_STUCK_MS && stats->ready > 0 &&
+        stats->in_flight + stats->delayed > 0 && !stats->paused && options->heads != NULL)
         look_up(scan, SCAN_GROUPS, topic);
 }
 

@@ -7,7 +7,8 @@ static const struct {
 } reasons[] = {
     {"refused_connections", "connection_limit", "connections at a limit",
      "Look for an application that leaks clients. Raise --max-connections, "
-     "--max-unauthenticated-connections, or the node's memory or open files."},
+     "--max-unauthenticated-connections, the token's limit, or the node's memory or "
+     "open files."},
     {"refused_logins", "invalid_token", "logins with an expired, revoked or unknown token",
      "Compare rukun token list with the clients' tokens, and give them current ones."},
     {"refused_publishes", "topic_full",

@@ -88,6 +88,7 @@ struct rk_scan {
     struct scan_name
         waiting_group;  /* of the current lookup in `groups`, once it is known */
     uint64_t waited_ms; /* by its first ready message */
+    uint8_t head_state; /* in which the next request looks for the job before it */
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;

@@ -179,7 +179,11 @@ groups:
             the topic is paused.
       - alert: RukunJobsExpired
         expr: >-
-          sum by (job, cluster, namespace, service, topic) (increase(rukun_topic_expired_total[10m])) > 0
+          (sum by (job, cluster, namespace, service, topic) (increase(rukun_topic_expired_total[10m])) > 0
+          or sum by (job, cluster, namespace, service, topic) (rukun_topic_expired_total) > 0
+          unless on (job, cluster, namespace, service, topic)
+          last_over_time(rukun_topic_expired_total[1h] offset 10m)
+          and on (job, cluster, namespace, service) increase(rukun_queue_expired_total[10m]) > 0)
           unless on (job, cluster, namespace, service, topic)
           (rukun_topic_paused unless rukun_topic_oldest_ready_seconds)
         labels: {severity: ticket}

@@ -75,6 +75,7 @@ static bool log_in(struct rpc_connection *connection, const struct rk_rpc_messag
         login->narrowed = on_narrowed;
         return true;
     }
+    if (reply.status == RK_EBUSY) connection->base.listener->metrics.refused++;
     rk_rpc_write_reply(connection, true, message->id, &reply);
     rk_connection_finish(&connection->base, RK_LINGER_MS);
     return false;

@@ -138,3 +138,10 @@ def test_expired_messages_are_an_alert_unless_they_are_bookkeeping() -> None:
         series |= {f'rukun_topic_expired_total{{topic="{topic}"}}': "0x4 3x4",
                    f'rukun_topic_paused{{topic="{topic}"}}': "0x9"}
     expect_alerts(series, 9, {"alertname": "RukunJobsExpired", "topic": "jobs"})
+
+
+@pytest.mark.parametrize("total, fires", [("0x4 1x4", True), ("1x9", False)])
+def test_a_topic_whose_first_sample_has_an_expired_message(total: str, fires: bool) -> None:
+    series = {'rukun_topic_expired_total{topic="new"}': "_x5 1x4",
+              "rukun_queue_expired_total": total}
+    expect_alerts(series, 9, *[{"alertname": "RukunJobsExpired", "topic": "new"}] * fires)

@@ -7,7 +7,7 @@ import time
 
 import pytest
 from api.monitoring.test_doctor_outages import doctor
-from harness.rukun_cluster import wait_until
+from harness.rukun_cluster import RpcError, wait_until
 
 pytestmark = pytest.mark.nightly
 
@@ -36,16 +36,20 @@ def test_only_groups_and_semaphores_that_do_not_advance_are_stuck(fresh):
         ok(node, "queue.publish", topic=topic, messages=[{"data": 1, "group": "g"}] * 9)
         acquire(topic, "a"), acquire(topic, "b")
     jobs = {topic: take(topic) for topic in ("hung", "busy")}
+    for topic, delay_ms in ("failing", 0), ("planned", 600_000):
+        ok(node, "queue.publish", topic=topic, data=1, group="g", delay_ms=delay_ms)
+        ok(node, "queue.publish", topic=topic, data=2, group="g")
+    ok(node, "queue.nack", id=take("failing"), delay_ms=600_000)
     assert named(node, "groups", "topic") == {}
     time.sleep(61)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waits = [pool.submit(acquire, lock, owner) for lock in ("hung", "busy") for owner in "cd"]
         wait_until(lambda: [lock["waiters"] for lock in ok(node, "lock.list")["locks"]] == [2, 2])
-        assert named(node, "groups", "topic").keys() == {"hung", "busy"}
+        assert named(node, "groups", "topic").keys() == {"hung", "busy", "failing"}
         ok(node, "queue.ack", id=jobs["busy"])
         take("busy")
         ok(node, "lock.release", resource="busy", owner="busyb")
-        assert named(node, "groups", "topic").keys() == {"hung"}
+        assert named(node, "groups", "topic").keys() == {"hung", "failing"}
         assert named(node, "locks", "lock").keys() == {"hung"}
         for lock, owner in ("hung", "a"), ("hung", "b"), ("busy", "a"):
             ok(node, "lock.release", resource=lock, owner=lock + owner)
@@ -86,6 +90,17 @@ def test_sustained_refusals_are_findings(fresh):
         wait_until(lambda: time.sleep(2) or refuse() == {"connection_limit", "topic_full"}, 60)
     assert b'check="refusals",level="warning",member="n1",reason="topic_full"' in \
         node.get("/metrics").body
+
+
+def test_a_token_at_its_connection_limit_counts_as_refused(fresh):
+    node = fresh(size=1).wait_ready()["n1"]
+    token = ok(node, "token.create", name="root", role="admin")["token"]
+    limited = node.post("/token/create", {"name": "t", "role": "app", "limits": "connections=1"},
+                        headers={"Authorization": f"Bearer {token}"})["token"]
+    with node.connect(token=limited), pytest.raises(RpcError, match="limit of 1 connections"):
+        node.connect(token=limited)
+    metrics = node.request("GET", "/metrics", headers={"Authorization": f"Bearer {token}"}).body
+    assert b"rukun_rpc_connections_refused_total 1" in metrics
 
 
 def test_an_idle_connection_is_probed_within_seconds(fresh):
