@@ -1,16 +1,22 @@
 /* stopping.i - turns SIGTERM into a graceful stop of the workers of this process.
  *
  * The handler is installed only while a worker runs, and only if SIGTERM would otherwise kill
- * the process. It sets a flag, which blocked calls see through the `interrupted` callback. */
+ * the process. It sets a flag, which blocked calls see through the `interrupted` callback.
+ * A later SIGTERM kills the process. */
 
 %{
 #include <pthread.h>
 #include <signal.h>
+#include <time.h>
 
 static pthread_mutex_t workers_mutex = PTHREAD_MUTEX_INITIALIZER;
 static unsigned worker_count;
 static _Atomic pid_t worker_process;
 static atomic_bool is_terminating;
+static atomic_llong terminated_ms;
+
+/* Wrappers such as timeout(1) deliver one stop request twice. */
+enum { DUPLICATE_MS = 1000 };
 
 /* How long a blocked call of this thread continues after SIGTERM; negative: to its end. */
 static _Thread_local double grace_seconds = -1, noticed_seconds;
@@ -24,8 +30,12 @@ static void terminate_now(void)
 /* A process that a handler has forked must still die of SIGTERM. */
 static void on_sigterm(int number)
 {
+    struct timespec now;
     (void)number;
-    if (worker_process == getpid())
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    long long now_ms = now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+    if (!is_terminating) terminated_ms = now_ms;
+    if (worker_process == getpid() && now_ms < terminated_ms + DUPLICATE_MS)
         is_terminating = true;
     else
         terminate_now();

@@ -217,7 +217,7 @@ local function run(call, f, arguments)
         outcome = versions.pack(true, f(versions.unpack(arguments, 1, arguments.n)))
     end
     if not outcome[1] then
-        call.failure = versions.pack(outcome[2])
+        call.failure = not versions.is_interrupt(outcome[2]) and versions.pack(outcome[2]) or nil
         error(outcome[2], 0)
     end
     call.has_run, call.result, call.failure = true, outcome[2], nil

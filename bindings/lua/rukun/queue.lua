@@ -7,6 +7,7 @@ local new_jobset = require "rukun.jobset"
 local shared = require "rukun.jobs"
 local stopping = require "rukun.stopping"
 local values = require "rukun.values"
+local versions = require "rukun.versions"
 
 local VISIBILITY_DEFAULT_MS = 30000
 local VISIBILITY_CACHE_SECONDS = 10
@@ -131,6 +132,15 @@ function Job:snooze(delay)
                                            values.milliseconds(delay or false, "delay")))
 end
 
+-- In queue:run, these outlast an outage. After SIGTERM, they give up after one more deadline.
+for _, name in ipairs { "ack", "nack", "reject", "release", "snooze" } do
+    local method = Job[name]
+    Job[name] = function(self, ...)
+        if not self.stall then return method(self, ...) end
+        return stopping.within(self.client.deadline, method, self, ...)
+    end
+end
+
 --- From now on the message stays out of others' sight for that many seconds.
 function Job:extend(visibility)
     return core.queue_extend(self.client.handle, self.id,
@@ -184,6 +194,8 @@ function Job:__close(problem)
     local ok, message
     if problem == nil then
         ok, message = finish(self)
+    elseif self.stall and versions.is_interrupt(problem) then
+        ok, message = self:release()
     else
         ok, message = self:nack(nil, problem)
     end
@@ -380,7 +392,7 @@ end
 local function process(job, call, on_error)
     local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
     local ok, result, reason = call(job)
-    if not ok and stopping.is_interrupt(result) then
+    if not ok and versions.is_interrupt(result) then
         core.retry_use(before)
         if not job.is_settled then job:release() end
         error(result, 0)
@@ -438,7 +450,7 @@ function Queue:run(handle, options)
         end
     end
     local call, admission = handlers.new(handle, options)
-    return stopping.guard(self.topic or table.concat(self.topics, "\0"), function()
+    return stopping.guard(function()
         local ok, message, code, details = work(self, call, admission, options)
         if ok or code == "cancelled" and stopping.is_stopping() then return true end
         return nil, message, code, details

@@ -5,7 +5,7 @@ local versions = require "rukun.versions"
 
 local stopping = { is_stopping = core.is_stopping }
 
-local stopped = {} -- the topics whose run SIGTERM has ended
+local has_stopped = false -- SIGTERM has ended a run
 
 local can_yield_in_pcall = _VERSION ~= "Lua 5.1" or rawget(_G, "jit") ~= nil
 
@@ -22,14 +22,20 @@ function stopping.finally(done, work, ...)
     return after(done, work(...))
 end
 
+local function worker_end(worker)
+    if worker.has_ended then return end
+    worker.has_ended = true
+    if core.worker_end() then has_stopped = true end
+end
+
 --- Calls run(), the loop of a worker, and returns its results. A program that restarts a run in a
---- loop would outlive the signal, so a second run of a stopped topic ends the process.
-function stopping.guard(label, run)
-    if stopped[label] then core.terminate() end
+--- loop would outlive the signal, so any run after a stopped one ends the process.
+function stopping.guard(run)
+    if has_stopped then core.terminate() end
     core.worker_begin()
-    return stopping.finally(function()
-        if core.worker_end() then stopped[label] = true end
-    end, run)
+    -- The finalizer covers a coroutine that is never resumed.
+    local worker = setmetatable({}, { __gc = worker_end })
+    return stopping.finally(function() worker_end(worker) end, run)
 end
 
 --- Calls work(...). After SIGTERM, a call in it is cancelled once it has waited for `grace`
@@ -42,12 +48,6 @@ function stopping.within(grace, work, ...)
     end
     set(grace)
     return stopping.finally(function() set(nil) end, work, ...)
-end
-
---- Whether this is the error that lua(1) raises at Ctrl-C.
-function stopping.is_interrupt(problem)
-    return type(problem) == "string" and
-        (problem == "interrupted!" or problem:find(":%d+: interrupted!$") ~= nil)
 end
 
 return stopping

@@ -85,4 +85,10 @@ versions.utf8_char = utf8 and utf8.char or function(code)
     return string.char(0xF0 + math.floor(high / 64), 0x80 + high % 64, 0x80 + middle, 0x80 + low)
 end
 
+--- Whether this is the error that lua(1) raises at Ctrl-C.
+function versions.is_interrupt(problem)
+    return type(problem) == "string" and
+        (problem == "interrupted!" or problem:find(":%d+: interrupted!$") ~= nil)
+end
+
 return versions

@@ -83,6 +83,65 @@ def test_sigterm_ends_an_idle_worker(cluster: Cluster, queue: rukun.Queue, start
         assert outcome(process) == ("true\n", "", status)
 
 
+@pytest.mark.parametrize("script", [
+    "queue:run(print); client:queue(arg[2] .. '/next'):run(print)",
+    """queue:publish(1)
+       coroutine.wrap(function() queue:run(function(job) job:ack() coroutine.yield() end) end)()
+       collectgarbage()
+       queue:take({ wait = 600 })"""], ids=["next_topic", "abandoned_run"])
+def test_one_sigterm_is_enough(cluster: Cluster, queue: rukun.Queue, script: str) -> None:
+    with lua(cluster, queue, script) as process:
+        wait_until(lambda: any(line["waiting"] for line in queue.consumers()))
+        process.terminate()
+        assert outcome(process)[2] == -signal.SIGTERM
+
+
+def test_a_later_sigterm_ends_a_handler_that_hangs(cluster: Cluster, queue: rukun.Queue) -> None:
+    queue.publish(1)
+    with lua(cluster, queue, """queue:run(function()
+        print("began")
+        client:queue(arg[2] .. "/empty"):take({ wait = 600 })
+    end)""") as process:
+        assert must_return(process.stdout.readline) == "began\n"
+        assert wait_until(lambda: process.terminate() or process.poll()) == -signal.SIGTERM
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("start", STARTS)
+def test_a_stopping_handler_gives_up_its_own_ack(start: str) -> None:
+    with Cluster(1) as cluster, rukun.Client(cluster.wait_ready()["n1"].rpc) as client:
+        queue = client.queue("t")
+        queue.publish(1)
+        with lua(cluster, queue, """local function work() print(queue:run(function(job)
+            print("began")
+            repeat until job:is_stopping()
+            return job:ack()
+        end)) end
+        """ + STARTS[start]) as process:
+            assert must_return(process.stdout.readline) == "began\n"
+            cluster["n1"].kill()
+            process.terminate()
+            assert process.wait(60) == 0
+
+
+def test_ctrl_c_is_no_failure_of_a_cached_function(cluster: Cluster, queue: rukun.Queue) -> None:
+    with lua(cluster, queue, """
+        local hangs
+        local read = cache:memoize(function()
+            if hangs then print("began") repeat until false end
+            return 1
+        end, { name = "row", ttl = 0.001, stale_if_error = 600 })
+        assert(read())
+        hangs = true
+        repeat until select(3, assert(cache:get("row/[]")))
+        print(read())
+    """) as process:
+        assert must_return(process.stdout.readline) == "began\n"
+        process.send_signal(signal.SIGINT)
+        output, errors, status = outcome(process)
+    assert (output, status) == ("", 1) and "interrupted!" in errors
+
+
 def test_an_ignored_sigterm_stays_ignored(cluster: Cluster, queue: rukun.Queue) -> None:
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)  # which the child inherits
     try:

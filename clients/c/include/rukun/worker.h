@@ -94,7 +94,8 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,
  * job. An ack or nack no longer outlasts an outage. Held locks and all
  * other calls are not affected. */
 RUKUN_API void rukun_client_drain(rukun_client *client);
-/* Not 0 after rukun_client_drain. A long handler can then save its state and return. */
+/* Not 0 after rukun_client_drain. A long handler can then save its state, and requeue its
+ * job with rukun_queue_return. */
 RUKUN_API int rukun_client_is_draining(const rukun_client *client);
 
 #ifdef __cplusplus
