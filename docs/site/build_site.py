@@ -70,7 +70,8 @@ def typescript_reference() -> str:
 
 def navigation(index: str, references: dict[str, str]) -> list[object]:
     """The sections of the index page, each with the pages in its table."""
-    sections: list[object] = [{"Home": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]}]
+    sections: list[object] = [{"Home": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]},
+                              {"Tutorial": "tutorial.md"}]
     for section in index.split("\n## ")[1:]:
         rows = re.findall(r"^\| \[(.*?)\]\((.*?)\) \|", section, re.MULTILINE)
         sections.append({section.partition("\n")[0]: [{title: page} for title, page in rows]})
@@ -82,7 +83,8 @@ def write_sources(docs: pathlib.Path) -> list[object]:
     """Returns the navigation."""
     shutil.copytree(ROOT / "docs", docs,
                     ignore=shutil.ignore_patterns("__pycache__", HERE.name))
-    shutil.copy(HERE / "manual.css", docs)
+    for asset in ("manual.css", "tabs.js"):
+        shutil.copy(HERE / asset, docs)
     sources = [str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")]
     for source in (*ROOT_PAGES, *sources):
         (docs / str(place_of(source))).write_text(

@@ -8,11 +8,13 @@ theme:
   features: [navigation.top, search.highlight]
   palette: {primary: blue grey}
 extra_css: [manual.css]
+extra_javascript: [tabs.js]
 markdown_extensions:
   - sane_lists
   - tables
   - pymdownx.highlight
   - pymdownx.superfences
+  - pymdownx.tabbed: {alternate_style: true}
   - toc:
       permalink: true
       toc_depth: 4

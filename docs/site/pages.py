@@ -2,11 +2,13 @@
 
 import posixpath
 import re
+import textwrap
 from collections.abc import Callable, Iterator
 
 LINK = re.compile(r"\[((?:[^\[\]]|\[[^\]]*\])*)\]\((?![a-z]+:)([^)#\s]+)(#[^)\s]*)?\)")
 ITEM = re.compile(r"( *)([-*]|\d+\.) +")
 FENCE = re.compile(r" *(```+)")
+DETAILS = re.compile(r"(?ms)^<details(?: open)?>\n<summary>([^\n]*)</summary>\n(.*?)^</details>$")
 
 
 def indent_lists(lines: list[str]) -> Iterator[str]:
@@ -32,6 +34,11 @@ def indent_lists(lines: list[str]) -> Iterator[str]:
         previous = line
 
 
+def make_tabs(text: str) -> str:
+    """GitHub has no tabs, so a page has a <details> element for each. Adjacent ones form a set."""
+    return DETAILS.sub(lambda tab: f'=== "{tab[1]}"\n{textwrap.indent(tab[2], "    ")}', text)
+
+
 def convert(text: str, source: str, place_of: Callable[[str], str | None]) -> str:
     """`source` is the page's path in the repository. `place_of` maps such a path to the one in
     the site, or to None. A link to a file that is not in the site becomes plain text."""
@@ -47,4 +54,4 @@ def convert(text: str, source: str, place_of: Callable[[str], str | None]) -> st
 
     parts = re.split(r"(?ms)(^ *```.*?^ *```$)", "\n".join(indent_lists(text.splitlines())))
     parts[::2] = [LINK.sub(relink, prose).replace("- [ ] ", "- ☐ ") for prose in parts[::2]]
-    return "".join(parts) + "\n"
+    return make_tabs("".join(parts)) + "\n"

@@ -93,6 +93,21 @@ def test_a_wrapped_number_starts_no_list():
     assert pages.convert(written, "page.md", lambda path: path) == written
 
 
+def test_the_tutorial_has_tabs(site):
+    page = site[SITE / "tutorial.html"]
+    labels = re.findall(r'<label for="__tabbed_\w+">(.*?)</label>', page)
+    assert labels == ["Python", "C", "Lua"] * 7 and page.count('class="tabbed-set') == 7
+
+
+@pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
+def test_one_click_selects_a_language_in_every_chapter(site):
+    with Browser() as browser:
+        page = browser.open((SITE / "tutorial.html").as_uri())
+        page.run("document.querySelector('label[for=__tabbed_2_3]').click()")
+        assert page.run("[...document.querySelectorAll('.tabbed-set > input:checked')]"
+                        ".map(input => input.labels[0].textContent)") == ["Lua"] * 7
+
+
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
 def test_a_search_in_the_browser_finds_the_page(site):
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=SITE)
