@@ -139,12 +139,13 @@ export class Fill {
       if (isHung && entry?.stale) await mark(this.call);
       if (entry !== undefined) return entry.value;
     }
+    let marked: Promise<unknown> | undefined;
     try {
       return await this.getOrFill();
     } catch (cause) {
       const entry = this.isComputing ? await this.fallback().catch(() => undefined) : undefined;
       // An aborted caller gets no value, but the others must.
-      if (this.isComputing && this.call.signal?.aborted) void mark({ background: true });
+      if (this.isComputing && this.call.signal?.aborted) marked = mark({ background: true });
       if (entry === undefined) throw cause;
       await mark(this.call);
       const message = `the function for ${key} failed; returning the stale value`;
@@ -152,7 +153,9 @@ export class Fill {
       else await this.options.onError(new RukunError("unavailable", message, { cause }));
       return entry.value;
     } finally {
-      this.release(retryKey, token);
+      // The release must follow the mark, or a waiter gets the token instead of the old value.
+      if (marked === undefined) this.release(retryKey, token);
+      else void marked.then(() => this.release(retryKey, token));
     }
   }
 
