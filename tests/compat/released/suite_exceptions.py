@@ -128,6 +128,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     ],
     "39b9cda1": [
         *EXTENSION,
+        # The client now reconnects with a new token by itself, which can end before the next poll.
+        ("bindings/test_lua_connection.py", "while client:connection().state",
+         "while count == 1 and client:connection().state"),
         # get_many no longer limits the number of keys.
         ("bindings/test_values_everywhere.py", "[*keys, 'more']", "[*keys, '']"),
     ],
