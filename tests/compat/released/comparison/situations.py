@@ -54,8 +54,9 @@ def redis_down(world):
 
 def full_memory(world):
     world.admin("cache.configure", cache="app/kept", policy="none")
-    for size in 300_000, 5000:
-        world.fill("cache.put", lambda n: {"cache": "app/kept", "key": f"{size}/{n}", "value": "x" * size})
+    for turn, size in enumerate((300_000, 50_000, 50_000, 5000, 5000)):
+        time.sleep(1)  # A node frees some memory after it has become full.
+        world.fill("cache.put", lambda n: {"cache": "app/kept", "key": f"{turn}/{n}", "value": "x" * size})
     yield
     world.retry("cache.drop", cache="app/kept")
 

@@ -28,7 +28,7 @@ class World(contextlib.ExitStack):
         flags = ["--groups", str(GROUPS), *flags]
         if self.engine == "redis":
             self.redis = self.enter_context(Redis(aof=True))
-            flags += ["--engine", "redis", "--redis-url", self.redis.url()]
+            flags += ["--engine", "redis", "--redis-url", self.redis.url(query="check-ms=1000")]
         self.cluster = self.enter_context(Cluster(self.rukund, size, flags)).start()
         self.nodes = self.cluster.nodes
         self.node = self.nodes[-1]
