@@ -105,6 +105,7 @@ class Call:
         except BaseException:  # a cancellation, which must not wait for the mark
             if self._computation.has_failed and holder == process.current():
                 self._cache._calls.send("cache.put", **self._fields(**MARK) | {"key": retry_key})
+                token = None  # The mark voids it. A release could overtake the mark.
             raise
         finally:
             if holder == process.current():
