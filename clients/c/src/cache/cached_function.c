@@ -335,7 +335,8 @@ static enum rk_status refresh(rukun_filling *f, struct entry *old)
     }
     status = get_or_fill(f);
     if (f->has_failed) status = cover_failure(f, retry_key);
-    release(f, retry_key, turn.token);
+    /* The mark of a cancellation voids the token, and a release could overtake it. */
+    if (!f->has_failed || status != RK_ECANCELLED) release(f, retry_key, turn.token);
     return status;
 }
 
