@@ -23,7 +23,7 @@ LANGUAGES = ["Python", "C", "Lua"]
 TAB = re.compile(r"<details.*?<summary>(.*?)</summary>(.*?)</details>", re.DOTALL)
 BLOCK = re.compile(r"(?:Save as `([\w.]+)`:\n\n)?^```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 
-pytestmark = pytest.mark.embedded(reason="the tutorial uses the cluster of ./dev up")
+pytestmark = pytest.mark.embedded("the tutorial uses the cluster of ./dev up")
 
 
 class Reader:
