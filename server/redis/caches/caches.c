@@ -1,7 +1,6 @@
 #include "redis/caches/caches_internal.h"
 
 #include <event2/event.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
@@ -9,10 +8,6 @@
 enum {
     FREE_CALLS_MAX = 1024,
 };
-
-extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
-    rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
-    rk_lua_cache_mark[], rk_lua_cache_setting[];
 
 uint64_t rk_redis_caches_now(void)
 {
@@ -34,6 +29,7 @@ void rk_caches_timer_set(struct rk_redis_caches *caches)
 {
     uint64_t now = rk_redis_caches_now();
     uint64_t at = caches->tick_ms;
+    if (caches->index.run_ms < at) at = caches->index.run_ms;
     const struct rk_cache_counting *counting = &caches->counting;
     if (counting->id == 0 && counting->open == 0 && counting->next_ms < at)
         at = counting->next_ms;
@@ -55,6 +51,21 @@ void rk_cache_call_wake_at(struct rk_cache_call *call, uint64_t at_ms)
     /* Room for every call was reserved when it came. */
     RK_ASSERT(rk_heap_push(&caches->timers, &call->timer) == RK_OK);
     if (rk_heap_top(&caches->timers) == &call->timer) rk_caches_timer_set(caches);
+}
+
+void rk_cache_call_sleep(struct rk_cache_call *call, uint64_t until_ms)
+{
+    call->clear.is_waiting = true;
+    call->open_count++;
+    rk_cache_call_wake_at(call, until_ms);
+}
+
+static void sleep_end(struct rk_cache_call *call)
+{
+    RK_ASSERT(call->clear.is_waiting && call->open_count == 1);
+    call->clear.is_waiting = false;
+    call->open_count = 0;
+    rk_cache_call_check(call);
 }
 
 /* --- calls --------------------------------------------------------------------------- */
@@ -110,12 +121,13 @@ static void call_end(struct rk_cache_call *call)
     call_put(call);
 }
 
-/* A sweep has no client. If it failed, its task is still there for the next one. */
 static void respond(struct rk_redis_caches *caches, uint64_t number,
                     const struct rk_reply *reply)
 {
     if (number == RK_CACHE_SWEEP_NUMBER)
-        caches->clears.sweep_id = 0;
+        rk_cache_clears_swept(caches, reply->status);
+    else if (number == RK_CACHE_LOAD_NUMBER)
+        rk_caches_index_loaded(caches, reply->status);
     else
         caches->io.reply(caches->io.context, number, reply);
 }
@@ -169,118 +181,6 @@ void rk_cache_call_check(struct rk_cache_call *call)
         return;
     }
     rk_redis_cache_handlers[call->request.op].done(call);
-}
-
-bool rk_cache_script_eval(struct rk_cache_part *part, struct rk_redis_script *script,
-                          const struct rk_slice *keys, uint32_t key_count,
-                          const struct rk_slice *args, uint32_t arg_count,
-                          rk_redis_done *done)
-{
-    struct rk_cache_call *call = part->call;
-    struct rk_redis_caches *caches = call->caches;
-    uint64_t now = rk_redis_caches_now();
-    bool is_write = rk_op_info(call->request.op)->is_write;
-    struct rk_redis_eval eval = {
-        .script = script,
-        .keys = keys,
-        .key_count = key_count,
-        .args = args,
-        .arg_count = arg_count,
-        .ask = {.done = done,
-                .context = part,
-                .deadline_ms =
-                    call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
-                .may_repeat = !is_write || call->client.size != 0 ||
-                              call->request.op == RK_OP_CACHE_TOUCH ||
-                              call->clear.task_id != 0,
-                .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
-                .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
-                .reply_size = (uint32_t)part->withheld_size,
-                .wait_replicas = is_write ? caches->wait : 0},
-    };
-    part->asked_ms = now;
-    part->eval = rk_redis_eval(caches->redis, &eval);
-    if (part->eval == 0) {
-        rk_cache_call_fail(call, RK_EBUSY, NULL,
-                           "too many Redis commands are in flight; retry later");
-        return false;
-    }
-    call->open_count++;
-    return true;
-}
-
-bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *script,
-                        uint32_t key_count, const struct rk_slice *args, uint32_t arg_count,
-                        rk_redis_done *done)
-{
-    struct rk_redis_caches *caches = part->call->caches;
-    struct rk_slice keys[5];
-    char rules[RK_REDIS_OWN_KEY_SIZE];
-    bool is_failed = caches->text.is_failed;
-    for (uint32_t i = 0; i < key_count; i++) {
-        keys[i] = rk_buf_slice(&caches->keys[i]);
-        is_failed = is_failed || caches->keys[i].is_failed;
-    }
-    if (is_failed) {
-        rk_cache_call_fail(part->call, RK_ENOMEM, NULL, "out of memory");
-        return false;
-    }
-    keys[key_count] = rk_cache_rules_key(rules, caches, rk_buf_slice(&caches->keys[0]));
-    return rk_cache_script_eval(part, script, keys, key_count + 1, args, arg_count, done);
-}
-
-/* Whether the command of the call that ended so may have changed something. */
-static bool may_be_done(const struct rk_redis_result *result)
-{
-    switch (result->status) {
-    case RK_EUNAVAILABLE:
-    case RK_EFULL:
-    case RK_ESIZE: return false;
-    default: return true;
-    }
-}
-
-bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result *result)
-{
-    struct rk_cache_call *call = part->call;
-    bool is_write = rk_op_info(call->request.op)->is_write;
-    uint32_t wait = is_write ? call->caches->wait : 0;
-    part->eval = 0;
-    call->open_count--;
-    if (result->status != RK_OK) {
-        bool is_lost_read = result->status == RK_EUNKNOWN && !is_write;
-        call->has_done = call->has_done || may_be_done(result);
-        rk_cache_call_fail(call, is_lost_read ? RK_EUNAVAILABLE : result->status, NULL,
-                           "%s%s",
-                           result->status == RK_EFULL ? RK_REDIS_FULL_TEXT : "Redis: ",
-                           result->status == RK_EFULL ? "" : result->text);
-        return false;
-    }
-    if (wait == 0 || (result->replicas >= 0 && (uint32_t)result->replicas >= wait))
-        return true;
-    call->has_done = true;
-    if (result->replicas < 0)
-        rk_cache_call_fail(
-            call, RK_EUNKNOWN, NULL,
-            "the write was applied, but the connection to Redis was lost before "
-            "replication was confirmed; a failover may lose the write");
-    else
-        rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
-                           "the write was applied, but only %" PRId32 " of %" PRIu32
-                           " replicas acknowledged it; a failover may lose the write",
-                           result->replicas, wait);
-    return false;
-}
-
-bool rk_cache_part_came(struct rk_cache_part *part, const struct rk_redis_result *result)
-{
-    struct rk_cache_call *call = part->call;
-    if (!rk_cache_part_done(part, result)) return false;
-    if (result->reply->type == REDIS_REPLY_ARRAY) return true;
-    call->has_done = true;
-    rk_cache_call_fail(call, RK_EIO, NULL,
-                       "unexpected response from Redis: a script did not return a list");
-    return false;
 }
 
 /* --- the face ------------------------------------------------------------------------ */
@@ -449,6 +349,7 @@ void rk_redis_caches_refuse(struct rk_redis_caches *caches, const char *why)
 void rk_redis_caches_reset(struct rk_redis_caches *caches)
 {
     rk_lru_empty(&caches->lru);
+    rk_caches_index_discard(caches);
     caches->settings_ms = 0;
     caches->tick_ms = 0;
     rk_caches_timer_set(caches);
@@ -460,6 +361,7 @@ void rk_redis_caches_stats(const struct rk_redis_caches *caches,
     *out = (struct rk_redis_caches_stats){
         .lru = caches->lru.stats,
         .silences = caches->silences,
+        .index_bytes = rk_caches_index_size(caches),
         .calls = (uint32_t)caches->calls.count,
         .filling = caches->filling,
         .is_live = caches->is_live,
@@ -482,7 +384,7 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
         if (call->is_filling) {
             rk_cache_read_wake(call);
         } else if (call->clear.is_waiting) {
-            rk_cache_rules_wake(call);
+            sleep_end(call);
         } else {
             rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
                                rk_redis_is_up(caches->redis)
@@ -495,32 +397,11 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
     rk_cache_figures_run(caches, now);
     rk_cache_counting_run(caches, now);
     rk_cache_clears_run(caches, now);
+    rk_caches_index_run(caches, now);
     rk_caches_timer_set(caches);
 }
 
 /* --- life ---------------------------------------------------------------------------- */
-
-static void scripts_init(struct rk_redis_caches *caches)
-{
-    caches->get = RK_REDIS_SCRIPT(cache_get);
-    caches->put = RK_REDIS_SCRIPT(cache_put);
-    caches->remove = RK_REDIS_SCRIPT(cache_delete);
-    caches->touch = RK_REDIS_SCRIPT(cache_touch);
-    caches->add = RK_REDIS_SCRIPT(cache_add);
-    caches->show = RK_REDIS_SCRIPT(cache_show);
-    caches->figures.script = RK_REDIS_SCRIPT(cache_figures);
-    caches->mark = RK_REDIS_SCRIPT(cache_mark);
-    caches->setting = RK_REDIS_SCRIPT(cache_setting);
-    rk_redis_script_init(&caches->setting);
-    rk_redis_script_init(&caches->mark);
-    rk_redis_script_init(&caches->show);
-    rk_redis_script_init(&caches->figures.script);
-    rk_redis_script_init(&caches->get);
-    rk_redis_script_init(&caches->put);
-    rk_redis_script_init(&caches->remove);
-    rk_redis_script_init(&caches->touch);
-    rk_redis_script_init(&caches->add);
-}
 
 static char *prefixed(const char *prefix, const char *name)
 {
@@ -539,6 +420,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     caches->redis = options->redis;
     caches->wait = options->wait;
     caches->get_bytes = options->get_bytes;
+    caches->index.size_max = options->index_bytes;
     rk_map_init(&caches->calls);
     rk_map_init(&caches->settings);
     rk_heap_init(&caches->timers, wakes_before);
@@ -550,8 +432,9 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     rk_buf_init(&caches->text);
     rk_cache_figures_init(caches);
     rk_cache_usage_init(caches);
+    rk_caches_index_init(caches);
     rk_map_init(&caches->counting.caches);
-    scripts_init(caches);
+    rk_cache_scripts_init(caches);
     caches->node = rk_strdup(options->node);
     caches->prefix = rk_strdup(options->prefix);
     caches->channel = prefixed(options->prefix, "cache:cluster");
@@ -580,11 +463,14 @@ void rk_redis_caches_set_limits(struct rk_redis_caches *caches,
 {
     caches->get_bytes = options->get_bytes;
     rk_lru_resize(&caches->lru, options->lru_bytes);
+    if (options->index_bytes < caches->index.size_max) rk_caches_index_discard(caches);
+    caches->index.size_max = options->index_bytes;
 }
 
 void rk_redis_caches_free(struct rk_redis_caches *caches)
 {
     if (caches == NULL) return;
+    rk_caches_index_discard(caches);
     rk_caches_bus_close(caches);
     rk_cache_counting_end(caches);
     rk_cache_usage_fini(caches);

@@ -54,26 +54,30 @@ struct rk_redis_caches_io {
     uint32_t (*group_count)(void *context); /* groups are numbered from 1 */
     /* Whether all nodes can listen on shard channels. May be NULL if they cannot. */
     bool (*has_shard_channels)(void *context);
+    /* Whether all nodes announce fill tokens and deletions. May be NULL if they do not. */
+    bool (*has_key_index)(void *context);
 };
 
 struct rk_redis_caches_options {
     uint32_t struct_size;
     struct event_base *base;
     struct rk_redis *redis;
-    const char *prefix; /* before every key and channel; copied */
-    const char *node;   /* this node's name; copied */
-    uint64_t lru_bytes; /* of copies; 0: none are kept */
-    uint64_t get_bytes; /* of values that one cache.get may return; 0: no limit */
-    uint32_t wait;      /* replicas that a write waits for */
+    const char *prefix;   /* before every key and channel; copied */
+    const char *node;     /* this node's name; copied */
+    uint64_t lru_bytes;   /* of copies; 0: none are kept */
+    uint64_t get_bytes;   /* of values that one cache.get may return; 0: no limit */
+    uint64_t index_bytes; /* of the index of keys, which can exist twice */
+    uint32_t wait;        /* replicas that a write waits for */
     struct rk_redis_caches_io io;
 };
 
 struct rk_redis_caches_stats {
     struct rk_lru_stats lru;
     uint64_t silences; /* times that the copies went because nothing was heard */
-    uint32_t calls;    /* under way */
-    uint32_t filling;  /* of them, waiting for another caller's value */
-    bool is_live;      /* invalidations are heard */
+    uint64_t index_bytes;
+    uint32_t calls;   /* under way */
+    uint32_t filling; /* of them, waiting for another caller's value */
+    bool is_live;     /* invalidations are heard */
 };
 
 RK_MUST_CHECK enum rk_status
@@ -81,7 +85,7 @@ rk_redis_caches_new(struct rk_redis_caches **out,
                     const struct rk_redis_caches_options *options);
 /* Open calls are forgotten. Before rk_redis_free. NULL is fine. */
 void rk_redis_caches_free(struct rk_redis_caches *caches);
-/* Adopts lru_bytes and get_bytes, and ignores the other options. */
+/* Adopts the three limits in bytes, and ignores the other options. */
 void rk_redis_caches_set_limits(struct rk_redis_caches *caches,
                                 const struct rk_redis_caches_options *options);
 /* The history that positions carry, once it is known whose data Redis holds: calls wait

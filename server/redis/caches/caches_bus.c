@@ -344,11 +344,49 @@ static void go_live(struct rk_redis_caches *caches)
     caches->is_live = caches->bus.is_up;
 }
 
+static json_t *message_parse(struct rk_slice payload)
+{
+    return json_loadb((const char *)payload.data, payload.size, JSON_REJECT_DUPLICATES,
+                      NULL);
+}
+
+/* master: the one that delivered the message, or 0. Only its own messages are in order. */
+static void update_index(struct rk_redis_caches *caches, const json_t *message,
+                         uint32_t master, bool is_its_own)
+{
+    uint16_t source = is_its_own ? (uint16_t)master : RK_KEY_SOURCE_UNORDERED;
+    if (caches->index.current == NULL && caches->index.next == NULL) return;
+    if (message == NULL) {
+        rk_caches_index_discard(caches);
+    } else if (is_word(message, "op", "invalidate")) {
+        rk_caches_index_change(caches, text_of(message, "cache"), text_of(message, "key"),
+                               json_is_true(json_object_get(message, "deleted")), source);
+    } else if (is_word(message, "op", "fill")) {
+        struct rk_slice cache = RK_SLICE_EMPTY;
+        bool is_entry;
+        struct rk_slice key =
+            rk_cache_key_split(caches, text_of(message, "entry"), &cache, &is_entry);
+        rk_caches_index_change(caches, cache, key, false, source);
+    } else if (is_word(message, "op", "barrier") &&
+               is_word(message, "node", caches->node) && master != 0 &&
+               number_of(message, "master") == master) {
+        rk_cache_barrier_hear(caches, number_of(message, "number"), master);
+    }
+}
+
+static void on_tap(void *context, struct rk_slice payload)
+{
+    struct rk_redis_caches *caches = context;
+    json_t *message = message_parse(payload);
+    update_index(caches, message, caches->bus.master, false);
+    json_decref(message);
+}
+
 static void on_message(void *context, struct rk_slice payload)
 {
     struct rk_redis_caches *caches = context;
-    json_t *message =
-        json_loadb((const char *)payload.data, payload.size, JSON_REJECT_DUPLICATES, NULL);
+    json_t *message = message_parse(payload);
+    update_index(caches, message, caches->bus.master, true);
     if (is_word(message, "op", "invalidate")) {
         on_invalidation(caches, message);
     } else if (is_word(message, "op", "clear")) {
@@ -378,6 +416,7 @@ static void on_bus(void *context, bool is_up)
     struct rk_redis_caches *caches = context;
     /* What was published while it was down was not heard. */
     go_silent(caches);
+    rk_caches_index_discard(caches);
     caches->io.hears(caches->io.context, is_up);
     if (!is_up) return;
     caches->tick_ms = 0;
@@ -389,6 +428,7 @@ static void on_gap(void *context)
 {
     struct rk_redis_caches *caches = context;
     rk_lru_empty(&caches->lru);
+    rk_caches_index_discard(caches);
     if (rk_redis_channels_are_sharded(caches->redis)) return;
     go_silent(caches);
     caches->tick_ms = 0;
@@ -439,7 +479,8 @@ enum rk_status rk_caches_bus_open(struct rk_redis_caches *caches)
                                                  .context = caches,
                                                  .message = on_message,
                                                  .state = on_bus,
-                                                 .gap = on_gap};
+                                                 .gap = on_gap,
+                                                 .tap = on_tap};
     return rk_redis_subscribe(caches->redis, &caches->bus);
 }
 

@@ -1,9 +1,9 @@
 /* Clears a cache, or a prefix of it, in a time that does not depend on the number of keys.
  *
- * Redis can find a cache's entries only by scanning all keys. If that takes too long, the
- * request stores a rule instead: "entries with this prefix and a version up to now are
- * gone". Every script on an entry applies the rules first. A script sees only one slot, so
- * on a Cluster the rule is stored in each slot (caches_rules.c), and moves with it.
+ * If finding and deleting the entries takes too long, the request stores a rule instead:
+ * "entries with this prefix and a version up to now are gone". Every script on an entry
+ * applies the rules first. A script sees only one slot, so on a Cluster the rule is stored
+ * in each slot (caches_rules.c), and moves with it.
  *
  * The request also stores a task. One node then runs a sweep for it, which is the same scan
  * without a deadline. It deletes the entries, then the rules, and last the task. If a sweep
@@ -119,6 +119,7 @@ void rk_cache_clear_begin(struct rk_cache_call *call)
 {
     RK_ASSERT(call->clear.step == RK_CLEAR_SCANNING);
     call->clear.step = RK_CLEAR_RULES;
+    rk_list_remove(&call->link); /* it may be waiting for the index */
     if (rk_cache_is_sweep(call))
         rk_cache_rules_join(call);
     else
@@ -159,6 +160,15 @@ static void on_next(void *context, const struct rk_redis_result *result)
     if (request.prefix.size != 0) RK_SET(&request, PREFIX);
     request.traffic = RK_TRAFFIC_BULK;
     rk_redis_caches_call(caches, RK_CACHE_SWEEP_NUMBER, &request, RK_CACHE_SWEEP_STEP_MS);
+}
+
+/* After a failure, the task is still there for the next sweep. */
+void rk_cache_clears_swept(struct rk_redis_caches *caches, enum rk_status status)
+{
+    caches->clears.sweep_id = 0;
+    if (status != RK_OK) return;
+    caches->clears.poll_ms = 0;
+    rk_cache_clears_run(caches, rk_redis_caches_now());
 }
 
 void rk_cache_clears_run(struct rk_redis_caches *caches, uint64_t now_ms)

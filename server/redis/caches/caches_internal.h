@@ -1,11 +1,12 @@
 /* caches_internal.h - what the files of cache.* share.
  *
  * caches.c life, calls and their answers; caches_script.c what scripts are given and say;
- * caches_read.c get and filling; caches_write.c put, delete, touch, add; caches_scan.c
- * invalidate; caches_clear.c the same in a large Redis; caches_rules.c the writing of its
- * rules; caches_find.c the search for keys; caches_figures.c numbers of caches;
- * caches_count.c the walk over their entries; caches_bus.c invalidations, ticks and
- * settings. Nothing else includes it. */
+ * caches_eval.c their sending; caches_read.c get and filling; caches_write.c put, delete,
+ * touch, add; caches_scan.c invalidate; caches_clear.c the same in a large Redis;
+ * caches_rules.c the writing of its rules; caches_index.c the node's index of keys;
+ * caches_barrier.c the check that it is current; caches_find.c the search for keys;
+ * caches_figures.c numbers of caches; caches_count.c the walk over their entries;
+ * caches_bus.c invalidations, ticks and settings. Nothing else includes it. */
 #ifndef RK_REDIS_CACHES_INTERNAL_H
 #define RK_REDIS_CACHES_INTERNAL_H
 
@@ -14,6 +15,7 @@
 #include "base/hash.h"
 #include "base/containers/heap.h"
 #include "redis/caches/caches.h"
+#include "redis/caches/key_index.h"
 #include "redis/client/channels.h"
 #include "redis/client/mirror.h"
 #include "redis/lua/layout.h"
@@ -36,21 +38,33 @@ struct rk_cache_part {
     uint64_t withheld_size;       /* of a value that is left for a later round; 0: none */
 };
 
+/* Where an invalidation gets its keys. */
+enum rk_cache_key_source {
+    RK_KEYS_AWAITED, /* from the index, once that is loaded and current */
+    RK_KEYS_INDEXED,
+    RK_KEYS_SCANNED,
+};
+
 /* How far a request or a sweep has come: see caches_clear.c. */
 struct rk_cache_clear {
     enum { RK_CLEAR_SCANNING, RK_CLEAR_RULES, RK_CLEAR_DONE } step;
+    enum rk_cache_key_source source;
+    struct rk_slice after;  /* the last key from the index, in the call's arena */
+    uint64_t indexed_count; /* the keys from the index */
+    bool has_all_indexed;
     uint64_t scan_until_ms;
     uint32_t page_count;
     uint32_t rounds_left; /* until its rule is in every slot, or in none */
     bool is_writer;       /* in clears->writers */
     bool is_in_round;     /* the round in flight includes its rule */
-    bool is_waiting;      /* for another call's round */
+    bool is_waiting;      /* for another call's round, or for the index */
     uint64_t task_id;
     uint64_t time_us; /* at which the last rule was stored */
 };
 
 /* The number of the call that sweeps, and the deadline of each of its steps. */
 #define RK_CACHE_SWEEP_NUMBER UINT64_MAX
+#define RK_CACHE_LOAD_NUMBER  (UINT64_MAX - 1) /* the scan that loads the index */
 enum { RK_CACHE_SWEEP_STEP_MS = 30000 };
 enum { RK_CACHE_TASKS_MAX = 64 }; /* invalidations that wait for their sweep */
 
@@ -65,11 +79,35 @@ struct rk_cache_clears {
     struct rk_arena args; /* of that round */
 };
 
+struct rk_cache_barrier_part {
+    struct rk_redis_caches *caches;
+    uint64_t message_id, map_id; /* the commands in flight, or 0 */
+    bool is_awaited;             /* its message */
+};
+
+struct rk_cache_barrier {
+    uint64_t number, deadline_ms;
+    uint32_t open_count; /* responses and messages that have yet to arrive */
+    struct rk_cache_barrier_part parts[RK_REDIS_NODES_MAX]; /* by master */
+};
+
+struct rk_caches_index {
+    struct rk_key_index *current, *next; /* the complete one, and the one being loaded */
+    uint64_t size_max;                   /* of each */
+    uint64_t masters_seen;
+    uint64_t run_ms; /* when `next` is loaded, or else when `current` expires */
+    uint32_t page_count, loaded_page_count; /* of SCAN, for `current` and `next` */
+    bool is_loading;
+    bool is_used;                   /* `current`, since the last load began */
+    struct rk_list waiting, served; /* calls, for the next barrier and for this one */
+    struct rk_cache_barrier barrier;
+};
+
 struct rk_cache_call {
     struct rk_redis_caches *caches;
     struct rk_map_node node; /* in caches->calls, by number */
     uint8_t number_key[8];
-    struct rk_list link;       /* in unready, clears.writers or a list of waiting */
+    struct rk_list link;       /* in unready, clears.writers, or a list of waiting calls */
     struct rk_heap_node timer; /* in caches->timers, by wake_ms */
     struct rk_cache_call *next_free;
     uint64_t number;
@@ -199,11 +237,12 @@ struct rk_redis_caches {
     uint64_t get_bytes;
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
-    struct rk_redis_script get, put, remove, touch, add, show, mark, setting;
+    struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier;
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;
     struct rk_cache_clears clears;
+    struct rk_caches_index index;
     struct rk_redis_subscription bus;
     struct rk_lru lru;
     struct rk_map calls;
@@ -229,6 +268,23 @@ struct rk_redis_caches {
 uint64_t rk_redis_caches_now(void); /* CLOCK_BOOTTIME in ms */
 
 /* caches.c */
+/* Notes a failure; the first one counts. */
+__attribute__((format(printf, 4, 5))) void rk_cache_call_fail(struct rk_cache_call *call,
+                                                              enum rk_status status,
+                                                              const char *field,
+                                                              const char *format, ...);
+/* Answers the call if nothing of it is under way. */
+void rk_cache_call_check(struct rk_cache_call *call);
+void rk_cache_call_answer(struct rk_cache_call *call, struct rk_reply *reply);
+void rk_cache_call_wake_at(struct rk_cache_call *call, uint64_t at_ms);
+/* For an invalidation: counts as a command in flight until its timer fires. */
+void rk_cache_call_sleep(struct rk_cache_call *call, uint64_t until_ms);
+void rk_caches_timer_set(struct rk_redis_caches *caches);
+/* Those that waited for history or settings, as far as they are known now. */
+void rk_caches_start_ready(struct rk_redis_caches *caches);
+
+/* caches_eval.c */
+void rk_cache_scripts_init(struct rk_redis_caches *caches);
 /* Sends a script for a part; false: it could not, and the call has failed. */
 bool rk_cache_script_eval(struct rk_cache_part *part, struct rk_redis_script *script,
                           const struct rk_slice *keys, uint32_t key_count,
@@ -243,18 +299,6 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
 bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result *result);
 /* The same for a script, which answers with a list. */
 bool rk_cache_part_came(struct rk_cache_part *part, const struct rk_redis_result *result);
-/* Notes a failure; the first one counts. */
-__attribute__((format(printf, 4, 5))) void rk_cache_call_fail(struct rk_cache_call *call,
-                                                              enum rk_status status,
-                                                              const char *field,
-                                                              const char *format, ...);
-/* Answers the call if nothing of it is under way. */
-void rk_cache_call_check(struct rk_cache_call *call);
-void rk_cache_call_answer(struct rk_cache_call *call, struct rk_reply *reply);
-void rk_cache_call_wake_at(struct rk_cache_call *call, uint64_t at_ms);
-void rk_caches_timer_set(struct rk_redis_caches *caches);
-/* Those that waited for history or settings, as far as they are known now. */
-void rk_caches_start_ready(struct rk_redis_caches *caches);
 
 /* caches_script.c */
 struct rk_slice rk_cache_call_cache(const struct rk_cache_call *call); /* "" for default */
@@ -262,6 +306,10 @@ struct rk_slice rk_cache_call_cache(const struct rk_cache_call *call); /* "" for
 struct rk_slice rk_caches_key(struct rk_redis_caches *caches, uint32_t at,
                               struct rk_slice cache, struct rk_slice key,
                               const char *suffix);
+/* Takes apart the Redis key of an entry or of its fill tokens. Returns the entry's key in
+ * caches->text, and its cache in caches->keys[0]. Empty for any other Redis key. */
+struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_slice text,
+                                   struct rk_slice *cache, bool *is_entry);
 /* The request's id as a key in the entry's slot. */
 struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t at,
                                       struct rk_slice key);
@@ -315,12 +363,40 @@ const struct redisReply *rk_cache_scanned(struct rk_cache_call *call,
 /* The key of an entry, or of a right to fill one, in caches->text; empty: neither. */
 struct rk_slice rk_cache_scan_key(struct rk_cache_call *call, struct rk_slice text,
                                   bool *is_entry);
+/* Sends CLUSTER SLOTS. Returns the ID of the command, or 0. */
+uint64_t rk_cache_map_ask(struct rk_redis_caches *caches, struct rk_redis_ask ask);
+
+/* caches_index.c */
+void rk_caches_index_init(struct rk_redis_caches *caches);
+void rk_caches_index_discard(struct rk_redis_caches *caches);
+void rk_caches_index_run(struct rk_redis_caches *caches, uint64_t now_ms);
+/* A page of the scan that loads the index. Returns the number of new keys. */
+uint64_t rk_caches_index_load(struct rk_redis_caches *caches,
+                              const struct redisReply *found, uint32_t master);
+void rk_caches_index_loaded(struct rk_redis_caches *caches, enum rk_status status);
+void rk_caches_index_change(struct rk_redis_caches *caches, struct rk_slice cache,
+                            struct rk_slice key, bool is_deleted, uint16_t source);
+void rk_caches_index_passed(struct rk_redis_caches *caches); /* the barrier */
+/* Puts the call to sleep, and changes its source once the wait is over. False: the index
+ * cannot serve it. */
+bool rk_caches_index_wait(struct rk_cache_call *call);
+/* NULL unless it is loaded and covers the call's cache. */
+const struct rk_key_index *rk_caches_index_of(const struct rk_cache_call *call);
+uint64_t rk_caches_index_size(const struct rk_redis_caches *caches);
+
+/* caches_barrier.c */
+bool rk_cache_barrier_send(struct rk_redis_caches *caches); /* false: cancel it */
+void rk_cache_barrier_hear(struct rk_redis_caches *caches, uint64_t number,
+                           uint32_t master);
+bool rk_cache_barrier_is_overdue(const struct rk_redis_caches *caches, uint64_t now_ms);
+void rk_cache_barrier_cancel(struct rk_redis_caches *caches);
 
 /* caches_clear.c */
 enum rk_status rk_cache_clears_open(struct rk_redis_caches *caches);
 void rk_cache_clears_close(struct rk_redis_caches *caches);
 /* Starts a sweep if this node is responsible and a task waits. */
 void rk_cache_clears_run(struct rk_redis_caches *caches, uint64_t now_ms);
+void rk_cache_clears_swept(struct rk_redis_caches *caches, enum rk_status status);
 /* The start of the Redis keys that the call clears, in caches->keys[0]. Empty: out of
  * memory. */
 struct rk_slice rk_cache_clear_start(struct rk_cache_call *call);
@@ -345,7 +421,6 @@ void rk_cache_rules_join(struct rk_cache_call *call);
 /* Sends a round, waits for one, or fails the call. False: its rule is written or removed.
  */
 bool rk_cache_rules_continue(struct rk_cache_call *call);
-void rk_cache_rules_wake(struct rk_cache_call *call);  /* the timer of a waiting call */
 void rk_cache_rules_leave(struct rk_cache_call *call); /* may be called for any call */
 
 /* caches_find.c */

@@ -239,10 +239,11 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     if (!call->request.is_bulk && !call->has_waited && RK_HAS(&call->request, FILL_TOKEN) &&
         rk_cache_token_time(call, &time_us)) {
         args[RK_UNFILL_TOKEN] = decimal(token, time_us);
-        args[RK_UNFILL_CHANNEL] = rk_caches_channel(caches);
         args[RK_UNFILL_MESSAGE] = rk_caches_message(caches, cache, part->key);
         count = RK_UNFILL_END;
     }
+    if (fill_ms != 0 || count == RK_UNFILL_END)
+        args[RK_GET_CHANNEL] = rk_caches_channel(caches);
     if (fill_ms != 0) args[RK_GET_MUST_CHECK] = rk_cache_check_flag(call);
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
     return rk_cache_part_eval(part, &caches->get, 2, args, count, on_read);

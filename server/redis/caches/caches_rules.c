@@ -45,21 +45,6 @@ static void wake(struct rk_cache_call *call)
     if (call->clear.is_waiting) rk_cache_call_wake_at(call, 0);
 }
 
-void rk_cache_rules_wake(struct rk_cache_call *call)
-{
-    RK_ASSERT(call->clear.is_waiting && call->open_count == 1);
-    call->clear.is_waiting = false;
-    call->open_count = 0;
-    rk_cache_call_check(call);
-}
-
-static void wait_for_sender(struct rk_cache_call *call)
-{
-    call->clear.is_waiting = true;
-    call->open_count++;
-    rk_cache_call_wake_at(call, call->deadline_ms);
-}
-
 static void on_rules(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
@@ -175,7 +160,7 @@ bool rk_cache_rules_continue(struct rk_cache_call *call)
         round_send(call);
     } else {
         if (clears->sender == NULL) wake(first);
-        wait_for_sender(call);
+        rk_cache_call_sleep(call, call->deadline_ms);
     }
     return true;
 }

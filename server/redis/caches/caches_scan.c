@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* cache.invalidate and cache.drop: every master is searched for keys of the cache, and each
- * one found is removed as cache.delete does it. What is put meanwhile may stay. In a large
- * Redis, caches_clear.c takes over, and its sweep runs the same scan. */
+/* cache.invalidate and cache.drop: the keys come from the node's index, or else from a scan
+ * of every master. Each is removed as by cache.delete. Entries that are written meanwhile
+ * may stay. If this takes too long, caches_clear.c takes over, and its sweep runs the same
+ * steps. The scan that loads the index does too, but removes nothing. */
 
 /* A Cluster may move an entry to a master that was searched already: another round finds
  * it, and the last one has found nothing, or there were enough. */
@@ -19,6 +20,19 @@ enum { SCAN_MS_MAX = 1000, SCAN_PAGES_MIN = 20 };
 /* With fewer keys, scanning a Cluster is less work than storing a rule in each slot. With
  * more than the maximum, the scan cannot finish in time, which the rules need. */
 enum { CLUSTER_KEYS_MIN = 250000, CLUSTER_KEYS_MAX = 2000000 };
+
+/* Deleting a key takes Redis about as long as scanning this many. */
+enum { KEYS_PER_DELETE = 32 };
+
+static bool is_load(const struct rk_cache_call *call)
+{
+    return call->number == RK_CACHE_LOAD_NUMBER;
+}
+
+static bool is_background(const struct rk_cache_call *call)
+{
+    return rk_cache_is_sweep(call) || is_load(call);
+}
 
 /* The prefix is the operator's own text: only what SCAN would read as a pattern is quoted.
  */
@@ -40,7 +54,7 @@ static void append_pattern(struct rk_buf *out, const struct rk_cache_call *call)
         rk_redis_name_pattern(out, cache);
         rk_buf_u8(out, ':');
     }
-    rk_buf_u8(out, '{');
+    if (!is_load(call)) rk_buf_u8(out, '{');
     rk_redis_name_pattern(out, call->request.prefix);
     rk_buf_u8(out, '*');
 }
@@ -48,33 +62,11 @@ static void append_pattern(struct rk_buf *out, const struct rk_cache_call *call)
 struct rk_slice rk_cache_scan_key(struct rk_cache_call *call, struct rk_slice text,
                                   bool *is_entry)
 {
-    struct rk_redis_caches *caches = call->caches;
-    struct rk_buf *head = &caches->keys[0];
-    struct rk_slice fill = RK_SLICE_LITERAL(":fill");
-    rk_buf_reset(head);
-    rk_buf_append_string(head, caches->prefix);
-    rk_buf_append_string(head, "cache:");
-    if (rk_cache_call_cache(call).size != 0) {
-        rk_redis_name_escape(head, rk_cache_call_cache(call));
-        rk_buf_u8(head, ':');
-    }
-    rk_buf_u8(head, '{');
-    if (head->is_failed || !rk_slice_has_prefix(text, rk_buf_slice(head)))
-        return RK_SLICE_EMPTY;
-    text = rk_slice_of(text.data + head->size, text.size - head->size);
-    *is_entry = text.size != 0 && text.data[text.size - 1] == '}';
-    if (!*is_entry) {
-        if (text.size <= fill.size ||
-            !rk_slice_is_equal(rk_slice_of(text.data + text.size - fill.size, fill.size),
-                               fill))
-            return RK_SLICE_EMPTY;
-        text.size -= fill.size;
-    }
-    if (text.size < 2 || text.data[text.size - 1] != '}') return RK_SLICE_EMPTY;
-    text.size--;
-    rk_buf_reset(&caches->text);
-    if (rk_redis_name_unescape(&caches->text, text) != RK_OK) return RK_SLICE_EMPTY;
-    return rk_buf_slice(&caches->text);
+    struct rk_slice cache;
+    struct rk_slice key = rk_cache_key_split(call->caches, text, &cache, is_entry);
+    return key.size != 0 && rk_slice_is_equal(cache, rk_cache_call_cache(call))
+               ? key
+               : RK_SLICE_EMPTY;
 }
 
 /* Adds a removal to the response's position, so that the caller's next read skips an older
@@ -149,33 +141,55 @@ static bool remove_one(struct rk_cache_part *part)
     return rk_cache_part_eval(part, &caches->remove, 3, args, RK_DELETE_END, on_removed);
 }
 
-/* The keys that one SCAN found; the memory of those before is given back. */
+/* Frees the keys of the previous page. False: the call has failed. */
+static bool page_begin(struct rk_cache_call *call, size_t key_count)
+{
+    rk_arena_reset(&call->arena);
+    bool has_parts = rk_cache_parts_renew(call, (uint32_t)key_count + 1);
+    call->part_count = 0;
+    return has_parts;
+}
+
+/* False: the call has failed. */
+static bool page_remove(struct rk_cache_call *call, struct rk_slice key)
+{
+    struct rk_cache_part *part = &call->batch[call->part_count];
+    part->key = rk_arena_copy(&call->arena, key);
+    if (part->key.size == 0) {
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return false;
+    }
+    call->part_count++;
+    return remove_one(part);
+}
+
 static void remove_found(struct rk_cache_call *call, const struct redisReply *found)
 {
-    rk_free(call->batch);
-    rk_arena_reset(&call->arena);
-    call->part_count = 0;
-    call->batch = rk_calloc(found->elements + 1, sizeof(*call->batch));
-    if (call->batch == NULL) {
-        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
-        return;
-    }
-    call->parts = call->batch;
+    if (!page_begin(call, found->elements)) return;
     for (size_t i = 0; i < found->elements; i++) {
         bool is_entry;
         struct rk_slice key =
             rk_cache_scan_key(call, rk_cache_reply_text(found, i), &is_entry);
-        if (key.size == 0) continue;
-        struct rk_cache_part *part = &call->batch[call->part_count];
-        part->call = call;
-        part->key = rk_arena_copy(&call->arena, key);
-        if (part->key.size == 0) {
-            rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
-            return;
-        }
-        call->part_count++;
-        if (!remove_one(part)) return;
+        if (key.size != 0 && !page_remove(call, key)) return;
     }
+}
+
+static void remove_indexed(struct rk_cache_call *call, const struct rk_key_index *index)
+{
+    struct rk_cache_clear *clear = &call->clear;
+    const struct rk_slice cache = rk_cache_call_cache(call), prefix = call->request.prefix;
+    struct rk_slice keys[SCAN_COUNT];
+    uint32_t count = 0;
+    for (struct rk_slice key = rk_key_index_next(index, cache, prefix, clear->after);
+         key.size != 0 && count < SCAN_COUNT;
+         key = rk_key_index_next(index, cache, prefix, key))
+        keys[count++] = key;
+    clear->indexed_count += count;
+    clear->has_all_indexed = count < SCAN_COUNT;
+    clear->after = RK_SLICE_EMPTY;
+    if (!page_begin(call, count)) return;
+    for (uint32_t i = 0; i < count && page_remove(call, keys[i]); i++)
+        clear->after = call->batch[i].key;
 }
 
 const struct redisReply *rk_cache_scanned(struct rk_cache_call *call,
@@ -204,8 +218,12 @@ const struct redisReply *rk_cache_scanned(struct rk_cache_call *call,
 static void on_scanned(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_call *call = context;
+    uint32_t master = call->scan_node;
     const struct redisReply *found = rk_cache_scanned(call, result);
-    if (found != NULL) remove_found(call, found);
+    if (found != NULL && is_load(call))
+        call->removed += rk_caches_index_load(call->caches, found, master);
+    else if (found != NULL)
+        remove_found(call, found);
     rk_cache_call_check(call);
 }
 
@@ -258,10 +276,36 @@ static bool has_scanned_enough(const struct rk_cache_call *call, uint64_t now)
 {
     const struct rk_redis_caches_io *io = &call->caches->io;
     uint64_t key_count = cluster_key_count(call->caches->redis);
-    return !rk_cache_is_sweep(call) && call->clear.step == RK_CLEAR_SCANNING &&
-           call->clear.page_count >= SCAN_PAGES_MIN && now >= call->clear.scan_until_ms &&
+    const struct rk_caches_index *index = &call->caches->index;
+    uint32_t page_count = call->clear.source == RK_KEYS_AWAITED && index->current == NULL
+                              ? index->loaded_page_count
+                              : call->clear.page_count;
+    return !is_background(call) && call->clear.step == RK_CLEAR_SCANNING &&
+           page_count >= SCAN_PAGES_MIN && now >= call->clear.scan_until_ms &&
            (key_count == 0 || key_count >= CLUSTER_KEYS_MIN) && io->has_clears != NULL &&
            io->has_clears(io->context);
+}
+
+/* The index also has expired entries. Once those have cost as much as a scan, the call
+ * scans instead. */
+static bool is_index_outdated(const struct rk_cache_call *call)
+{
+    uint64_t scanned_count = (uint64_t)call->caches->index.page_count * SCAN_COUNT;
+    return (call->clear.indexed_count - call->removed) * KEYS_PER_DELETE > scanned_count;
+}
+
+static void page_next(struct rk_cache_call *call)
+{
+    struct rk_cache_clear *clear = &call->clear;
+    if (clear->source == RK_KEYS_AWAITED && rk_caches_index_wait(call)) return;
+    const struct rk_key_index *index = rk_caches_index_of(call);
+    if (clear->source != RK_KEYS_INDEXED || index == NULL || is_index_outdated(call))
+        clear->source = RK_KEYS_SCANNED;
+    clear->page_count++;
+    if (clear->source == RK_KEYS_INDEXED)
+        remove_indexed(call, index);
+    else
+        rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);
 }
 
 static void scan_on(struct rk_cache_call *call)
@@ -275,8 +319,7 @@ static void scan_on(struct rk_cache_call *call)
     } else if (has_scanned_enough(call, now)) {
         rk_cache_clear_begin(call);
     } else {
-        call->clear.page_count++;
-        rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);
+        page_next(call);
     }
 }
 
@@ -287,6 +330,7 @@ void rk_cache_scan_start(struct rk_cache_call *call)
     if (cluster_key_count(call->caches->redis) > CLUSTER_KEYS_MAX) scan_ms = 0;
     call->clear.scan_until_ms = now + (scan_ms < SCAN_MS_MAX ? scan_ms : SCAN_MS_MAX);
     if (rk_cache_is_sweep(call)) call->clear.task_id = call->caches->clears.sweep_id;
+    if (is_load(call)) call->clear.source = RK_KEYS_SCANNED;
     call->scan_node = 1;
     call->scan_round = 1;
     call->masters_seen = rk_redis_masters_seen(call->caches->redis);
@@ -305,6 +349,7 @@ static void search_anew_after_change(struct rk_cache_call *call)
     uint64_t masters_seen = rk_redis_masters_seen(call->caches->redis);
     if (masters_seen == call->masters_seen) return;
     call->masters_seen = masters_seen;
+    if (call->clear.source == RK_KEYS_INDEXED) call->clear.source = RK_KEYS_SCANNED;
     call->has_read_maps = false;
     call->cursor = 0;
     call->scan_node = 1;
@@ -323,25 +368,29 @@ static void on_map(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
+uint64_t rk_cache_map_ask(struct rk_redis_caches *caches, struct rk_redis_ask ask)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
+    ask.may_repeat = true;
+    const struct rk_redis_command command = {.args = args, .arg_count = 2, .ask = ask};
+    return rk_redis_send(caches->redis, &command);
+}
+
 /* The node's slot map can be 30 s old. Each master knows where it has moved slots. */
 static void maps_ask(struct rk_cache_call *call, uint32_t master_count)
 {
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
     uint64_t now = rk_redis_caches_now();
     call->has_read_maps = true;
     if (!rk_cache_parts_renew(call, master_count)) return;
     for (uint32_t i = 0; i < master_count && call->failure.status == RK_OK; i++) {
-        const struct rk_redis_command command = {
-            .args = args,
-            .arg_count = 2,
-            .ask = {.done = on_map,
-                    .context = &call->parts[i],
-                    .deadline_ms =
-                        call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
-                    .may_repeat = true,
-                    .node = i + 1},
+        const struct rk_redis_ask ask = {
+            .done = on_map,
+            .context = &call->parts[i],
+            .deadline_ms =
+                call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
+            .node = i + 1,
         };
-        call->parts[i].eval = rk_redis_send(call->caches->redis, &command);
+        call->parts[i].eval = rk_cache_map_ask(call->caches, ask);
         if (call->parts[i].eval != 0)
             call->open_count++;
         else
@@ -362,9 +411,11 @@ static bool step_on(struct rk_cache_call *call)
         call->scan_round++;
         call->removed_before = call->removed;
     }
-    if (call->scan_node <= count)
+    bool is_indexed = call->clear.source == RK_KEYS_INDEXED;
+    if (is_indexed ? !call->clear.has_all_indexed : call->scan_node <= count)
         scan_on(call);
-    else if (rk_redis_is_cluster(call->caches->redis) && count != 0 && !call->has_read_maps)
+    else if (!is_indexed && rk_redis_is_cluster(call->caches->redis) && count != 0 &&
+             !call->has_read_maps)
         maps_ask(call, count);
     else if (rk_cache_is_sweep(call) && count == 0)
         rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis has no master");
@@ -378,7 +429,7 @@ static bool step_on(struct rk_cache_call *call)
 void rk_cache_scan_done(struct rk_cache_call *call)
 {
     const struct rk_redis_caches_io *io = &call->caches->io;
-    if (rk_cache_is_sweep(call))
+    if (is_background(call))
         call->deadline_ms = rk_redis_caches_now() + RK_CACHE_SWEEP_STEP_MS;
     if (step_on(call)) {
         if (call->open_count == 0) rk_cache_call_check(call);

@@ -23,6 +23,42 @@ struct rk_slice rk_caches_key(struct rk_redis_caches *caches, uint32_t at,
     return rk_buf_slice(out);
 }
 
+/* False unless the text ends with the suffix, which it then loses. */
+static bool suffix_strip(struct rk_slice *text, struct rk_slice suffix)
+{
+    if (text->size < suffix.size ||
+        !rk_slice_is_equal(rk_slice_from(*text, text->size - suffix.size), suffix))
+        return false;
+    text->size -= suffix.size;
+    return true;
+}
+
+struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_slice text,
+                                   struct rk_slice *cache, bool *is_entry)
+{
+    const struct rk_slice prefix = rk_slice_of_string(caches->prefix);
+    const struct rk_slice head = RK_SLICE_LITERAL("cache:");
+    if (!rk_slice_has_prefix(text, prefix) ||
+        !rk_slice_has_prefix(rk_slice_from(text, prefix.size), head))
+        return RK_SLICE_EMPTY;
+    text = rk_slice_from(text, prefix.size + head.size);
+    *is_entry = suffix_strip(&text, RK_SLICE_LITERAL("}"));
+    if (!*is_entry && !suffix_strip(&text, RK_SLICE_LITERAL("}:fill")))
+        return RK_SLICE_EMPTY;
+    const uint8_t *brace = memchr(text.data, '{', text.size);
+    if (brace == NULL) return RK_SLICE_EMPTY;
+    struct rk_slice name = rk_slice_of(text.data, (size_t)(brace - text.data));
+    const struct rk_slice key = rk_slice_from(text, name.size + 1);
+    rk_buf_reset(&caches->keys[0]);
+    rk_buf_reset(&caches->text);
+    if ((name.size != 0 && !suffix_strip(&name, RK_SLICE_LITERAL(":"))) ||
+        rk_redis_name_unescape(&caches->keys[0], name) != RK_OK ||
+        rk_redis_name_unescape(&caches->text, key) != RK_OK)
+        return RK_SLICE_EMPTY;
+    *cache = rk_buf_slice(&caches->keys[0]);
+    return rk_buf_slice(&caches->text);
+}
+
 struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t at,
                                       struct rk_slice key)
 {

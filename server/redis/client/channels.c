@@ -130,6 +130,7 @@ static bool aim(struct rk_redis_link *listener)
 static void up(struct rk_redis_link *listener)
 {
     listener->is_pushing = true;
+    listener->tap_count = 0;
     rk_redis_channels_follow(listener->redis);
 }
 
@@ -187,6 +188,7 @@ static void on_error(struct rk_redis_link *listener, const struct redisReply *re
         return;
     }
     forget_channels(listener);
+    listener->tap_count = 0;
     if (listener->is_rejected) return;
     if (rk_redis_channels_are_sharded(redis) || !redis->has_logged_broadcast)
         rk_redis_log(redis, RK_REDIS_WARN,
@@ -197,16 +199,35 @@ static void on_error(struct rk_redis_link *listener, const struct redisReply *re
     check_complete(redis);
 }
 
-static void on_message(struct rk_redis *redis, struct rk_slice name,
+/* 0 if its server is no longer a master. */
+static uint32_t master_of(const struct rk_redis_link *listener)
+{
+    uint32_t number = listener->redis->node_count;
+    while (number > 0 && listener->redis->nodes[number - 1]->listener != listener)
+        number--;
+    return number;
+}
+
+static void on_tapped(struct rk_redis_link *listener, struct rk_slice payload)
+{
+    struct rk_redis_subscription *subscription = listener->redis->tapped;
+    if (subscription == NULL) return;
+    subscription->master = master_of(listener);
+    subscription->tap(subscription->context, payload);
+}
+
+static void on_message(struct rk_redis_link *listener, struct rk_slice name,
                        struct rk_slice payload)
 {
+    struct rk_redis *redis = listener->redis;
     rk_list_each (at, &redis->subscriptions) {
-        const struct rk_redis_subscription *subscription = subscription_of(at);
+        struct rk_redis_subscription *subscription = subscription_of(at);
         const struct rk_slice channel = rk_slice_of_string(subscription->channel);
         if (name.size <= channel.size || !rk_slice_has_prefix(name, channel) ||
             name.data[channel.size] != ':')
             continue;
         redis->stats.messages++;
+        subscription->master = master_of(listener);
         subscription->message(subscription->context, payload);
         return;
     }
@@ -222,7 +243,11 @@ static void push(struct rk_redis_link *listener, const struct redisReply *reply)
     const struct rk_slice kind = rk_redis_text(reply->element[0]);
     const struct rk_slice name = rk_redis_text(reply->element[1]);
     if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("smessage")))
-        on_message(listener->redis, name, rk_redis_text(reply->element[2]));
+        on_message(listener, name, rk_redis_text(reply->element[2]));
+    else if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("message")))
+        on_tapped(listener, rk_redis_text(reply->element[2]));
+    else if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("subscribe")))
+        listener->tap_count -= listener->tap_count != 0;
     else if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("ssubscribe")))
         on_confirmed(listener, rk_redis_slot(name));
     else if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("sunsubscribe")))
@@ -237,6 +262,47 @@ const struct link_role rk_redis_listener_role = {
     .reply = push,
     .push = push,
 };
+
+/* --- the plain channel at each master ---------------------------------------------------
+ */
+
+bool rk_redis_hears_all(const struct rk_redis *redis)
+{
+    for (uint32_t i = 0; i < redis->node_count; i++) {
+        const struct rk_redis_link *master = redis->nodes[i];
+        if (master->listener == NULL || master->channel == CHANNEL_SLOTS ||
+            !master->is_heard)
+            return false;
+    }
+    return rk_redis_channels_are_sharded(redis);
+}
+
+bool rk_redis_channels_tap(struct rk_redis *redis,
+                           struct rk_redis_subscription *subscription)
+{
+    if (!rk_redis_is_cluster(redis) || subscription == redis->tapped) return true;
+    RK_ASSERT(subscription == NULL || (redis->tapped == NULL && rk_redis_hears_all(redis)));
+    const char *const args[] = {
+        subscription != NULL ? "SUBSCRIBE" : "UNSUBSCRIBE",
+        (subscription != NULL ? subscription : redis->tapped)->channel};
+    redis->tapped = subscription;
+    for (uint32_t i = 0; i < redis->node_count; i++) {
+        struct rk_redis_link *listener = redis->nodes[i]->listener;
+        if (listener == NULL || listener->state != LINK_UP) continue;
+        if (!rk_redis_link_shout(listener, 2, args)) return false;
+        listener->tap_count += subscription != NULL;
+    }
+    return true;
+}
+
+bool rk_redis_channels_are_tapped(const struct rk_redis *redis)
+{
+    for (uint32_t i = 0; i < redis->node_count; i++) {
+        const struct rk_redis_link *listener = redis->nodes[i]->listener;
+        if (listener != NULL && listener->tap_count != 0) return false;
+    }
+    return true;
+}
 
 /* --- publishing ----------------------------------------------------------------------- */
 

@@ -28,4 +28,14 @@ struct rk_slice rk_redis_channel_for(char out[RK_REDIS_CHANNEL_SIZE],
                                      struct rk_slice key);
 /* False while the shard channels of the key's master are in use, but not subscribed. */
 bool rk_redis_hears(const struct rk_redis *redis, struct rk_slice key);
+/* Whether every master of a Cluster has shard channels, and all are subscribed. */
+bool rk_redis_hears_all(const struct rk_redis *redis);
+/* Also subscribes to the plain channel at each master, because the Cluster's bus can lose
+ * a message without notice. The subscription's `tap` gets each broadcast from every master,
+ * in order with that master's shard channels. NULL ends it. It needs rk_redis_hears_all,
+ * and must be ended at a gap. It does nothing outside a Cluster. False: out of memory. */
+bool rk_redis_channels_tap(struct rk_redis *redis,
+                           struct rk_redis_subscription *subscription);
+/* Whether every master has confirmed that. */
+bool rk_redis_channels_are_tapped(const struct rk_redis *redis);
 #endif

@@ -121,23 +121,28 @@ static struct rk_slice address_of(const struct redisReply *master)
     return master->elements > 3 ? rk_redis_field(master->element[3], "ip") : RK_SLICE_EMPTY;
 }
 
+/* False if the map has no usable host for it. Empty means the responding server's. */
+static bool host_of(char out[RK_REDIS_HOST_MAX + 1], const struct redisReply *master)
+{
+    struct rk_slice host = rk_redis_text(master->element[0]);
+    if (rk_slice_is_equal(host, rk_slice_of_string(RK_REDIS_HOST_NONE))) {
+        host = address_of(master);
+        if (host.size == 0) return false;
+    }
+    if (host.size > RK_REDIS_HOST_MAX) return false;
+    if (host.size != 0) memcpy(out, host.data, host.size);
+    out[host.size] = '\0';
+    return true;
+}
+
 static void take_range(struct rk_redis_link *guide, const struct redisReply *master,
                        uint32_t first, uint32_t last)
 {
     struct rk_redis *redis = guide->redis;
-    struct rk_slice host = rk_redis_text(master->element[0]);
-    char name[RK_REDIS_HOST_MAX + 1];
-    if (rk_slice_is_equal(host, rk_slice_of_string(RK_REDIS_HOST_NONE))) {
-        host = address_of(master);
-        if (host.size == 0) return;
-    }
-    /* "" or nil: the address that we reached it by. */
-    if (host.size == 0) host = rk_slice_of_string(guide->host);
-    if (host.size >= sizeof(name)) return;
-    memcpy(name, host.data, host.size);
-    name[host.size] = '\0';
-    struct rk_redis_link *node =
-        rk_redis_cluster_node(redis, name, (uint16_t)master->element[1]->integer);
+    char host[RK_REDIS_HOST_MAX + 1];
+    if (!host_of(host, master)) return;
+    struct rk_redis_link *node = rk_redis_cluster_node(
+        redis, host[0] != '\0' ? host : guide->host, (uint16_t)master->element[1]->integer);
     if (node == NULL) return;
     if (!node->is_listed) node->own_slot = first;
     node->is_listed = true;
@@ -243,17 +248,38 @@ void rk_redis_masters_add(struct rk_redis *redis, const struct redisReply *map)
         const struct redisReply *master;
         uint32_t first, last;
         if (!read_range(map->element[i], &master, &first, &last)) continue;
-        struct rk_slice host = rk_redis_text(master->element[0]);
-        if (rk_slice_is_equal(host, rk_slice_of_string(RK_REDIS_HOST_NONE)))
-            host = address_of(master);
+        char host[RK_REDIS_HOST_MAX + 1];
         /* Without a host, the responding server means its own, which is known. */
-        if (host.size != 0 && host.size <= RK_REDIS_HOST_MAX) {
-            char name[RK_REDIS_HOST_MAX + 1] = "";
-            memcpy(name, host.data, host.size);
-            (void)rk_redis_cluster_node(redis, name, (uint16_t)master->element[1]->integer);
-        }
+        if (host_of(host, master) && host[0] != '\0')
+            (void)rk_redis_cluster_node(redis, host, (uint16_t)master->element[1]->integer);
     }
     if (redis->masters_seen != masters_seen) rk_redis_ask_guide(redis);
+}
+
+static bool is_range_known(struct rk_redis *redis, const struct rk_redis_link *responder,
+                           const struct redisReply *range)
+{
+    enum { STEP = RK_REDIS_SLOTS / CHANNEL_SLOTS };
+    const struct redisReply *master;
+    char host[RK_REDIS_HOST_MAX + 1];
+    uint32_t first, last;
+    if (!read_range(range, &master, &first, &last) || !host_of(host, master)) return false;
+    const struct rk_redis_link *node =
+        find_node(redis, host[0] != '\0' ? host : responder->host,
+                  (uint16_t)master->element[1]->integer);
+    for (uint32_t slot = (first + STEP - 1) / STEP * STEP; slot <= last; slot += STEP)
+        if (redis->slots[slot] != node) return false;
+    return node != NULL;
+}
+
+bool rk_redis_map_check(struct rk_redis *redis, uint32_t number,
+                        const struct redisReply *map)
+{
+    bool is_known = number <= redis->node_count && map->type == REDIS_REPLY_ARRAY;
+    for (size_t i = 0; is_known && i < map->elements; i++)
+        is_known = is_range_known(redis, redis->nodes[number - 1], map->element[i]);
+    if (!is_known) rk_redis_ask_guide(redis);
+    return is_known;
 }
 
 static void push(struct rk_redis_link *link, const struct redisReply *answer)

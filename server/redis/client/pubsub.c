@@ -110,6 +110,7 @@ static void push(struct rk_redis_link *link, const struct redisReply *reply)
             tell(subscription, true);
         } else if (is_message && subscription->is_up) {
             redis->stats.messages++;
+            subscription->master = rk_redis_is_cluster(redis) ? 0 : 1;
             subscription->message(subscription->context, rk_redis_text(reply->element[2]));
         }
     }

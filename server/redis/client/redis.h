@@ -175,7 +175,12 @@ struct rk_redis_subscription {
     void (*state)(void *context, bool is_up);
     /* Messages of its shard channels may have been lost; see channels.h. May be NULL. */
     void (*gap)(void *context);
+    /* A message of the plain channel from a master; see rk_redis_channels_tap. */
+    void (*tap)(void *context, struct rk_slice payload);
     bool is_up; /* read only, as what follows */
+    /* Within `message` and `tap`: the number of the master that delivered it. 0 for the
+     * plain channel of a Cluster, which any server can deliver. */
+    uint32_t master;
     uint64_t asked;
     struct rk_list link;
 };
@@ -275,6 +280,10 @@ const struct rk_redis_server *rk_redis_master(const struct rk_redis *redis,
 uint64_t rk_redis_masters_seen(const struct rk_redis *redis);
 /* Connects to the unknown masters in a server's response to CLUSTER SLOTS. */
 void rk_redis_masters_add(struct rk_redis *redis, const struct redisReply *map);
+/* Whether that master's response to CLUSTER SLOTS has only known masters, and the shard
+ * channels where this node expects them. If not, the node reads the slot map again. */
+bool rk_redis_map_check(struct rk_redis *redis, uint32_t number,
+                        const struct redisReply *map);
 void rk_redis_stats(const struct rk_redis *redis, struct rk_redis_stats *out);
 
 /* The value in a reply of alternating names and values; empty if it has none. */

@@ -218,6 +218,7 @@ struct rk_redis_link {
     uint32_t channel;               /* a master's first one; CHANNEL_SLOTS: it has none */
     bool is_heard;                  /* all of them are subscribed */
     bool is_rejected;               /* a listener's SSUBSCRIBE */
+    uint32_t tap_count; /* a listener's unconfirmed requests for the plain channel */
     char reason[RK_REDIS_TEXT_MAX];
     char logged[RK_REDIS_TEXT_MAX];
     uint64_t logged_us;
@@ -280,8 +281,9 @@ struct rk_redis {
     uint32_t subscription_count;
     struct rk_list *subscription_next; /* of the walk under way */
     struct rk_redis_channel channels[CHANNEL_SLOTS];
-    bool has_channels;  /* rk_redis_channels_start was called */
-    bool was_confirmed; /* a shard channel, at any time */
+    struct rk_redis_subscription *tapped; /* may be NULL */
+    bool has_channels;                    /* rk_redis_channels_start was called */
+    bool was_confirmed;                   /* a shard channel, at any time */
     bool has_logged_broadcast;
     uint64_t broadcast_us; /* until then, some node depends on broadcasts */
 

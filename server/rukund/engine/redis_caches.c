@@ -80,6 +80,11 @@ static bool has_shard_channels(void *context)
     return rk_redis_engine_has_version(context, RK_CONTAINMENT_VERSION);
 }
 
+static bool has_key_index(void *context)
+{
+    return rk_redis_engine_has_version(context, RK_KEY_INDEX_VERSION);
+}
+
 static uint32_t group_count(void *context)
 {
     return rk_host_group_count(((struct rk_redis_engine *)context)->base->host);
@@ -90,6 +95,7 @@ static void cache_limits(struct rk_redis_caches_options *out, const struct rk_en
     out->lru_bytes = rk_smaller(base->config->lru_bytes, base->memory_bound / 4);
     /* The values are copied twice on their way to the client. */
     out->get_bytes = base->memory_bound / 4;
+    out->index_bytes = base->memory_bound / 16;
 }
 
 void rk_redis_engine_resize(struct rk_engine *base)
@@ -112,7 +118,7 @@ enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
         .io = {engine, rk_redis_engine_respond, group_of, leads_first_slot,
                rk_redis_engine_log, rk_redis_feed_on_change, rk_redis_feed_on_mark,
                rk_redis_feed_restart, has_tables, has_clears, group_count,
-               has_shard_channels},
+               has_shard_channels, has_key_index},
     };
     cache_limits(&options, base);
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);

@@ -98,6 +98,7 @@ void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *
         {"rukun_redis_queue_swept_total", queues.swept},
         {"rukun_redis_queue_returned_total", queues.returned},
         {"rukun_redis_queue_parked", queues.parked},
+        {"rukun_redis_key_index_bytes", caches.index_bytes},
         {"rukun_lru_entries", caches.lru.entries},
         {"rukun_lru_bytes", caches.lru.bytes},
         {"rukun_lru_hits_total", caches.lru.hits},

@@ -1,11 +1,7 @@
 -- Makes the nodes and the near caches drop their copies of cleared entries. Older nodes drop those
 -- of all caches.
 --- @include "lib/clock.lua"
-local function escaped(name)
-    return (name:gsub('[\1-\31"\\]', function(char)
-        return string.format('\\u%04x', char:byte())
-    end))
-end
+--- @include "lib/json_text.lua"
 
 -- The entries are on all masters, so the message takes both ways. A shard channel needs no link of
 -- the Cluster's bus, and the plain one reaches a node that is not subscribed at this master.

@@ -7,6 +7,7 @@
 -- If the value is larger than asked for, the answer is its size alone: {size}.
 --- @include "caches/cache_headroom.lua"
 --- @include "caches/cache_cleared.lua"
+--- @include "lib/json_text.lua"
 --- @include "lib/notify.lua"
 if ARGV[RK_GET_SIZE_MAX] ~= '0' then
     local size = redis.call('HSTRLEN', KEYS[1], 'value')
@@ -29,7 +30,7 @@ if ARGV[RK_UNFILL_TOKEN] then
             redis.call('HDEL', KEYS[2], 'until')
             redis.call('HSET', KEYS[2], 'failed', digits(now),
                 'offers', digits(2 ^ math.min(failures - 1, 32)))
-            notify(ARGV[RK_UNFILL_CHANNEL], ARGV[RK_UNFILL_MESSAGE] .. digits(now) .. '}')
+            notify(ARGV[RK_GET_CHANNEL], ARGV[RK_UNFILL_MESSAGE] .. digits(now) .. '}')
         end
     end
 end
@@ -65,6 +66,9 @@ if fill_ms > 0 and (not is_found or soft == 0) then
                 redis.call('HDEL', KEYS[2], 'failures', 'failed', 'offers')
             end
             redis.call('PEXPIRE', KEYS[2], 660000)
+            if not fill[1] then -- for the nodes' index of keys
+                notify(ARGV[RK_GET_CHANNEL], '{"op":"fill","entry":"' .. escaped(KEYS[1]) .. '"}')
+            end
         elseif not made.err:find('OOM', 1, true) then
             return made
         end

@@ -1,0 +1,143 @@
+"""An invalidation by prefix finds its entries in the node's index, without a scan."""
+
+import contextlib
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from harness.redis_server import Cluster, Redis, wait_until
+from harness.rukun_cluster import Cluster as Nodes
+from harness.rukun_cluster import Rpc, RpcError
+
+SIZE = "rukun_redis_key_index_bytes"
+
+
+class World:
+    """Two nodes. `rpc` invalidates through n1, and `writer` uses n2."""
+
+    def __init__(self, store: Any, nodes: Nodes, rpc: Rpc, writer: Rpc) -> None:
+        self.store, self.nodes, self.rpc, self.writer = store, nodes, rpc, writer
+
+    @property
+    def servers(self) -> list[Redis]:
+        return getattr(self.store, "servers", [self.store])
+
+    def allow(self, *rules: str) -> None:
+        for server in self.servers:
+            server("ACL", "SETUSER", "default", *rules)
+
+    def put(self, keys: list[str], cache: str = "c", **fields: Any) -> None:
+        for first in range(0, len(keys), 1000):
+            for sent in [self.writer.send("cache.put", cache=cache, key=key, value=1, **fields)
+                         for key in keys[first:first + 1000]]:
+                self.writer.wait(sent)
+
+    def invalidate(self, prefix: str = "", cache: str = "c") -> int:
+        fields = {"prefix": prefix} if prefix else {}
+        return self.rpc.call("cache.invalidate", cache=cache, deadline_ms=60000, **fields)["count"]
+
+    def load_index(self) -> None:
+        """Ends with SCAN denied, so that an invalidation fails unless it uses the index."""
+        def is_loaded() -> bool:
+            self.allow("+scan")
+            self.invalidate(cache="unused")
+            self.allow("-scan")
+            with contextlib.suppress(RpcError):
+                return self.invalidate(cache="unused") == 0
+            return False
+        wait_until(is_loaded, 60, "the index is loaded")
+
+
+@contextlib.contextmanager
+def start(kind: str, *flags: str) -> Iterator[World]:
+    store = Redis() if kind == "single" else Cluster(layout=Cluster.even_layout(2),
+                                                     node_timeout_ms=600_000)
+    with store, Nodes(2, ["--engine", "redis", "--redis-url", store.url(), *flags]) as nodes:
+        nodes.wait_ready()
+        with nodes["n1"].connect(timeout=90) as rpc, nodes["n2"].connect(timeout=90) as writer:
+            yield World(store, nodes, rpc, writer)
+
+
+@pytest.fixture(scope="module", params=["single", "cluster"])
+def world(request: pytest.FixtureRequest) -> Iterator[World]:
+    with start(request.param) as started:
+        started.put([f"old:{number}" for number in range(30)])
+        started.writer.call("cache.get", cache="c", key="old:missing", fill_ms=600_000)
+        started.load_index()
+        yield started
+
+
+def test_it_has_the_entries_and_fill_tokens_from_before(world: World) -> None:
+    assert world.invalidate("old:") == 30
+    assert not [key for server in world.servers for key in server("KEYS", "cache:c:{old*:fill")]
+
+
+def test_it_has_the_writes_of_another_node_at_once(world: World) -> None:
+    for user in range(50):
+        world.put([f"user:{user}:{part}" for part in "ab"])
+        world.writer.call("cache.add", cache="c", key=f"user:{user}:visits", delta=1)
+        assert world.invalidate(f"user:{user}:") == 3
+
+
+@pytest.mark.parametrize("cache", ["default", "a:{b}%"])
+def test_it_voids_the_fill_token_of_another_node(world: World, cache: str) -> None:
+    def get(key: str) -> Any:
+        return world.writer.call("cache.get", cache=cache, key=key, fill_ms=600_000)["fill_token"]
+    key = 'report:{1}%"\\\n\u00e9'
+    void, valid = get(key), get("other")
+    assert world.invalidate(key[:-1], cache) == 0
+    with pytest.raises(RpcError, match="void_token"):
+        world.writer.call("cache.put", cache=cache, key=key, value=1, fill_token=void)
+    world.writer.call("cache.put", cache=cache, key="other", value=1, fill_token=valid)
+
+
+def test_a_touch_and_a_failed_fill_keep_the_entry_in_it(world: World) -> None:
+    world.put(["kept:touched", "kept:stale"], soft_ttl_ms=1)
+    world.writer.call("cache.touch", cache="c", key="kept:touched", ttl_ms=600_000)
+    token = wait_until(lambda: world.writer.call(
+        "cache.get", cache="c", key="kept:stale", fill_ms=600_000).get("fill_token"))
+    world.writer.call("cache.get", cache="c", key="kept:stale", fill_token=token)
+    assert world.invalidate("kept:") == 2
+
+
+def test_it_serves_several_pages_and_leaves_other_caches(world: World) -> None:
+    keys = [f"page:{number}" for number in range(1200)]
+    world.put(keys, "pages")
+    world.put(keys[:20], "pages2")
+    assert world.rpc.call("cache.drop", cache="pages", deadline_ms=60000)["count"] == 1200
+    assert world.invalidate("page:1", "pages2") == 11
+
+
+def test_deleted_keys_leave_it() -> None:
+    with start("single") as world:
+        world.load_index()
+        world.put(["a:1", "a:2", "b"])
+        assert world.invalidate("a:") == 2
+        assert world.nodes["n1"].metric(SIZE) > 0
+        world.writer.call("cache.delete", cache="c", key="b")
+        assert world.invalidate("none") == 0
+        assert world.nodes["n1"].metric(SIZE) == 0
+
+
+def test_many_expired_entries_cost_no_more_than_a_scan() -> None:
+    with start("single") as world:
+        world.load_index()
+        world.put([f"brief:{number}" for number in range(3000)], ttl_ms=1)
+        world.put(["lasting"])
+        wait_until(lambda: world.store("KEYS", "cache:c:*}") == ["cache:c:{lasting}"])
+        world.allow("+scan")
+        world.store("CONFIG", "RESETSTAT")
+        assert world.invalidate() == 1
+        deletes = world.store("INFO", "commandstats").split("cmdstat_del:calls=")[1].split(",")[0]
+        assert int(deletes) < 3000
+
+
+def test_a_cache_that_does_not_fit_is_scanned() -> None:
+    with start("single", "--memory-bytes", str(64 << 20)) as world:
+        world.load_index()
+        world.put(["small"], "other")
+        world.put([f"{number}:".ljust(500, "x") for number in range(9000)])
+        assert world.invalidate(cache="other") == 1
+        assert world.nodes["n1"].metric(SIZE) < 1000
+        world.allow("+scan")
+        assert world.invalidate("7:") == 1
