@@ -1,5 +1,6 @@
 -- The operations of core/api/contracts/outbox.h other than deliver, queue.outbox, and the topic's
 -- side of the watch list. None of them keeps an idempotency record.
+--- @include "fast/outbox_read.lua"
 --- @include "topic/queue_answers.lua"
 local TRIM_BATCHES_MAX = 10
 local WATERMARK_MS = 7 * 86400000 -- RK_WATERMARK_MS
@@ -7,15 +8,6 @@ local WATCH_IDLE_MS = 30000
 
 local outbox = outboxes()
 local relay = {}
-
-local function refs_read(topic, seqs)
-    local refs = call('HMGET', topic.base .. ':outbox:refs', unpack(seqs))
-    for i, line in ipairs(refs) do
-        local count, cost, size, at = line:match('^(%d+) (%d+) (%d+) (%d+)$')
-        refs[i] = {count = count + 0, cost = cost + 0, size = size + 0, at = at + 0}
-    end
-    return refs
-end
 
 -- The response says whether a topic has changed.
 function relay.routes(topic)
@@ -42,23 +34,7 @@ function relay.routes(topic)
     return answer_of(1)
 end
 
--- The response has the seq and the entry of each message.
-function relay.outbox_read(topic)
-    local seqs = call('ZRANGEBYSCORE', outbox.key(topic, ARGV[RK_LANE_TO]),
-        '(' .. ARGV[RK_LANE_SEQ], '+inf', 'LIMIT', 0, ARGV[RK_LANE_LIMIT])
-    if #seqs == 0 then return answer_of() end
-    local count, bytes, bytes_max = 0, 0, ARGV[RK_LANE_BYTES] + 0
-    for _, ref in ipairs(refs_read(topic, seqs)) do
-        if bytes > bytes_max then break end
-        count, bytes = count + 1, bytes + ref.size
-    end
-    local answer = answer_of()
-    local entries = call('HMGET', topic.base .. ':outbox:entries', unpack(seqs, 1, count))
-    for i, entry in ipairs(entries) do
-        answer[RK_REPLY_END - 1 + 2 * i], answer[RK_REPLY_END + 2 * i] = seqs[i] + 0, entry
-    end
-    return answer
-end
+function relay.outbox_read(topic) return outbox_read(topic.base, answer_of()) end
 
 function relay.outbox_trim(topic)
     local answer, has_more = answer_of(), true
@@ -98,7 +74,7 @@ function relay.outbox(topic)
     local answer = answer_of(#names > limit and 1 or 0)
     for i = 1, math.min(#names, limit) do
         local key = outbox.key(topic, names[i])
-        local first = refs_read(topic, call('ZRANGE', key, 0, 0))[1]
+        local first = refs_read(topic.base, call('ZRANGE', key, 0, 0))[1]
         answer[RK_RESULT_END + i] = {
             [RK_LANE_OUT_TO] = names[i], [RK_LANE_OUT_COUNT] = call('ZCARD', key),
             [RK_LANE_OUT_BYTES] = call('HGET', topic.base .. ':outbox:bytes', names[i]) + 0,
