@@ -349,7 +349,7 @@ void rk_redis_caches_refuse(struct rk_redis_caches *caches, const char *why)
 void rk_redis_caches_reset(struct rk_redis_caches *caches)
 {
     rk_lru_empty(&caches->lru);
-    rk_caches_index_discard(caches);
+    rk_caches_index_gap(caches);
     caches->settings_ms = 0;
     caches->tick_ms = 0;
     rk_caches_timer_set(caches);
@@ -419,6 +419,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     caches->io = options->io;
     caches->redis = options->redis;
     caches->wait = options->wait;
+    caches->database = options->database;
     caches->get_bytes = options->get_bytes;
     caches->index.size_max = options->index_bytes;
     rk_map_init(&caches->calls);

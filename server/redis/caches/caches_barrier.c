@@ -26,7 +26,7 @@ static void on_map(void *context, const struct rk_redis_result *result)
     if (result->status == RK_OK && rk_redis_map_check(caches->redis, master, result->reply))
         step_finish(caches);
     else
-        rk_caches_index_discard(caches);
+        rk_caches_index_gap(caches);
 }
 
 static void on_published(void *context, const struct rk_redis_result *result)
@@ -36,7 +36,7 @@ static void on_published(void *context, const struct rk_redis_result *result)
     if (result->status == RK_OK)
         step_finish(part->caches);
     else
-        rk_caches_index_discard(part->caches);
+        rk_caches_index_gap(part->caches);
 }
 
 static bool message_send(struct rk_redis_caches *caches, uint32_t master)
@@ -52,8 +52,8 @@ static bool message_send(struct rk_redis_caches *caches, uint32_t master)
     rk_buf_reset(&caches->text);
     rk_buf_printf(&caches->text,
                   "{\"op\":\"barrier\",\"node\":\"%s\",\"number\":%" PRIu64
-                  ",\"master\":%" PRIu32 "}",
-                  caches->node, barrier->number, master);
+                  ",\"database\":%" PRIu32 ",\"master\":%" PRIu32 "}",
+                  caches->node, barrier->number, caches->database, master);
     const struct rk_slice args[] = {
         [RK_CHANGE_CHANNEL] = channel, [RK_CHANGE_MESSAGE] = rk_buf_slice(&caches->text)};
     const struct rk_redis_eval eval = {.script = &caches->barrier,

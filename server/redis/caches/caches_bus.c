@@ -350,17 +350,24 @@ static json_t *message_parse(struct rk_slice payload)
                       NULL);
 }
 
+static bool is_own_database(const struct rk_redis_caches *caches, const json_t *message,
+                            const char *name)
+{
+    return json_is_integer(json_object_get(message, name)) &&
+           number_of(message, name) == caches->database;
+}
+
 /* master: the one that delivered the message, or 0. Only its own messages are in order. */
 static void update_index(struct rk_redis_caches *caches, const json_t *message,
                          uint32_t master, bool is_its_own)
 {
     uint16_t source = is_its_own ? (uint16_t)master : RK_KEY_SOURCE_UNORDERED;
-    if (caches->index.current == NULL && caches->index.next == NULL) return;
+    if (!caches->index.is_live && !caches->index.is_next_live) return;
     if (message == NULL) {
-        rk_caches_index_discard(caches);
+        rk_caches_index_gap(caches);
     } else if (is_word(message, "op", "invalidate")) {
         rk_caches_index_change(caches, text_of(message, "cache"), text_of(message, "key"),
-                               json_is_true(json_object_get(message, "deleted")), source);
+                               is_own_database(caches, message, "deleted_in"), source);
     } else if (is_word(message, "op", "fill")) {
         struct rk_slice cache = RK_SLICE_EMPTY;
         bool is_entry;
@@ -368,7 +375,8 @@ static void update_index(struct rk_redis_caches *caches, const json_t *message,
             rk_cache_key_split(caches, text_of(message, "entry"), &cache, &is_entry);
         rk_caches_index_change(caches, cache, key, false, source);
     } else if (is_word(message, "op", "barrier") &&
-               is_word(message, "node", caches->node) && master != 0 &&
+               is_word(message, "node", caches->node) &&
+               is_own_database(caches, message, "database") && master != 0 &&
                number_of(message, "master") == master) {
         rk_cache_barrier_hear(caches, number_of(message, "number"), master);
     }
@@ -416,7 +424,7 @@ static void on_bus(void *context, bool is_up)
     struct rk_redis_caches *caches = context;
     /* What was published while it was down was not heard. */
     go_silent(caches);
-    rk_caches_index_discard(caches);
+    rk_caches_index_gap(caches);
     caches->io.hears(caches->io.context, is_up);
     if (!is_up) return;
     caches->tick_ms = 0;
@@ -428,7 +436,7 @@ static void on_gap(void *context)
 {
     struct rk_redis_caches *caches = context;
     rk_lru_empty(&caches->lru);
-    rk_caches_index_discard(caches);
+    rk_caches_index_gap(caches);
     if (rk_redis_channels_are_sharded(caches->redis)) return;
     go_silent(caches);
     caches->tick_ms = 0;

@@ -53,6 +53,8 @@ struct rk_cache_clear {
     uint64_t indexed_count; /* the keys from the index */
     bool has_all_indexed;
     uint64_t scan_until_ms;
+    uint64_t load_until_ms;    /* replaces scan_until_ms if it waits for a load */
+    uint64_t barrier_until_ms; /* after that, it may scan instead of waiting */
     uint32_t page_count;
     uint32_t rounds_left; /* until its rule is in every slot, or in none */
     bool is_writer;       /* in clears->writers */
@@ -97,9 +99,14 @@ struct rk_caches_index {
     uint64_t masters_seen;
     uint64_t run_ms; /* when `next` is loaded, or else when `current` expires */
     uint32_t page_count, loaded_page_count; /* of SCAN, for `current` and `next` */
+    uint64_t asked_ms;                      /* when a request last needed keys; 0: never */
+    bool is_live, is_next_live; /* no notification was lost since its load began */
     bool is_loading;
-    bool is_used;                   /* `current`, since the last load began */
-    struct rk_list waiting, served; /* calls, for the next barrier and for this one */
+    bool is_used; /* `current`, since the last load began */
+    bool takes_removals;
+    /* Calls: for the next barrier or load, for the one in progress, and with their own
+     * scan. */
+    struct rk_list waiting, at_barrier, at_load, scanning;
     struct rk_cache_barrier barrier;
 };
 
@@ -234,6 +241,7 @@ struct rk_redis_caches {
     char *carried_key;
     char *prefix;
     uint32_t wait;
+    uint32_t database;
     uint64_t get_bytes;
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
@@ -319,9 +327,10 @@ uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call);
 /* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
  * caches->keys[0] must be the key of the entry. */
 struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call);
-/* The beginning of an invalidation, up to its version, into caches->text. */
+/* The beginning of an invalidation, up to its version, into caches->text. A deletion names
+ * its database, because all databases of a server share the channel. */
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
-                                  struct rk_slice key);
+                                  struct rk_slice key, bool is_deletion);
 /* The time of the grant, or false: the request's token is none of this key and history. */
 bool rk_cache_token_time(const struct rk_cache_call *call, uint64_t *out);
 /* What a script answered: its n-th element. */
@@ -369,6 +378,8 @@ uint64_t rk_cache_map_ask(struct rk_redis_caches *caches, struct rk_redis_ask as
 /* caches_index.c */
 void rk_caches_index_init(struct rk_redis_caches *caches);
 void rk_caches_index_discard(struct rk_redis_caches *caches);
+void rk_caches_index_gap(struct rk_redis_caches *caches);    /* notifications may be lost */
+void rk_caches_index_expire(struct rk_redis_caches *caches); /* replaces it early */
 void rk_caches_index_run(struct rk_redis_caches *caches, uint64_t now_ms);
 /* A page of the scan that loads the index. Returns the number of new keys. */
 uint64_t rk_caches_index_load(struct rk_redis_caches *caches,
@@ -377,9 +388,9 @@ void rk_caches_index_loaded(struct rk_redis_caches *caches, enum rk_status statu
 void rk_caches_index_change(struct rk_redis_caches *caches, struct rk_slice cache,
                             struct rk_slice key, bool is_deleted, uint16_t source);
 void rk_caches_index_passed(struct rk_redis_caches *caches); /* the barrier */
-/* Puts the call to sleep, and changes its source once the wait is over. False: the index
- * cannot serve it. */
-bool rk_caches_index_wait(struct rk_cache_call *call);
+/* Puts the call to sleep, and changes its source once the wait is over. False: the
+ * call must scan by itself. */
+bool rk_caches_index_wait(struct rk_cache_call *call, uint64_t now_ms);
 /* NULL unless it is loaded and covers the call's cache. */
 const struct rk_key_index *rk_caches_index_of(const struct rk_cache_call *call);
 uint64_t rk_caches_index_size(const struct rk_redis_caches *caches);

@@ -239,7 +239,7 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     if (!call->request.is_bulk && !call->has_waited && RK_HAS(&call->request, FILL_TOKEN) &&
         rk_cache_token_time(call, &time_us)) {
         args[RK_UNFILL_TOKEN] = decimal(token, time_us);
-        args[RK_UNFILL_MESSAGE] = rk_caches_message(caches, cache, part->key);
+        args[RK_UNFILL_MESSAGE] = rk_caches_message(caches, cache, part->key, false);
         count = RK_UNFILL_END;
     }
     if (fill_ms != 0 || count == RK_UNFILL_END)

@@ -17,6 +17,8 @@ enum { SCAN_COUNT = 500, SCAN_ROUNDS_MAX = 5 };
 /* A request scans for a quarter of its deadline, within these limits. Only a scan that
  * finishes gives an exact count, and an event for each key. */
 enum { SCAN_MS_MAX = 1000, SCAN_PAGES_MIN = 20 };
+/* Loading the index is slower than a scan, so a request gives it half of its deadline. */
+enum { LOAD_MS_MAX = 3 * SCAN_MS_MAX };
 /* With fewer keys, scanning a Cluster is less work than storing a rule in each slot. With
  * more than the maximum, the scan cannot finish in time, which the rules need. */
 enum { CLUSTER_KEYS_MIN = 250000, CLUSTER_KEYS_MAX = 2000000 };
@@ -135,7 +137,7 @@ static bool remove_one(struct rk_cache_part *part)
     (void)rk_caches_key(caches, 2, cache, part->key, ":request:");
     const struct rk_slice args[RK_DELETE_END] = {
         [RK_CHANGE_CHANNEL] = rk_caches_channel(caches),
-        [RK_CHANGE_MESSAGE] = rk_caches_message(caches, cache, part->key),
+        [RK_CHANGE_MESSAGE] = rk_caches_message(caches, cache, part->key, true),
         [RK_CHANGE_KEEP_MS] = RK_SLICE_LITERAL("0"),
     };
     return rk_cache_part_eval(part, &caches->remove, 3, args, RK_DELETE_END, on_removed);
@@ -277,7 +279,7 @@ static bool has_scanned_enough(const struct rk_cache_call *call, uint64_t now)
     const struct rk_redis_caches_io *io = &call->caches->io;
     uint64_t key_count = cluster_key_count(call->caches->redis);
     const struct rk_caches_index *index = &call->caches->index;
-    uint32_t page_count = call->clear.source == RK_KEYS_AWAITED && index->current == NULL
+    uint32_t page_count = call->clear.source == RK_KEYS_AWAITED && !index->is_live
                               ? index->loaded_page_count
                               : call->clear.page_count;
     return !is_background(call) && call->clear.step == RK_CLEAR_SCANNING &&
@@ -294,24 +296,35 @@ static bool is_index_outdated(const struct rk_cache_call *call)
     return (call->clear.indexed_count - call->removed) * KEYS_PER_DELETE > scanned_count;
 }
 
-static void page_next(struct rk_cache_call *call)
+static void page_next(struct rk_cache_call *call, uint64_t now)
 {
     struct rk_cache_clear *clear = &call->clear;
-    if (clear->source == RK_KEYS_AWAITED && rk_caches_index_wait(call)) return;
+    if (clear->source == RK_KEYS_AWAITED && rk_caches_index_wait(call, now)) return;
     const struct rk_key_index *index = rk_caches_index_of(call);
-    if (clear->source != RK_KEYS_INDEXED || index == NULL || is_index_outdated(call))
-        clear->source = RK_KEYS_SCANNED;
     clear->page_count++;
-    if (clear->source == RK_KEYS_INDEXED)
-        remove_indexed(call, index);
-    else
-        rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);
+    if (clear->source == RK_KEYS_INDEXED && index != NULL) {
+        if (!is_index_outdated(call)) {
+            remove_indexed(call, index);
+            return;
+        }
+        rk_caches_index_expire(call->caches);
+    }
+    clear->source = RK_KEYS_SCANNED;
+    if (!is_load(call) && !rk_list_is_linked(&call->link))
+        rk_list_push_back(&call->caches->index.scanning, &call->link);
+    rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);
 }
 
 static void scan_on(struct rk_cache_call *call)
 {
     uint64_t now = rk_redis_caches_now();
-    if (now >= call->deadline_ms) {
+    if (now >= call->deadline_ms && call->clear.source == RK_KEYS_AWAITED) {
+        rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
+                           rk_redis_is_up(call->caches->redis)
+                               ? "the deadline passed during the search for the entries; "
+                                 "retry with a longer one"
+                               : rk_redis_reason(call->caches->redis));
+    } else if (now >= call->deadline_ms) {
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
                            "the deadline passed after %" PRIu64
                            " entries were removed; retry with a longer one",
@@ -319,16 +332,26 @@ static void scan_on(struct rk_cache_call *call)
     } else if (has_scanned_enough(call, now)) {
         rk_cache_clear_begin(call);
     } else {
-        page_next(call);
+        page_next(call, now);
     }
+}
+
+static uint64_t share_of_deadline(const struct rk_cache_call *call, uint64_t now,
+                                  uint64_t divisor, uint64_t most_ms)
+{
+    uint64_t share_ms = call->deadline_ms > now ? (call->deadline_ms - now) / divisor : 0;
+    return now + (share_ms < most_ms ? share_ms : most_ms);
 }
 
 void rk_cache_scan_start(struct rk_cache_call *call)
 {
+    struct rk_cache_clear *clear = &call->clear;
     uint64_t now = rk_redis_caches_now();
-    uint64_t scan_ms = call->deadline_ms > now ? (call->deadline_ms - now) / 4 : 0;
-    if (cluster_key_count(call->caches->redis) > CLUSTER_KEYS_MAX) scan_ms = 0;
-    call->clear.scan_until_ms = now + (scan_ms < SCAN_MS_MAX ? scan_ms : SCAN_MS_MAX);
+    clear->barrier_until_ms = share_of_deadline(call, now, 4, SCAN_MS_MAX);
+    if (cluster_key_count(call->caches->redis) <= CLUSTER_KEYS_MAX) {
+        clear->scan_until_ms = clear->barrier_until_ms;
+        clear->load_until_ms = share_of_deadline(call, now, 2, LOAD_MS_MAX);
+    }
     if (rk_cache_is_sweep(call)) call->clear.task_id = call->caches->clears.sweep_id;
     if (is_load(call)) call->clear.source = RK_KEYS_SCANNED;
     call->scan_node = 1;
@@ -349,7 +372,9 @@ static void search_anew_after_change(struct rk_cache_call *call)
     uint64_t masters_seen = rk_redis_masters_seen(call->caches->redis);
     if (masters_seen == call->masters_seen) return;
     call->masters_seen = masters_seen;
-    if (call->clear.source == RK_KEYS_INDEXED) call->clear.source = RK_KEYS_SCANNED;
+    if (call->clear.source == RK_KEYS_INDEXED) call->clear.source = RK_KEYS_AWAITED;
+    call->clear.after = RK_SLICE_EMPTY;
+    call->clear.has_all_indexed = false;
     call->has_read_maps = false;
     call->cursor = 0;
     call->scan_node = 1;

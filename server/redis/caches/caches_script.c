@@ -102,7 +102,7 @@ static void json_text(struct rk_buf *out, struct rk_slice text)
 }
 
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
-                                  struct rk_slice key)
+                                  struct rk_slice key, bool is_deletion)
 {
     struct rk_buf *out = &caches->text;
     rk_buf_reset(out);
@@ -112,6 +112,7 @@ struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slic
         rk_buf_append_string(out, ",\"cache\":");
         json_text(out, cache);
     }
+    if (is_deletion) rk_buf_printf(out, ",\"deleted_in\":%" PRIu32, caches->database);
     rk_buf_append_string(out, ",\"version\":");
     return rk_buf_slice(out);
 }

@@ -46,7 +46,8 @@ static bool change_eval(struct rk_cache_part *part, struct rk_redis_script *scri
     uint64_t first = call->request.first_unanswered;
     args[RK_CHANGE_CHANNEL] = rk_caches_channel(caches);
     args[RK_CHANGE_MESSAGE] =
-        rk_caches_message(caches, rk_cache_call_cache(call), part->key);
+        rk_caches_message(caches, rk_cache_call_cache(call), part->key,
+                          call->request.op == RK_OP_CACHE_DELETE);
     args[RK_CHANGE_KEEP_MS] = print(&keep_ms, rk_cache_call_keep_ms(call));
     args[RK_CHANGE_MUST_CHECK] = rk_cache_check_flag(call);
     if (io->has_tables != NULL && io->has_tables(io->context))

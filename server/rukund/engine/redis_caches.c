@@ -114,6 +114,7 @@ enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .node = base->config->name,
+        .database = engine->url.db,
         .wait = engine->url.wait,
         .io = {engine, rk_redis_engine_respond, group_of, leads_first_slot,
                rk_redis_engine_log, rk_redis_feed_on_change, rk_redis_feed_on_mark,

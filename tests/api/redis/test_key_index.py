@@ -40,7 +40,8 @@ class World:
         """Ends with SCAN denied, so that an invalidation fails unless it uses the index."""
         def is_loaded() -> bool:
             self.allow("+scan")
-            self.invalidate(cache="unused")
+            for _ in range(2):
+                self.invalidate(cache="unused")
             self.allow("-scan")
             with contextlib.suppress(RpcError):
                 return self.invalidate(cache="unused") == 0
@@ -130,6 +131,18 @@ def test_many_expired_entries_cost_no_more_than_a_scan() -> None:
         assert world.invalidate() == 1
         deletes = world.store("INFO", "commandstats").split("cmdstat_del:calls=")[1].split(",")[0]
         assert int(deletes) < 3000
+        wait_until(lambda: world.nodes["n1"].metric(SIZE) < 1000, what="a new index has replaced it")
+
+
+def test_a_cluster_in_another_database_removes_no_key() -> None:
+    with start("single") as world, \
+            Nodes(1, ["--engine", "redis", "--redis-url", world.store.url("/2")]) as others, \
+            others.wait_ready()["n1"].connect() as other:
+        world.load_index()
+        world.put(["page"])
+        other.call("cache.put", cache="c", key="page", value=1)
+        assert other.call("cache.delete", cache="c", key="page")["deleted"]
+        assert world.invalidate() == 1
 
 
 def test_a_cache_that_does_not_fit_is_scanned() -> None:

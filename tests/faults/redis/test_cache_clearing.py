@@ -39,8 +39,8 @@ class Large:
         return [key for master in self.masters for key in master("KEYS", pattern)]
 
     def clear(self, rpc: Any, method: str = "cache.invalidate", **fields: Any) -> Any:
-        """The pause uses up the time for which a request scans."""
-        self.masters[0]("CLIENT", "PAUSE", 1100)
+        """The pause uses up the time for which a request scans, or waits for the index."""
+        self.masters[0]("CLIENT", "PAUSE", 3100)
         return rpc.call(method, deadline_ms=20000, **fields)
 
     def allow_sweeps(self) -> None:
@@ -122,7 +122,7 @@ def test_concurrent_clears_share_their_scripts() -> None:
         for number in [rpc.send("cache.put", cache="c", key=key, value=1) for key in keys]:
             rpc.wait(number)
         before = script_count(redis)
-        redis.masters[0]("CLIENT", "PAUSE", 1100)
+        redis.masters[0]("CLIENT", "PAUSE", 3100)
         with redis.nodes["n1"].connect() as leaver:
             leaver.send("cache.invalidate", cache="c", prefix="none/", deadline_ms=120_000)
             numbers = [rpc.send("cache.invalidate", cache="c", prefix=f"user/{user}/",
@@ -181,7 +181,7 @@ def test_the_event_of_a_clear_names_its_prefix() -> None:
                 subscriber.call("events", caches=["c"], stream=1)
                 subscriber.call("events.complete", stream=1)
                 redis.store("CLIENT", "PAUSE", 600)
-                rpc.call("cache.invalidate", cache="c", prefix=prefix, deadline_ms=2000)
+                rpc.call("cache.invalidate", cache="c", prefix=prefix, deadline_ms=1100)
                 if until(subscriber, lambda event: True)[0].get("prefix") == prefix:
                     redis.store("PUBLISH", "cache:cluster", '{"op":"clear"}')  # as older nodes do
                     return bool(until(subscriber, lambda event: event["kind"] == "gap"))

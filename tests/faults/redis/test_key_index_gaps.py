@@ -1,6 +1,7 @@
 """An invalidation removes every earlier entry, also if notifications are late or lost."""
 
 import concurrent.futures
+import re
 import signal
 
 import pytest
@@ -41,6 +42,22 @@ def test_a_request_that_overtakes_the_notifications(kind: str) -> None:
         finally:
             process.send_signal(signal.SIGCONT)
         assert world.rpc.wait(sent)["count"] == len(KEYS)
+
+
+@pytest.mark.parametrize("kind", ["single", "cluster"])
+def test_requests_share_their_scans_while_the_node_cannot_subscribe(kind: str) -> None:
+    with start(kind) as world:
+        world.load_index()
+        world.allow("+scan", "-subscribe", "-ssubscribe")
+        for server in world.servers:
+            server("CLIENT", "KILL", "TYPE", "pubsub")
+        world.put(KEYS)
+        for server in world.servers:
+            server("CONFIG", "RESETSTAT")
+        sent = [world.rpc.send("cache.invalidate", cache="c", prefix=f"user/{number}")
+                for number in range(10, 110)]
+        assert sum(world.rpc.wait(one)["count"] for one in sent) == 30
+        assert int(re.findall(r"cmdstat_scan:calls=(\d+)", server("INFO", "commandstats"))[0]) < 50
 
 
 def test_broadcasts_that_the_bus_loses() -> None:

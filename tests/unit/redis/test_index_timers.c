@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include <cmocka.h>
+#include <event2/event.h>
 
 enum { LIFETIME_MS = 600000, BARRIER_TIMEOUT_MS = 3000 };
 
@@ -17,7 +18,7 @@ struct node {
     struct fake_link *listener;
     bool has_expired; /* the only entry */
     bool loses_barriers;
-    uint32_t scans, barriers, deletes, replies, ups;
+    uint32_t scans, barriers, deletes, requests, replies, ups;
 };
 
 static void deliver(struct node *node, const char *message)
@@ -40,6 +41,9 @@ static void answer(struct fake_link *link, const char *text)
         node->scans++;
         fake_write(link, node->has_expired ? "*2\r\n$1\r\n0\r\n*0\r\n"
                                            : "*2\r\n$1\r\n0\r\n*1\r\n$9\r\ncache:{k}\r\n");
+    } else if (strncmp(text, "PUBLISH cache:cluster ", 22) == 0) {
+        fake_write(link, ":1\r\n");
+        deliver(node, text + 22);
     } else if (barrier != NULL) {
         node->barriers++;
         fake_write(link, ":0\r\n");
@@ -112,6 +116,8 @@ static int node_init(void **state)
     turn_until(&node.world, &node.ups, 1);
     turn_until(&node.world, &node.world.servers, 1);
     rk_redis_caches_history(node.caches, 7);
+    while (!node.caches->is_live)
+        assert_int_equal(event_base_loop(node.world.base, EVLOOP_ONCE), 0);
     *state = &node;
     return 0;
 }
@@ -128,14 +134,13 @@ static void invalidate_begin(struct node *node)
 {
     struct rk_request request;
     rk_request_init(&request, RK_OP_CACHE_INVALIDATE);
-    rk_redis_caches_call(node->caches, node->replies + 1, &request, 20000);
+    rk_redis_caches_call(node->caches, ++node->requests, &request, 20000);
 }
 
 static void invalidate(struct node *node)
 {
-    uint32_t replies = node->replies;
     invalidate_begin(node);
-    turn_until(&node->world, &node->replies, replies + 1);
+    turn_until(&node->world, &node->replies, node->requests);
 }
 
 static void let_pass(struct node *node, uint64_t time_ms)
@@ -143,42 +148,66 @@ static void let_pass(struct node *node, uint64_t time_ms)
     rk_caches_index_run(node->caches, rk_redis_caches_now() + time_ms);
 }
 
+/* The second request loads it. The counters then start from 0. */
+static void load(struct node *node)
+{
+    invalidate(node);
+    assert_int_equal(rk_caches_index_size(node->caches), 0);
+    invalidate(node);
+    assert_int_not_equal(rk_caches_index_size(node->caches), 0);
+    while (node->caches->index.barrier.open_count != 0)
+        assert_int_equal(event_base_loop(node->world.base, EVLOOP_ONCE), 0);
+    node->scans = node->barriers = node->deletes = 0;
+}
+
 static void test_an_unused_index_is_freed(void **state)
 {
     struct node *node = *state;
-    invalidate(node);
+    load(node);
     let_pass(node, LIFETIME_MS / 2);
     assert_int_not_equal(rk_caches_index_size(node->caches), 0);
     let_pass(node, LIFETIME_MS);
     assert_int_equal(rk_caches_index_size(node->caches), 0);
-    assert_int_equal(node->scans, 1);
 }
 
 static void test_an_index_in_use_is_replaced_without_its_expired_keys(void **state)
 {
     struct node *node = *state;
+    load(node);
     invalidate(node);
-    invalidate(node);
-    assert_int_equal(node->scans, 1);
-    assert_int_equal(node->deletes, 2);
+    assert_int_equal(node->scans, 0);
+    assert_int_equal(node->deletes, 1);
     node->has_expired = true;
     let_pass(node, LIFETIME_MS);
-    turn_until(&node->world, &node->scans, 2);
+    turn_until(&node->world, &node->scans, 1);
     invalidate(node);
-    assert_int_equal(node->scans, 2);
-    assert_int_equal(node->deletes, 2);
+    assert_int_equal(node->scans, 1);
+    assert_int_equal(node->deletes, 1);
 }
 
-static void test_a_request_scans_if_its_barrier_is_lost(void **state)
+static void test_requests_share_a_scan_if_their_barrier_is_lost(void **state)
 {
     struct node *node = *state;
+    load(node);
     node->loses_barriers = true;
-    invalidate_begin(node);
+    for (int i = 0; i < 10; i++)
+        invalidate_begin(node);
     turn_until(&node->world, &node->barriers, 1);
     assert_int_equal(node->deletes, 0);
     let_pass(node, BARRIER_TIMEOUT_MS);
-    turn_until(&node->world, &node->replies, 1);
-    assert_int_equal(node->scans, 2);
+    turn_until(&node->world, &node->replies, node->requests);
+    assert_true(node->scans <= 2); /* one of them may have lost its patience */
+    assert_int_equal(node->deletes, 10);
+}
+
+static void test_a_request_scans_if_its_barrier_is_late(void **state)
+{
+    struct node *node = *state;
+    load(node);
+    node->loses_barriers = true;
+    invalidate_begin(node);
+    turn_until(&node->world, &node->replies, node->requests);
+    assert_int_equal(node->scans, 1);
     assert_int_equal(node->deletes, 1);
 }
 
@@ -189,7 +218,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_an_unused_index_is_freed),
         TEST(test_an_index_in_use_is_replaced_without_its_expired_keys),
-        TEST(test_a_request_scans_if_its_barrier_is_lost),
+        TEST(test_requests_share_a_scan_if_their_barrier_is_lost),
+        TEST(test_a_request_scans_if_its_barrier_is_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -36,5 +36,5 @@ else
     call('SET', KEYS[1] .. ':deleted', struct.pack('<I5I7', request_hash(), version), 'PX',
         ARGV[RK_CHANGE_KEEP_MS])
 end
-notify(ARGV[RK_CHANGE_CHANNEL], ARGV[RK_CHANGE_MESSAGE] .. text .. ',"deleted":true}')
+notify(ARGV[RK_CHANGE_CHANNEL], ARGV[RK_CHANGE_MESSAGE] .. text .. '}')
 return {'ok', version, deleted}
