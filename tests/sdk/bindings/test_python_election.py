@@ -40,7 +40,7 @@ def candidate(client, election, value, elected):
 
 
 def test_the_documented_http_candidate_is_in_the_same_election(client, cluster):
-    section = (ROOT / "docs/reference/lock-rules.md").read_text().split("## Elections over HTTP")[1]
+    section = (ROOT / "docs/concepts/locks.md").read_text().split("### Elections over HTTP")[1]
     fields = json.loads(re.search(r"/lock/acquire[\s\\]+-d '(.*?)'", section)[1])
     fields["session"] = cluster["n1"].post("/session/open", {"ttl_ms": 60000})["session"]
     assert cluster["n1"].post("/lock/acquire", fields).status == 200
