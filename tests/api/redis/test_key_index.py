@@ -9,6 +9,7 @@ from harness.redis_server import Cluster, Redis, wait_until
 from harness.rukun_cluster import Cluster as Nodes
 from harness.rukun_cluster import Rpc, RpcError
 
+pytestmark = pytest.mark.sanitize
 SIZE = "rukun_redis_key_index_bytes"
 
 

@@ -9,7 +9,7 @@ from api.redis.test_key_index import World, start
 from harness.notifications import wait_sharded
 from harness.redis_server import wait_until
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.sanitize]
 KEYS = [f"user/{number}" for number in range(40)]
 PUBLISH_PACKET = 4
 
