@@ -27,9 +27,13 @@ def finish(process, seconds):
 @pytest.mark.sanitize
 def test_stress(fresh):
     cluster = fresh(flags=SPREAD).wait_ready()
-    done = finish(start(cluster, 4), 4)
-    print(done)
-    assert done["locks"] > 10 and done["messages"] > 10 and done["reads"] > 10
+    # A failover of Redis can take most of a run, which then shows only that nothing broke.
+    for _ in range(5):
+        done = finish(start(cluster, 4), 4)
+        print(done)
+        if min(done["locks"], done["messages"], done["reads"]) > 10:
+            return
+    pytest.fail(f"the client made too little progress: {done}")
 
 
 @pytest.mark.sanitize
