@@ -139,7 +139,8 @@ def test_default_page_sizes(api):
     """With more objects than a page holds."""
     stem = next(api.names)
     names = [f"{stem}-{n}" for n in range(101)]
-    api.do("lock.acquire", owner="a", resources=[{"resource": name} for name in names])
+    api.do("lock.acquire", owner="a", resources=[{"resource": name} for name in names],
+           lease_ms=3_600_000)
     for name in names:
         api.do("queue.publish", topic=name, data=1)
         api.do("cache.put", cache=name, key="k", value=1)
