@@ -279,9 +279,9 @@ static bool has_scanned_enough(const struct rk_cache_call *call, uint64_t now)
     const struct rk_redis_caches_io *io = &call->caches->io;
     uint64_t key_count = cluster_key_count(call->caches->redis);
     const struct rk_caches_index *index = &call->caches->index;
-    uint32_t page_count = call->clear.source == RK_KEYS_AWAITED && !index->is_live
-                              ? index->loaded_page_count
-                              : call->clear.page_count;
+    bool awaits_load =
+        call->clear.source == RK_KEYS_AWAITED && !index->is_live && index->is_loading;
+    uint32_t page_count = awaits_load ? index->loaded_page_count : call->clear.page_count;
     return !is_background(call) && call->clear.step == RK_CLEAR_SCANNING &&
            page_count >= SCAN_PAGES_MIN && now >= call->clear.scan_until_ms &&
            (key_count == 0 || key_count >= CLUSTER_KEYS_MIN) && io->has_clears != NULL &&
