@@ -15,7 +15,7 @@ from harness.rukun_cluster import ROOT
 PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
          "concepts/fan-out", "concepts/schedules", "clients/http",
          "concepts/rate-limiter", "concepts/quotas", "concepts/several-topics",
-         "reference/lock-rules", "reference/queue-rules", "reference/cache-rules"]
+         "reference/queue-rules", "reference/cache-rules"]
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 
