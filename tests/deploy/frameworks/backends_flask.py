@@ -84,8 +84,8 @@ def test_other_strategies_are_rejected(url, strategy):
 
 
 def test_options_for_redis_are_rejected(url):
-    with pytest.raises(limits.errors.ConfigurationError, match="socket_timeout"):
-        limits.storage.storage_from_string(url, socket_timeout=1)
+    with pytest.raises(limits.errors.ConfigurationError, match="max_connections"):
+        limits.storage.storage_from_string(url, max_connections=1)
     with pytest.raises(ValueError, match="CACHE_RUKUN_URL"):
         flask_caching.Cache(flask.Flask(__name__), config={
             "CACHE_TYPE": "rukun.backends.flask_caching.RukunCache", "CACHE_REDIS_URL": "redis://"})
