@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import itertools
+import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -66,14 +67,22 @@ class Site:
             self._undo.callback(self.call, "cache.configure", cache=cache, bytes_max=64 << 20)
             assert not self.accepts("cache.put", cache=cache, key="probe", value=1)
 
+    def _add_ballast(self) -> bool:
+        """A put is also rejected if it would only cross the threshold. The node then frees its
+        buffers and accepts writes again, unless it has entered the level "high"."""
+        for size in 200_000, 20_000, 1000:
+            while self.accepts("cache.put", cache="ballast", key=str(next(self._numbers)),
+                               value="x" * size):
+                pass
+        pages = (node.request("GET", "/metrics", headers=self.deployment.headers).body
+                 for node in self.deployment.nodes)
+        return any(re.search(rb"^rukun_memory_level [12]$", page, re.MULTILINE) for page in pages)
+
     def fill_memory(self, with_locks: bool) -> None:
         """Waiting messages would move to disk, so a cache that cannot evict holds the memory."""
         self.call("cache.configure", cache="ballast", policy="none", bytes_max=4 * MEMORY_BYTES)
         self._undo.callback(self.call, "cache.drop", cache="ballast")
-        for size in 200_000, 20_000:
-            while self.accepts("cache.put", cache="ballast", key=str(next(self._numbers)),
-                               value="x" * size):
-                pass
+        wait_until(self._add_ballast, what="memory pressure")
         if with_locks:
             session = self.call("session.open", ttl_ms=600_000)["session"]
             self._undo.callback(self.call, "session.close", session=session)
