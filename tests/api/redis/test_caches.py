@@ -404,9 +404,10 @@ def test_a_repeat_may_come_minutes_later(cluster, store):
     assert store("PTTL", "cache:{late}") <= 800000, "its life did not begin anew"
 
 
-def test_invalidate_takes_a_cache_or_a_prefix(cluster, store):
-    for number in range(1500):
-        store("HSET", f"cache:many:{{k{number}}}", "value", number, "encoding", "json", "version", 1)
+def test_invalidate_takes_a_cache_or_a_prefix(cluster):
+    with cluster["n3"].connect() as rpc:
+        for number in range(1500):
+            rpc.call("cache.put", cache="many", key=f"k{number}", value=number)
     call(cluster["n1"], "put", k="k1", v="stays", cache="other")
     assert call(cluster["n2"], "get", k="k12", cache="many")["value"] == 12
     assert call(cluster["n1"], "invalidate", cache="many", prefix="k12")["count"] == 111
