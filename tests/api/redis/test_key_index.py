@@ -132,7 +132,7 @@ def test_many_expired_entries_cost_no_more_than_a_scan() -> None:
         assert world.invalidate() == 1
         deletes = world.store("INFO", "commandstats").split("cmdstat_del:calls=")[1].split(",")[0]
         assert int(deletes) < 3000
-        wait_until(lambda: world.nodes["n1"].metric(SIZE) < 1000, what="a new index has replaced it")
+        wait_until(lambda: world.nodes["n1"].metric(SIZE) < 1000, what="a new index replaces it")
 
 
 def test_a_cluster_in_another_database_removes_no_key() -> None:

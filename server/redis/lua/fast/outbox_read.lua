@@ -1,5 +1,5 @@
--- The start of the relay script: reads an outbox. If no timer or task of the topic is due, the script
--- returns here, before Redis creates the functions of the other parts.
+-- The start of the relay script: reads an outbox. If no timer or task of the topic is due, the
+-- script returns here, before Redis creates the functions of the other parts.
 --- @include "lib/queue_base.lua"
 local function refs_read(base, seqs)
     local refs = call('HMGET', base .. ':outbox:refs', unpack(seqs))
