@@ -6,6 +6,8 @@ import subprocess
 import time
 
 NEW_LETTER = "app/payments"
+#: A probe empties this topic just before the scrape, and metrics may be 2 s late.
+EMPTIED = "app/late-acks/failed"
 #: The values of other labels name a node, or whichever topic has won a tie.
 COMPARED_VALUES = "severity", "reason", "check"
 BEFORE_MINUTES, EVALUATED_MINUTES = 30, (2, 14)
@@ -54,6 +56,8 @@ def facts(rules, before, during, folder):
         raise RuntimeError(done.stdout)
     for text in re.findall(r'\{(__name__="ALERTS".*?)\}', done.stdout):
         labels = dict(re.findall(r'(\w+)="(.*?)"', text))
+        if labels.get("topic") == EMPTIED:
+            continue
         alert = labels.pop("alertname")
         del labels["__name__"], labels["alertstate"]
         for name, value in labels.items():

@@ -64,8 +64,10 @@ def full_memory(world):
 def full_quota(world):
     world.admin("quota.set", prefix="app/", bytes_max=3_000_000)
     time.sleep(2)
-    for size in 20_000, 200:
-        world.fill("queue.publish", lambda n: {"topic": "app/backlog", "data": "x" * size})
+    world.fill("queue.publish", lambda n: {"topic": "app/backlog", "data": "x" * 20_000})
+    # Otherwise the probes race for the bytes that their acks and deletes free.
+    world.admin("quota.set", prefix="app/", bytes_max=2_800_000)
+    time.sleep(2)
     yield
     world.retry("queue.purge", topic="app/backlog")
 
