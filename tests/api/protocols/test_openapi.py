@@ -270,6 +270,17 @@ def use_locks(api):
     assert cycle["code"] == "deadlock"
     api.do("lock.release", resource=other, owner="b")
     waiter.join()
+    shared = next(api.names)
+    for owner in "ab":
+        api.do("lock.acquire", resource=shared, owner=owner, mode="shared", lease_ms=LONG_MS)
+    wait_until(lambda: "newest_ms" in api.do("lock.list", prefix=shared)["locks"][0])
+    waiter = threading.Thread(target=api.call, args=("lock.acquire", {
+        "resource": shared, "owner": "c", "wait_ms": 60000}))
+    waiter.start()
+    wait_until(lambda: any("newest_ms" in line for line in api.do("lock.top")["locks"]))
+    for owner in "ab":
+        api.do("lock.release", resource=shared, owner=owner)
+    waiter.join()
 
 
 def use_queues(api):
@@ -376,6 +387,8 @@ def use_jobs(api):
     api.do("schedule.delete", name=source)
     for prefix in "unused/a", "unused/b":
         api.do("quota.set", prefix=prefix, objects_max=1)
+    api.call("cache.put", {"key": source, "value": 1, "fence": 1},
+             headers={"Idempotency-Key": source})
     api.do("quota.list")
 
 
@@ -541,6 +554,10 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         # test_findings.py.
         faults = {f"node.diagnosis:findings:{name}"
                   for name in ("cache", "command", "lock", "prefix", "schedule", "token")}
+        # test_stuck.py, test_misplaced_node.py and test_lost_log_end.py check findings from these.
+        faults |= {"node.diagnosis:findings:reason", *(f"node.health:{name}" for name in (
+            "refused_connections", "refused_logins", "refused_publishes",
+            "dialed_by_other_cluster", "started_from_copy"))}
         # test_full_caches.py checks these.
         faults |= {"cache.list:caches:fullest_bytes", "cache.list:caches:fullest_bytes_max"}
         # All operations on job sets share one shape. test_job_set_life.py checks `shrunk`.
@@ -549,14 +566,15 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
                    for name in (*of_info, "idle_ms", "shrunk")}
         faults |= {f"jobset.list:jobsets:{name}" for name in (*of_info, "shrunk")}
         faults |= {"jobset.info:shrunk", "jobset.seal:keyed", "jobset.cancel:keyed"}
-        assert api.unseen() <= {*faults, "cache.delete:results:code", "node.health:reason",
-                                "cluster.info:restored_at", "cluster.info:nodes:impaired",
-                                "cluster.info:nodes:inodes_low",
-                                "cluster.info:nodes:tls_unusable", "node.health:tls_problem",
-                                "node.health:public_metrics", "node.health:redis_policy_unknown",
-                                "node.health:backlog:lost_segment", "node.health:backlog:problem",
-                                "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
-                                "queue.discard_lost:more", "node.health:missing_shards",
-                                "queue.subscriptions:subscriptions:filter_base64"}
+        faults |= {"cache.delete:results:code", "node.health:reason",
+                   "cluster.info:restored_at", "cluster.info:nodes:impaired",
+                   "cluster.info:nodes:inodes_low",
+                   "cluster.info:nodes:tls_unusable", "node.health:tls_problem",
+                   "node.health:public_metrics", "node.health:redis_policy_unknown",
+                   "node.health:backlog:lost_segment", "node.health:backlog:problem",
+                   "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
+                   "queue.discard_lost:more", "node.health:missing_shards",
+                   "queue.subscriptions:subscriptions:filter_base64"}
+        assert sorted(api.unseen() - faults) == []
     else:
         assert {one for one in api.unseen() if one.endswith(" 200")} == {"node.snapshot 200"}
