@@ -80,7 +80,8 @@ def test_endless_sets_make_room_in_their_own_topic(rpc: Rpc, team: str, size: in
     rpc.call("queue.publish", topic=f"{team}mail", data="x" * 30_000)
     with pytest.raises(RpcError, match="not_found"):
         rpc.call("jobset.info", topic=f"{team}uploads", name="0000")
-    assert count_whole(rpc, f"{team}uploads") > 50
+    # An eviction leaves about 50, and only the newest 16 are protected.
+    assert count_whole(rpc, f"{team}uploads") > 32
     assert count_whole(rpc, f"{team}invoices") == 30
 
 
