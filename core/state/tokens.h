@@ -44,4 +44,6 @@ bool rk_machine_role(const struct rk_machine *machine, struct rk_slice name,
                      struct rk_reader *rules);
 /* Changes whenever a token or a role did, and when the machine is another one. */
 uint64_t rk_machine_rights_version(const struct rk_machine *machine);
+/* No change after this log index has taken access away from a client. */
+uint64_t rk_machine_restricted_index(const struct rk_machine *machine);
 #endif

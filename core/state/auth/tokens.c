@@ -73,6 +73,17 @@ uint64_t rk_machine_rights_version(const struct rk_machine *machine)
     return machine->tokens->version;
 }
 
+uint64_t rk_machine_restricted_index(const struct rk_machine *machine)
+{
+    return machine->tokens->restricted_index;
+}
+
+void rk_tokens_changed(struct rk_machine *machine, uint64_t index, bool may_restrict)
+{
+    machine->tokens->version = index;
+    if (may_restrict) machine->tokens->restricted_index = index;
+}
+
 /* --- tokens -------------------------------------------------------------------------- */
 
 /* The roles of api/rights.h, as they stand for ever. */
@@ -223,7 +234,8 @@ static enum rk_status apply_create(struct rk_machine *machine, struct rk_apply *
     enum rk_status status = rk_token_index(machine, token);
     if (status != RK_OK) return status;
     token_arm(machine, token);
-    machine->tokens->version = apply->index;
+    /* The first token ends anonymous access. */
+    rk_tokens_changed(machine, apply->index, machine->tokens->tokens.count == 1);
     return show(apply, token);
 }
 
@@ -242,6 +254,7 @@ static enum rk_status apply_rotate(struct rk_machine *machine, struct rk_apply *
     struct rk_token *token = token_named(machine, apply);
     if (token == NULL) return RK_OK;
     if (!hash_parse(hash, apply->request->hash)) return refuse_hash(apply);
+    bool ends_secret = ttl_ms == 0 || token->former_until != 0;
     enum rk_status status = rk_object_touch(machine, &token->object);
     if (status != RK_OK) return status;
     memcpy(token->former, token->hash, sizeof(hash));
@@ -251,7 +264,7 @@ static enum rk_status apply_rotate(struct rk_machine *machine, struct rk_apply *
     token->former_until = ttl_ms != 0 ? apply->now + ttl_ms : 0;
     if (token->life_ms != 0) token->expires_at = apply->now + token->life_ms;
     token_arm(machine, token);
-    machine->tokens->version = apply->index;
+    rk_tokens_changed(machine, apply->index, ends_secret);
     return show(apply, token);
 }
 
@@ -265,7 +278,7 @@ static enum rk_status token_end(struct rk_machine *machine, struct rk_apply *app
     rk_map_remove(&machine->tokens->tokens, &token->node);
     rk_object_leave(machine, &token->object);
     rk_free(token);
-    machine->tokens->version = apply->index;
+    rk_tokens_changed(machine, apply->index, true);
     return RK_OK;
 }
 
@@ -289,7 +302,7 @@ enum rk_status rk_token_due(struct rk_machine *machine, struct rk_apply *apply,
         return token_end(machine, apply, token);
     token->former_until = 0;
     token_arm(machine, token);
-    machine->tokens->version = apply->index;
+    rk_tokens_changed(machine, apply->index, true);
     return RK_OK;
 }
 
@@ -357,7 +370,7 @@ static enum rk_status apply_set(struct rk_machine *machine, struct rk_apply *app
     if (status != RK_OK) return status;
     rules_take(&role->rules, &request->rules);
     role_count(machine, role);
-    machine->tokens->version = apply->index;
+    rk_tokens_changed(machine, apply->index, role->token_count != 0);
     apply->reply->ok = true;
     return rk_buf_check(&role->rules);
 }
@@ -374,7 +387,7 @@ static enum rk_status apply_delete(struct rk_machine *machine, struct rk_apply *
     rk_map_remove(&machine->tokens->roles, &role->node);
     rk_object_leave(machine, &role->object);
     rk_role_free(role);
-    machine->tokens->version = apply->index;
+    rk_tokens_changed(machine, apply->index, false);
     apply->reply->ok = true;
     return RK_OK;
 }

@@ -13,7 +13,7 @@ struct rk_tokens {
     struct rk_list notes;      /* of the audit, the oldest first */
     uint32_t note_counts[2];   /* by enum pool of audit.c */
     struct rk_map note_series; /* struct series of audit.c */
-    uint64_t version;
+    uint64_t version, restricted_index;
 };
 
 struct rk_token {
@@ -48,6 +48,7 @@ static inline struct rk_slice rk_token_role(const struct rk_token *token)
 {
     return rk_slice_of(token->role, token->role_size);
 }
+void rk_tokens_changed(struct rk_machine *machine, uint64_t index, bool may_restrict);
 bool rk_token_name_is_valid(struct rk_slice name);
 bool rk_role_is_builtin(struct rk_slice name);
 /* NULL without memory; zeroed but for the names. */

@@ -166,7 +166,7 @@ static void role_object_free(struct rk_object *object)
 
 static enum rk_status tokens_restored(struct rk_machine *machine)
 {
-    machine->tokens->version = machine->index;
+    rk_tokens_changed(machine, machine->index, true);
     return RK_OK;
 }
 

@@ -76,6 +76,7 @@ void rk_node_beat(struct rk_node *node)
     rk_node_relay_tick(node);
     if (node->is_removed) return;
     rk_witness_beat(node);
+    rk_permissions_report(node);
     rk_node_clock_check(node);
     rk_node_hangs_check(node);
     rk_node_resign_if_unfit(node);
@@ -95,7 +96,7 @@ static void release_buffers(struct rk_member *member)
 }
 
 /* The clients of a silent member may have left. If it is only frozen, its lock waits keep
- * their place until it misses a permission change. Silence is counted in checks instead of
+ * their place until it misses a loss of access. Silence is counted in checks instead of
  * time, so that a pause of this node counts only once. */
 static void silence_check(struct rk_node *node, struct rk_member *member)
 {

@@ -49,7 +49,15 @@ void rk_permissions_receive(struct rk_node *node, struct rk_member *from,
 
 bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_member *member)
 {
-    return rk_machine_rights_version(machine_of(node)) > member->permissions_index;
+    return rk_machine_restricted_index(machine_of(node)) > member->permissions_index;
+}
+
+void rk_permissions_report(struct rk_node *node)
+{
+    uint64_t index = rk_machine_restricted_index(machine_of(node));
+    if (index == node->permissions.reported) return;
+    node->permissions.reported = index;
+    rk_node_tell(node);
 }
 
 void rk_permissions_encode_expiry(const struct rk_node *node, const struct rk_member *to,

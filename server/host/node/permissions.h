@@ -23,6 +23,7 @@ struct rk_permissions {
     /* The index of the copy's last change at the last renewal, and at the one before. A
      * forward that predates `required` is refused: it may have waited in a socket. */
     uint64_t renewed, required;
+    uint64_t reported; /* rk_machine_restricted_index, as last sent to the members */
     /* Each group's commit index while the confirmation was valid, or at the start. */
     uint64_t committed[RK_HOST_GROUPS_MAX + 1];
     bool has_committed;
@@ -42,6 +43,8 @@ void rk_permissions_encode_expiry(const struct rk_node *node, const struct rk_me
                                   struct rk_buf *out);
 void rk_permissions_receive_expiry(struct rk_node *node, const struct rk_member *from,
                                    struct rk_reader *in);
-/* Whether this node has a permission change that the member has not reported. */
+/* Whether a client may have lost access in a change that the member has not reported. */
 bool rk_permissions_are_missed(const struct rk_node *node, const struct rk_member *member);
+/* Reports such a change without waiting for the next periodic status. */
+void rk_permissions_report(struct rk_node *node);
 #endif

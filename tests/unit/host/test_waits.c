@@ -148,9 +148,10 @@ static const struct rk_reply *wait_on_a_frozen_node(const char *new_token)
     return cluster_answer(cluster, waits, 5000);
 }
 
-#define ROOT_TOKEN                                                                         \
-    "{\"name\":\"root\",\"role\":\"admin\",\"hash\":"                                      \
+#define TOKEN(name, role)                                                                  \
+    "{\"name\":\"" name "\",\"role\":\"" role "\",\"hash\":"                               \
     "\"abcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcdefabcd\"}"
+#define ROOT_TOKEN TOKEN("root", "admin")
 
 static void test_wait_on_a_frozen_node_is_cancelled(void **state)
 {
@@ -166,13 +167,14 @@ static void test_wait_on_a_frozen_node_stays_without_tokens(void **state)
     assert_true(wait_on_a_frozen_node(NULL)->granted);
 }
 
-static void test_wait_on_a_frozen_node_stays_if_no_token_changes(void **state)
+static void test_wait_on_a_frozen_node_stays_if_a_token_is_added(void **state)
 {
     (void)state;
+    cluster_run(cluster, 500); /* to halfway between two periodic reports */
     assert_int_equal(cluster_ask(cluster, 0, RK_OP_TOKEN_CREATE, ROOT_TOKEN)->status,
                      RK_OK);
-    cluster_run(cluster, 2000);
-    assert_true(wait_on_a_frozen_node(NULL)->granted);
+    /* The node freezes before its next periodic report. */
+    assert_true(wait_on_a_frozen_node(TOKEN("shop", "app"))->granted);
 }
 
 static void test_pause_of_all_nodes_cancels_no_wait(void **state)
@@ -365,7 +367,7 @@ int main(void)
         TEST(test_home_that_died_loses_its_waits),
         TEST(test_wait_on_a_frozen_node_is_cancelled),
         TEST(test_wait_on_a_frozen_node_stays_without_tokens),
-        TEST(test_wait_on_a_frozen_node_stays_if_no_token_changes),
+        TEST(test_wait_on_a_frozen_node_stays_if_a_token_is_added),
         TEST(test_pause_of_all_nodes_cancels_no_wait),
         TEST(test_wait_survives_the_leader),
         TEST(test_parked_consume_is_woken),

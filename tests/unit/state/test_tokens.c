@@ -137,6 +137,41 @@ static void test_lives(void **state)
     world_close(world);
 }
 
+/* Whether the index has moved since the last call. */
+static bool has_restricted(const struct world *world, uint64_t *index)
+{
+    uint64_t before = *index;
+    *index = rk_machine_restricted_index(world->machine);
+    return *index != before;
+}
+
+static void test_changes_that_take_access_away(void **state)
+{
+    (void)state;
+    struct world *world = world_open();
+    uint64_t index = rk_machine_restricted_index(world->machine);
+    assert_int_equal(create(world, "root", "admin", 0), RK_OK);
+    assert_true(has_restricted(world, &index));
+    assert_int_equal(set_role(world, "team", "cache.get"), RK_OK);
+    assert_int_equal(set_role(world, "team", "cache.put"), RK_OK);
+    assert_int_equal(create(world, "ci", "team", 0), RK_OK);
+    assert_int_equal(rotate(world, "ci", TWO, 1000), RK_OK);
+    assert_false(has_restricted(world, &index));
+    assert_int_equal(rotate(world, "ci", THREE, 1000), RK_OK); /* ends the first secret */
+    assert_true(has_restricted(world, &index));
+    (void)world_pass(world, 1000);
+    assert_true(has_restricted(world, &index));
+    assert_int_equal(rotate(world, "ci", TWO, 0), RK_OK);
+    assert_true(has_restricted(world, &index));
+    assert_int_equal(set_role(world, "team", "cache.get"), RK_OK);
+    assert_true(has_restricted(world, &index));
+    assert_int_equal(named(world, RK_OP_TOKEN_REVOKE, "ci"), RK_OK);
+    assert_true(has_restricted(world, &index));
+    assert_int_equal(named(world, RK_OP_ROLE_DELETE, "team"), RK_OK);
+    assert_false(has_restricted(world, &index));
+    world_close(world);
+}
+
 static void test_roles(void **state)
 {
     (void)state;
@@ -261,6 +296,7 @@ int main(void)
         cmocka_unit_test(test_the_last_admin_stays),
         cmocka_unit_test(test_two_secrets_are_good_meanwhile),
         cmocka_unit_test(test_lives),
+        cmocka_unit_test(test_changes_that_take_access_away),
         cmocka_unit_test(test_roles),
         cmocka_unit_test(test_audit),
         cmocka_unit_test(test_the_audit_is_bounded),

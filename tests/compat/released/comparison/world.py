@@ -2,7 +2,6 @@
 
 import contextlib
 import http.client
-import time
 import uuid
 
 from harness.redis_server import Redis
@@ -40,7 +39,6 @@ class World(contextlib.ExitStack):
         if self.has_tokens:
             self.root = self.admin("token.create", name="root", role="admin")["token"]
             self.token = self.retry("token.create", name="shop", role="app")["token"]
-            time.sleep(2)  # Nodes report a permission change once per second. See the known issues.
 
     def send(self, token, operation, fields, node=None, is_keyed=False):
         headers = {"Authorization": f"Bearer {token}"} if token else {}
