@@ -14831,7 +14831,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end a protection that only `*` has asked for."
+          description: "Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end a protection that only `*` has asked for, and such a protection does not extend `keep_ms`."
         client:
           type: "string"
           minLength: 1

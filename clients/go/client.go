@@ -32,6 +32,7 @@ type Client struct {
 	watches    chan struct{} // a semaphore, see Job.watch
 	notifier   stateNotifier
 	wakes      wakes
+	unowned    unownedSets
 	// tokenAdvice says how to replace a rejected token. It is empty if the token is fixed.
 	tokenAdvice string
 

@@ -27,6 +27,7 @@ var lateWakeWarning sync.Once
 // ErrDeadlock if the set needs this job to end first.
 func (j *Job) WaitFor(ctx context.Context, set *JobSet) (JobSetInfo, error) {
 	j.sets.add(set, true)
+	j.client.unowned.remove(set)
 	info, err := set.Info(ctx)
 	if err != nil || info.HasEnded() {
 		return info, err

@@ -9,7 +9,11 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
-const retainTTLMsMin = 100
+const (
+	retainTTLMsMin = 100
+	unownedSetsMax = 256
+	anyOwner       = "*"
+)
 
 var retainWarning sync.Once
 
@@ -50,6 +54,53 @@ func (h *handlerSets) retained() []*JobSet {
 	return append([]*JobSet(nil), h.sets...)
 }
 
+// unownedSets has the sets that a client has submitted without a handler's context since a job last
+// snoozed. A handler may have submitted them all the same.
+type unownedSets struct {
+	mu   sync.Mutex
+	sets []*JobSet // oldest first
+}
+
+func withoutSet(sets []*JobSet, set *JobSet) []*JobSet {
+	for i, other := range sets {
+		if other.topic == set.topic && other.name == set.name {
+			return append(sets[:i], sets[i+1:]...)
+		}
+	}
+	return sets
+}
+
+func (u *unownedSets) add(set *JobSet) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.sets = append(withoutSet(u.sets, set), set); len(u.sets) > unownedSetsMax {
+		u.sets = u.sets[1:]
+	}
+}
+
+func (u *unownedSets) remove(set *JobSet) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.sets = withoutSet(u.sets, set)
+}
+
+// retain uses an owner that lets any job release the sets, because they may belong to other jobs.
+func (u *unownedSets) retain(ctx context.Context) error {
+	u.mu.Lock()
+	sets := u.sets
+	u.sets = nil
+	u.mu.Unlock()
+	for i, set := range sets {
+		if err := set.retain(ctx, anyOwner); err != nil {
+			for _, left := range sets[i:] {
+				u.add(left)
+			}
+			return err
+		}
+	}
+	return nil
+}
+
 // earlierSubmit adds the set to the job whose handler is calling. It returns the set's state if an
 // earlier run of that job has submitted it, because the list and the next steps may have changed.
 func (s *JobSet) earlierSubmit(ctx context.Context) (info JobSetInfo, exists bool, err error) {
@@ -68,23 +119,30 @@ func (s *JobSet) earlierSubmit(ctx context.Context) (info JobSetInfo, exists boo
 	return info, err == nil && info.State != "open", err
 }
 
+func (s *JobSet) retain(ctx context.Context, owner string) error {
+	request := api.JobsetRetainRequest{Topic: s.topic, Name: s.name, Owner: owner}
+	err := s.client.send(ctx, &request, nil, callOptions{})
+	switch code := codeOf(err); {
+	case code == ErrForbidden:
+		retainWarning.Do(func() {
+			log.Printf("rukun: %s: without the permission jobset.retain, a set can be "+
+				"evicted while a job waits", s.topic)
+		})
+	// Nodes before 0.5.0 lack the operation, and evict no sets.
+	case err != nil && code != ErrNotFound && code != ErrUnsupported:
+		return err
+	}
+	return nil
+}
+
 // retainSets keeps the sets from being evicted or deleted.
 func (j *Job) retainSets(ctx context.Context) error {
 	for _, set := range j.sets.retained() {
-		request := api.JobsetRetainRequest{Topic: set.topic, Name: set.name, Owner: j.MessageID}
-		err := set.client.send(ctx, &request, nil, callOptions{})
-		switch code := codeOf(err); {
-		case code == ErrForbidden:
-			retainWarning.Do(func() {
-				log.Printf("rukun: %s: without the permission jobset.retain, a set can be "+
-					"evicted while a job waits", request.Topic)
-			})
-		// Nodes before 0.5.0 lack the operation, and evict no sets.
-		case err != nil && code != ErrNotFound && code != ErrUnsupported:
+		if err := set.retain(ctx, j.MessageID); err != nil {
 			return err
 		}
 	}
-	return nil
+	return j.client.unowned.retain(ctx)
 }
 
 // releaseSets ends the protection of an acked job's sets. After an error, it expires by itself.

@@ -38,6 +38,9 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 		u.keys = &memberKeys{key: o.Key, occurrences: map[[keyHashSize]byte]int{}}
 	}
 	info, err := u.run(ctx, jobs)
+	if err == nil && ctx.Value(handlerSetsKey{}) == nil {
+		s.client.unowned.add(s)
+	}
 	if info.Created = u.isCreated; u.isCreated || u.hasAdded {
 		err = withUnknownOutcome(err)
 	}

@@ -18,6 +18,7 @@ from .election import Election
 from .handling import waits
 from .hooks import CallInfo, Connection, Hooks
 from .jobsets import steps
+from .jobsets.retention import UnownedSets
 from .limiter import Limiter
 from .lock import Lock
 from .near import Near, NearCache
@@ -116,6 +117,7 @@ class Client:
                  cluster: str | None = None):
         self._hooks = Hooks(token if callable(token) else None, on_state, on_call)
         self._codec = Codec(serializer)
+        self._unowned_sets = UnownedSets()
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
         self._options = values.options(

@@ -225,11 +225,15 @@ class BaseJob:
             self._sets = retention.HandlerSets(self.message_id, self.attempt > self.failures + 1)
         return self._sets
 
-    def _note_wait(self, jobset: dict[str, str]) -> retention.HandlerSets:
+    def _note_wait(self, jobset: dict[str, str]) -> None:
         sets = self._own_sets()
         sets.add(jobset)
         sets.has_waited = True
-        return sets
+        self._client._unowned_sets.discard(jobset)
+
+    def _retain_sets(self) -> paging.Steps[None]:
+        yield from self._own_sets().retain()
+        yield from self._client._unowned_sets.retain()
 
     @property
     def _has_waited(self) -> bool:
@@ -506,11 +510,11 @@ class Job(BaseJob):
         raises `Snooze` to end the handler. The job holds no slot meanwhile, and uses no attempt.
         Its handler then runs again from the start. Raises `Deadlock` if the set needs this job to
         end first."""
-        sets = self._note_wait(jobset._key)
+        self._note_wait(jobset._key)
         if (info := jobset.info()).has_ended:
             return info
         paging.run(deadlock.check(self, jobset._key), self._client.call)
-        paging.run(sets.retain(), self._client.call)
+        paging.run(self._retain_sets(), self._client.call)
         snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
         self.snooze(seconds)
         raise self._wake_after(jobset._key, snoozed_at, seconds)

@@ -1282,7 +1282,7 @@ type JobsetRetainRequest struct {
 	// unless another owner has asked for it too. Default: 3600000.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
 	// Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end
-	// a protection that only `*` has asked for.
+	// a protection that only `*` has asked for, and such a protection does not extend `keep_ms`.
 	Owner string `msgpack:"owner,omitempty"`
 }
 

@@ -156,7 +156,7 @@ bool rk_jobset_outlasts_keep(const struct rk_machine *machine, const struct rk_j
                              uint64_t now)
 {
     return machine->version >= RK_EDITS_VERSION && set->retained_ms > now &&
-           set->ended_ms != 0 && !set->is_released;
+           set->retainer != RK_RETAINER_ANY && set->ended_ms != 0 && !set->is_released;
 }
 
 struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,

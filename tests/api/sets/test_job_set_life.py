@@ -175,6 +175,15 @@ def test_a_retained_set_outlasts_its_keep(rpc: Rpc) -> None:
     wait_until(lambda: not exists(jobs))
 
 
+def test_the_owner_any_does_not_extend_a_keep(rpc: Rpc) -> None:
+    jobs = JobSet(rpc)
+    jobs.topic = unique("parts")
+    jobs.call("open", keep_ms=100)
+    jobs.call("retain", owner="*")
+    jobs.call("seal")
+    wait_until(lambda: not exists(jobs))
+
+
 @both_dead_letter_queues
 @pytest.mark.parametrize("verb", ["redrive", "purge"])
 def test_a_set_outlives_its_dead_letters(rpc: Rpc, has_dead_topic: bool, verb: str) -> None:

@@ -218,7 +218,7 @@ def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
         "submit": [{"name": "fast", "count": 0}]})
     sdk.wait_for_stats(parents, delayed=1, failed=0)
     assert [(it.request["name"], it.request["owner"]) for it in proxy.exchanges("jobset.retain")] \
-        == [("fast", parent.message_id), ("import", parent.message_id)]
+        == [("fast", parent.message_id), ("import", parent.message_id), ("of no handler", "*")]
     sdk.wait(lambda: "permission jobset.retain" in sdk.process.read_log(), "the warning")
     worker.control("stop")
     worker.result()

@@ -50,7 +50,9 @@ class JobSet:
             if submission.add(data):
                 await paging.run_async(submission.flush(), self._call)
                 await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
-        return await paging.run_async(submission.seal(), self._call)
+        info = await paging.run_async(submission.seal(), self._call)
+        self._inner._client._unowned_sets.note_submit(self._inner._key)
+        return info
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
                    ttl: Duration | None = None, keep: Duration | None = None,

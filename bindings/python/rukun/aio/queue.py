@@ -153,11 +153,11 @@ class Job(BaseJob):
         await self._settle(self._calls.run, self._snooze(delay))
 
     async def wait_for(self, jobset: JobSet) -> records.JobSetInfo:
-        sets = self._note_wait(jobset._inner._key)
+        self._note_wait(jobset._inner._key)
         if (info := await jobset.info()).has_ended:
             return info
         await paging.run_async(deadlock.check(self, jobset._inner._key), self._calls.call)
-        await paging.run_async(sets.retain(), self._calls.call)
+        await paging.run_async(self._retain_sets(), self._calls.call)
         snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
         await self.snooze(seconds)
         raise self._wake_after(jobset._inner._key, snoozed_at, seconds)

@@ -63,7 +63,9 @@ class JobSet:
         for data in jobs:
             if submission.add(data):
                 paging.run(submission.flush(), self._client.call)
-        return paging.run(submission.seal(), self._client.call)
+        info = paging.run(submission.seal(), self._client.call)
+        self._client._unowned_sets.note_submit(self._key)
+        return info
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
              ttl: Duration | None = None, keep: Duration | None = None,

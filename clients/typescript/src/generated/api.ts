@@ -1386,7 +1386,7 @@ export interface JobsetRetainRequest {
   ttl_ms?: number | undefined;
   /**
    * Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can
-   * end a protection that only `*` has asked for.
+   * end a protection that only `*` has asked for, and such a protection does not extend `keep_ms`.
    */
   owner?: string | undefined;
 }

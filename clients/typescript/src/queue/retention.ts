@@ -10,6 +10,8 @@ export interface SetName { topic: string; name: string }
 
 const TTL_MIN_MS = 100;
 const RELEASE_DEADLINE_MS = 2000;
+const UNOWNED_MAX = 256;
+const ANY_OWNER = "*";
 /** Nodes before 0.5.0 lack the operation, and evict no sets. */
 const IGNORED = ["not_found", "unsupported", "forbidden"] as const;
 
@@ -17,6 +19,50 @@ let hasWarned = false;
 
 /** @internal The job whose handler is running. */
 export const currentJob = new AsyncLocalStorage<{ handlerSets(): HandlerSets }>();
+
+/**
+ * The sets that a client has submitted outside any handler since a job last snoozed, oldest first.
+ * A job that was taken without a worker may need them.
+ */
+const unownedSets = new WeakMap<Core, Map<string, SetName>>();
+
+/** @internal */
+export function noteSubmit(core: Core, { topic, name }: SetName): void {
+  if (currentJob.getStore()) return;
+  const [sets, key] = [unownedSets.get(core) ?? new Map<string, SetName>(), jobSetKey(topic, name)];
+  unownedSets.set(core, sets);
+  sets.delete(key);
+  sets.set(key, { topic, name });
+  for (const oldest of sets.keys()) {
+    if (sets.size <= UNOWNED_MAX) break;
+    sets.delete(oldest);
+  }
+}
+
+async function retain(core: Core, set: SetName, owner: string, options: CallOptions): Promise<void> {
+  try {
+    await core.request("jobset.retain", { ...set, owner }, options);
+  } catch (error) {
+    if (isRukunError(error, "forbidden") && !hasWarned) {
+      hasWarned = true;
+      console.warn(`rukun: ${set.topic}: without the permission jobset.retain, a set can be ` +
+        "evicted while a job waits");
+    }
+    if (!IGNORED.some((code) => isRukunError(error, code))) throw error;
+  }
+}
+
+/** The sets may belong to other jobs, so any job can release them. */
+async function retainUnowned(core: Core, options: CallOptions): Promise<void> {
+  const sets = unownedSets.get(core) ?? new Map<string, SetName>();
+  for (const [key, set] of [...sets]) {
+    if (!sets.delete(key)) continue; // Another job has taken it.
+    await retain(core, set, ANY_OWNER, options).catch((error: unknown) => {
+      sets.set(key, set);
+      throw error;
+    });
+  }
+}
 
 /** @internal The sets that one run of a job has submitted or waited for. */
 export class HandlerSets {
@@ -30,6 +76,7 @@ export class HandlerSets {
 
   add({ topic, name }: SetName): void {
     this.sets.set(jobSetKey(topic, name), { topic, name });
+    unownedSets.get(this.core)?.delete(jobSetKey(topic, name));
   }
 
   /** Whether a set of this name that is no longer open comes from an earlier run. */
@@ -38,18 +85,8 @@ export class HandlerSets {
   }
 
   async retain(options: CallOptions): Promise<void> {
-    for (const set of this.sets.values()) {
-      try {
-        await this.core.request("jobset.retain", { ...set, owner: this.owner }, options);
-      } catch (error) {
-        if (isRukunError(error, "forbidden") && !hasWarned) {
-          hasWarned = true;
-          console.warn(`rukun: ${set.topic}: without the permission jobset.retain, a set can be ` +
-            "evicted while a job waits");
-        }
-        if (!IGNORED.some((code) => isRukunError(error, code))) throw error;
-      }
-    }
+    for (const set of this.sets.values()) await retain(this.core, set, this.owner, options);
+    await retainUnowned(this.core, options);
   }
 
   /** Ends the protection of an acked job's sets. After an error, it expires by itself. */

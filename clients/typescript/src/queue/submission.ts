@@ -7,7 +7,7 @@ import type * as api from "../generated/api";
 import type { Encoded } from "../msgpack/encode";
 import type { MemberKeys } from "./member-keys";
 import { DeliveryOptions, messageFields } from "./publish";
-import { currentJob } from "./retention";
+import { currentJob, noteSubmit } from "./retention";
 import { BATCH_MAX } from "./source";
 
 const BATCH_BYTES = 512 << 10;
@@ -62,6 +62,7 @@ export class Submission<T> {
       }
       await this.flush();
       const info = await this.seal();
+      noteSubmit(this.core, this.opening);
       return { ...info, created: this.isCreated };
     } catch (error) {
       throw this.isCreated || this.hasAdded ? withUnknownOutcome(error) : error;

@@ -13,7 +13,7 @@ function operations.open(topic, jobset)
     local fingerprint, replaced = ARGV[RK_OPEN_FINGERPRINT] + 0, nil
     -- As in rk_jobset_find_reopened.
     if jobset and jobset.state == sets.COMPLETE and jobset.released == 0 and
-        jobset.retained <= now and now >= jobset.ended_at + jobset.keep_ms then
+        not sets.outlasts_keep(jobset, now) and now >= jobset.ended_at + jobset.keep_ms then
         replaced, jobset = jobset, nil
     end
     if jobset and fingerprint ~= 0 and fingerprint ~= jobset.fingerprint then

@@ -130,21 +130,26 @@ function jobsets()
         return math.max(jobset.expires_at, jobset.ended_at + STEP_WAIT_MS)
     end
 
-    -- Sets the timer. As in rk_jobset_outlasts_keep, an ended set stays while it is retained.
+    -- As in rk_jobset_outlasts_keep. The retainer 0 is RK_RETAINER_ANY.
+    function sets.outlasts_keep(jobset, at)
+        return jobset.retained > at and jobset.retainer ~= 0 and jobset.ended_at ~= 0 and
+            jobset.released == 0
+    end
+
+    -- Sets the timer.
     local function schedule(jobset)
         local topic, at = jobset.topic, deadline_of(jobset)
         if jobset.expires_at == 0 then
             return call('ZREM', topic.base .. ':sets:due', jobset.name)
         end
         if jobset.retained ~= 0 then
-            local outlasts = jobset.ended_at ~= 0 and jobset.released == 0
-            at = outlasts and jobset.retained or math.min(at, jobset.retained)
+            at = sets.outlasts_keep(jobset, 0) and jobset.retained or math.min(at, jobset.retained)
         end
         call('ZADD', topic.base .. ':sets:due', text(at), jobset.name)
         if topic.sets_due == 0 or at < topic.sets_due then set(topic, 'sets_due', at) end
     end
 
-    -- Until that time, or no longer for 0, the set is neither evicted nor deleted.
+    -- Until that time, or no longer for 0, the set is not evicted.
     function sets.retain(jobset, until_ms)
         jobset.retained = until_ms
         sets.touch(jobset, 0)
