@@ -103,8 +103,7 @@ def test_the_topic_list_counts_the_letters_in_a_dead_topic(rpc, visit):
     shows(page, "table[aria-label=Topics]", "list/mail")
     rows = page.run("[...document.querySelectorAll('table[aria-label=Topics] tbody tr')]"
                     ".map(row => [0, 1, 4].map(column => row.cells[column].textContent))")
-    dropped = [] if ENGINE == "embedded" else [["list/orders", "0", "0"]]  # Redis still lists it
-    assert rows == [["list/failed", "0", "3"], ["list/mail", "1", "0"], *dropped]
+    assert rows == [["list/failed", "0", "3"], ["list/mail", "1", "0"]]
 
 
 @pytest.mark.parametrize("topic, holder", [("own", "own"), ("source", "shared")])
