@@ -14,6 +14,7 @@ import msgpack
 import pytest
 import rukun
 from harness.authority import Authority
+from harness.ports import reserve_block
 from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a namespace needs root")
@@ -42,6 +43,7 @@ class Space:
     @contextlib.contextmanager
     def inside(self):
         """This thread's sockets, and those of its new threads, are of the namespace."""
+        reserve_block()
         setns = ctypes.CDLL(None, use_errno=True).setns
         with open("/proc/self/ns/net") as own, open(self.path) as other:
             assert setns(other.fileno(), 0) == 0

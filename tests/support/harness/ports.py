@@ -35,11 +35,16 @@ def _is_free(port):
     return True
 
 
-def free_ports(count):
-    """Ports that nobody listens on, all different."""
+def reserve_block():
+    """Call it before entering a network namespace, where other processes' blocks look free."""
     if os.getpid() not in _blocks:
         _blocks[os.getpid()] = _block()
-    ports = _blocks[os.getpid()][1]
+    return _blocks[os.getpid()][1]
+
+
+def free_ports(count):
+    """Ports that nobody listens on, all different."""
+    ports = reserve_block()
     found = []
     for port in itertools.islice(ports, BLOCK):
         if len(found) == count:
