@@ -101,7 +101,8 @@ class Recorder(Api):
         self.messages.setdefault((name, outline(fields)), Message(name, fields))
 
     def call(self, name: str, fields: Fields, encoding: str = MSGPACK,
-             token: str = TOKEN) -> Answer:
+             token: str = TOKEN, headers: dict[str, str] | None = None) -> Answer:
+        """RPC has no headers, so they are ignored."""
         fields = for_rpc(fields)
         try:
             with self.node.connect(token=token) as rpc:
