@@ -128,7 +128,7 @@ class TestStaleIfError:
     def test_a_cancelled_function_counts_as_failed(self, sdk: Sdk) -> None:
         expired = Expired(sdk, wait_ms=LONG_MS)
         first, waiter = expired.start_running(), expired.start_waiting()
-        first.cancel()
+        first.control("cancel")  # only once: a repeat would interrupt the marking of the failure
         assert waiter.result()["value"] == "old"
 
     def test_a_function_that_outlasts_the_wait_counts_as_failed(self, sdk: Sdk) -> None:
