@@ -37,3 +37,9 @@ class SecureCluster(SqsCluster):
             node.credentials = credentials
             Client.secure_nodes[node.sqs] = node
         return self
+
+    def close(self):
+        """A later cluster without TLS can get the same ports."""
+        for node in self:
+            Client.secure_nodes.pop(node.sqs, None)
+        super().close()
