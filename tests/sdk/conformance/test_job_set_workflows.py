@@ -225,6 +225,28 @@ def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
 
 
 @needs("wait_for")
+def test_the_newest_sets_of_no_handler_are_retained_after_an_error(sdk: Sdk) -> None:
+    proxy, slow, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
+    reject = Reject("full")
+    reject.when = lambda fields: fields["owner"] == "*"
+    proxy.script("jobset.retain", reject)
+    client, names = sdk.connect(proxy), [f"set {number}" for number in range(257)]
+    sdk.admin("jobset.open", **slow)
+    for name in names:
+        submit(client, slow | {"name": name}, []).result()
+    client.publish(parents, "parent")
+    worker = client.start("queue.run", topic=parents, concurrency=1)
+    for _ in range(2):
+        worker.control("resume", job=worker.event()["id"], wait_for_set=slow)
+    sdk.wait_for_stats(parents, delayed=1, failed=1)
+    assert reject.times == 0
+    assert sorted(it.request["name"] for it in proxy.exchanges("jobset.retain")
+                  if it.request["owner"] == "*" and it.response) == sorted(names[1:])
+    worker.control("stop")
+    worker.result()
+
+
+@needs("wait_for")
 @pytest.mark.parametrize("verb", ["ack", "cancel"])
 def test_a_rerun_accepts_its_set_whatever_its_list(sdk: Sdk, verb: str) -> None:
     proxy, topic, parents = sdk.proxy(), sdk.topic(), sdk.topic("parents", deliveries_max=1)
