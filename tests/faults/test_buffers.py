@@ -114,9 +114,11 @@ def test_uploads_that_stand_still_cost_only_their_own(node, door):
 @pytest.mark.parametrize("door", DOORS)
 def test_readers_that_sleep_cost_only_their_own(node, door):
     call(node, door, "queue.publish", topic="t", data=LARGE)
-    data = request(door, "queue.peek", topic="t")
+    # A request that misses its deadline gets a short error, which fills no buffer.
+    peek = {"topic": "t", "deadline_ms": 60_000}
+    data = request(door, "queue.peek", **peek)
     # More than the kernel takes for them.
-    data += 5 * (data if door == "http" else msgpack.packb([0, 2, "queue.peek", [{"topic": "t"}]]))
+    data += 5 * (data if door == "http" else msgpack.packb([0, 2, "queue.peek", [peek]]))
     socks = [say(node, door, data) for _ in range(200)]
     wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, what="a cut")
     others_are_served(node, door)

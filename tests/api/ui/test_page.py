@@ -13,6 +13,7 @@ import urllib.parse
 from harness import mounts
 import pytest
 from harness.browser import CHROMIUM, Browser
+from harness.resident import pipeline
 from harness.rukun_cluster import Rpc, wait_until
 
 # What a name or a message may be, and what must not come of it.
@@ -49,16 +50,13 @@ def search(node, path, **fields):
     return answers
 
 
-@pytest.mark.nightly  # 2,500 requests at once can miss their deadline on a busy Redis
+@pytest.mark.nightly
 def test_searches_go_through_all(cluster):
     node = cluster["n1"]
     with Rpc(node.rpc) as rpc:
-        for number in [rpc.send("queue.publish", topic=f"find/{n}", data=n) for n in range(2500)]:
-            rpc.wait(number)
-        for number in [
-            rpc.send("cache.put", cache="find", key=f"k{n}", value=n) for n in range(2500)
-        ]:
-            rpc.wait(number)
+        pipeline(rpc, (("queue.publish", {"topic": f"find/{n}", "data": n}) for n in range(2500)))
+        pipeline(rpc, (("cache.put", {"cache": "find", "key": f"k{n}", "value": n})
+                       for n in range(2500)))
     node.post("/queue/publish", {"topic": "find/2222", "data": 1})
     last = node.post("/cache/get", {"cache": "find", "key": "k2499"})
     assert last["found"]
