@@ -92,13 +92,16 @@ def test_one_order_among_100000_dead_letters(fresh, browser):  # noqa: F811
         page.send("Page.close")
 
 
-def test_the_topic_list_counts_the_letters_in_a_dead_topic(rpc, visit):
+def test_the_topic_list_counts_the_letters_in_a_dead_topic(cluster, rpc, visit):  # noqa: F811
     rpc.call("queue.configure", topic="list/failed")
     rpc.call("queue.configure", topic="list/orders", dead_topic="list/failed")
     fail(rpc, "list/orders", [1, 2, 3])
     wait_until(lambda: rpc.call("queue.stats", topic="list/failed")["ready"] == 3)
     rpc.call("queue.drop", topic="list/orders")
     rpc.call("queue.publish", topic="list/mail", data=1)
+    with cluster["n2"].connect(token=ADMIN) as other:  # the page's node can lag behind
+        wait_until(lambda: {line["topic"]: line["ready"] for line in other.call(
+            "queue.find", contains="list/")["topics"]} == {"list/failed": 3, "list/mail": 1})
     page = visit("topics?search=list/")
     shows(page, "table[aria-label=Topics]", "list/mail")
     rows = page.run("[...document.querySelectorAll('table[aria-label=Topics] tbody tr')]"
