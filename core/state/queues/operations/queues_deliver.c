@@ -1,6 +1,5 @@
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "base/containers/blob.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "api/delivery_id.h"
@@ -108,8 +107,7 @@ static enum rk_status settle_with(struct rk_machine *machine, struct rk_apply *a
     apply->request = &own;
     enum rk_status status = settle(machine, apply, one, result);
     apply->request = whole;
-    rk_blob_drop(apply->shared_value);
-    apply->shared_value = NULL;
+    rk_apply_unshare(apply);
     return status;
 }
 
