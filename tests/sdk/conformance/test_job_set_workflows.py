@@ -16,7 +16,7 @@ pytestmark = needs("jobsets")
 def interrupt(sdk: Sdk, key: dict[str, Any], items: list[Any], method: str = "jobset.seal",
               **options: Any) -> None:
     """Stops a submit at its seal, or at its second batch."""
-    proxy, crash = sdk.proxy(), Reject("forbidden")
+    proxy, crash = sdk.proxy(), Reject("forbidden", times=float("inf"))
     if method == "queue.publish":
         crash.when = lambda fields: len(proxy.exchanges(method)) > 1
     proxy.script(method, crash)

@@ -93,7 +93,7 @@ def test_a_rejected_retry(sdk: Sdk, first: str, last: str, outcome: str) -> None
     proxy.script("cache.put", {
         "drop": DropResponse(), "unknown_outcome": Reject("unknown_outcome", "unknown"),
         "partly done": Reject("unavailable", "unknown"), "unavailable": Reject("unavailable"),
-    }[first], Reject(last))
+    }[first], Reject(last, times=float("inf")))  # an SDK repeats a request whose response is late
     error = sdk.connect(proxy).start("cache.put", cache=sdk.name("c"), key="k", value=1).error()
     assert (error.code, error.outcome) == (last, outcome)
 
