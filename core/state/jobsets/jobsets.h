@@ -206,11 +206,9 @@ void *rk_set_part_enter(struct rk_machine *machine, struct rk_jobset *set, uint8
 RK_MUST_CHECK enum rk_status rk_row_append(struct rk_machine *machine,
                                            struct rk_jobset *set, uint64_t number,
                                            int32_t index);
-/* Touches the page, and replaces the ending and the value of a row. Rows that get the same
- * large value keep one copy of it in *shared, if shared is not NULL. */
+/* Touches the page, and replaces the ending and the value of a row. */
 RK_MUST_CHECK enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
-                                        enum rk_ending ending, struct rk_value value,
-                                        uint8_t **shared);
+                                        enum rk_ending ending, struct rk_value value);
 struct rk_value rk_row_value(const struct rk_set_row *row);
 /* The logical bytes that a value of this size adds. */
 uint32_t rk_row_value_bytes(size_t size);

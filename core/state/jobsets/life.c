@@ -118,7 +118,7 @@ static enum rk_status remove_pending(struct rk_machine *machine, struct rk_apply
         const struct rk_delivery_id id = {.slot = topic->slot,
                                           .message = rk_row_at(at)->number};
         const struct rk_ref ref = rk_message_find(machine, &id);
-        status = rk_row_set(machine, at, RK_ENDING_REMOVED, (struct rk_value){0}, NULL);
+        status = rk_row_set(machine, at, RK_ENDING_REMOVED, (struct rk_value){0});
         if (status == RK_OK && rk_ref_exists(ref) && rk_ref_topic(ref) == topic)
             status = rk_ref_remove(machine, apply, ref);
     }

@@ -203,8 +203,7 @@ static enum rk_status ended(struct rk_machine *machine, struct rk_apply *apply,
     if (RK_MUTANT(jobset_counted_twice) && job->message.hot != NULL &&
         job->message.hot->attempt > 1)
         at.set->counts[ending]++;
-    status = rk_row_set(machine, at, ending, value_of(apply->request, ending),
-                        ending == RK_ENDING_DONE ? &apply->shared_result : NULL);
+    status = rk_row_set(machine, at, ending, value_of(apply->request, ending));
     if (status != RK_OK || at.set->counts[RK_ENDING_NONE] != 0) return status;
     return rk_jobset_settle(machine, apply, at.set);
 }
@@ -216,8 +215,7 @@ static enum rk_status arrived(struct rk_machine *machine, struct rk_apply *apply
     if (at.set == NULL || rk_row_at(at)->ending != RK_ENDING_DEAD ||
         rk_jobset_is_stopped(at.set))
         return RK_OK;
-    enum rk_status status =
-        rk_row_set(machine, at, RK_ENDING_NONE, (struct rk_value){0}, NULL);
+    enum rk_status status = rk_row_set(machine, at, RK_ENDING_NONE, (struct rk_value){0});
     rk_row_at(at)->number = message->object.id;
     return status == RK_OK ? rk_jobset_settle(machine, apply, at.set) : status;
 }

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/containers/blob.h"
 #include "state/kernel/relocate.h"
-#include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 
 _Static_assert(sizeof(struct rk_set_row) <= RK_ROW_BYTES &&
@@ -119,18 +118,9 @@ enum rk_status rk_row_append(struct rk_machine *machine, struct rk_jobset *set,
     return row_add(machine, set, (struct rk_set_row){.number = number, .index = index});
 }
 
-/* A blob with these bytes, held by the caller. NULL without memory. */
-static uint8_t *blob_of(struct rk_slice bytes, uint8_t **shared)
-{
-    if (shared == NULL) return rk_blob_new(bytes);
-    if (*shared == NULL) *shared = rk_blob_new(bytes);
-    if (*shared != NULL) rk_blob_hold(*shared);
-    return *shared;
-}
-
 /* `id` is that of a restored large value, or 0. */
 static enum rk_status value_store(struct rk_machine *machine, struct rk_member_ref at,
-                                  struct rk_slice bytes, uint64_t id, uint8_t **shared)
+                                  struct rk_slice bytes, uint64_t id)
 {
     struct rk_set_row *row = rk_row_at(at);
     uint32_t cost = rk_row_value_bytes(bytes.size);
@@ -140,7 +130,7 @@ static enum rk_status value_store(struct rk_machine *machine, struct rk_member_r
                                        sizeof(struct rk_set_value), id);
         if (row->large == NULL) return RK_ENOMEM;
         row->large->ordinal = at.ordinal;
-        row->large->blob = blob_of(bytes, shared);
+        row->large->blob = rk_blob_new(bytes);
         if (row->large->blob == NULL) return RK_ENOMEM;
         rk_object_count(machine, &row->large->part.object, cost);
     } else if (bytes.size > RK_ROW_INLINE_MAX) {
@@ -179,7 +169,7 @@ static enum rk_status value_clear(struct rk_machine *machine, struct rk_set_page
 }
 
 enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
-                          enum rk_ending ending, struct rk_value value, uint8_t **shared)
+                          enum rk_ending ending, struct rk_value value)
 {
     struct rk_set_page *page = rk_page_at(at);
     struct rk_set_row *row = rk_row_at(at);
@@ -199,7 +189,7 @@ enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
     row->has_timed_out =
         ending == RK_ENDING_DEAD && rk_slice_is_equal(value.bytes, RK_REASON_TIMEOUT);
     if (row->has_timed_out || value.bytes.size == 0) return RK_OK;
-    return value_store(machine, at, value.bytes, 0, shared);
+    return value_store(machine, at, value.bytes, 0);
 }
 
 uint32_t rk_row_next(struct rk_member_ref at, unsigned endings)
@@ -290,8 +280,8 @@ static enum rk_status page_restore(struct rk_machine *machine, struct rk_reader 
             return RK_EPROTO;
         status = row_add(machine, set, row);
         if (status == RK_OK)
-            status = value_store(machine, (struct rk_member_ref){set, set->total - 1},
-                                 bytes, 0, NULL);
+            status =
+                value_store(machine, (struct rk_member_ref){set, set->total - 1}, bytes, 0);
     } while (status == RK_OK && rk_reader_left(body) != 0 &&
              set->total % RK_SET_PAGE_ROWS != 0);
     return status;
@@ -322,9 +312,7 @@ static enum rk_status value_restore(struct rk_machine *machine, struct rk_reader
         rk_row_at(at)->size != 0 || bytes.size <= RK_ROW_SMALL_MAX ||
         bytes.size > RK_VALUE_MAX)
         return RK_EPROTO;
-    uint8_t *shared = rk_shared_value(&machine->restored_values, bytes);
-    if (shared == NULL) return RK_ENOMEM;
-    enum rk_status status = value_store(machine, at, bytes, id, &shared);
+    enum rk_status status = value_store(machine, at, bytes, id);
     if (status == RK_OK) *out = &rk_row_at(at)->large->part.object;
     return status;
 }

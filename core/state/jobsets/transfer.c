@@ -45,7 +45,7 @@ enum rk_status rk_jobset_fill_row(struct rk_machine *machine,
     if (status != RK_OK) return status;
     return rk_row_set(machine, (struct rk_member_ref){set, set->total - 1},
                       ending != RK_ENDING_NONE ? ending : RK_ENDING_REMOVED,
-                      (struct rk_value){content->value, content->encoding}, NULL);
+                      (struct rk_value){content->value, content->encoding});
 }
 
 enum rk_status rk_jobset_claim_row(struct rk_machine *machine, struct rk_message *message)
@@ -56,6 +56,5 @@ enum rk_status rk_jobset_claim_row(struct rk_machine *machine, struct rk_message
         rk_row_at(at)->ending != (is_dead ? RK_ENDING_DEAD : RK_ENDING_REMOVED))
         return RK_OK;
     rk_row_at(at)->number = message->object.id;
-    return is_dead ? RK_OK
-                   : rk_row_set(machine, at, RK_ENDING_NONE, (struct rk_value){0}, NULL);
+    return is_dead ? RK_OK : rk_row_set(machine, at, RK_ENDING_NONE, (struct rk_value){0});
 }

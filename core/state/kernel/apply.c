@@ -1,8 +1,6 @@
 /* What every handler needs: rejections, events and the defaults of request fields. */
 #include "state/kernel/object.h"
 
-#include "base/containers/blob.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -17,13 +15,6 @@ enum rk_status rk_refuse(struct rk_reply *reply, enum rk_status status, const ch
     (void)vsnprintf(reply->text, sizeof(reply->text), format, arguments);
     va_end(arguments);
     return RK_OK;
-}
-
-void rk_apply_unshare(struct rk_apply *apply)
-{
-    rk_blob_drop(apply->shared_value);
-    rk_blob_drop(apply->shared_result);
-    apply->shared_value = apply->shared_result = NULL;
 }
 
 void rk_event_emit(struct rk_apply *apply, struct rk_event *event)

@@ -191,7 +191,6 @@ struct rk_apply {
     uint32_t lock_grants;                   /* locks granted to waiters so far */
     uint32_t victims;                       /* waits ended as deadlocked so far */
     uint8_t *shared_value;  /* a blob of the request's value for several jobs, or NULL */
-    uint8_t *shared_result; /* the same for several rows of job sets */
     bool is_pending;        /* set by a handler: no answer now, it comes later */
     struct rk_object *wait; /* with is_pending: what waits (RK_OBJECT_WAIT) */
     bool is_forgotten;      /* set by a handler: the answer is not to be remembered (empty
@@ -211,9 +210,6 @@ struct rk_apply {
         struct rk_result *results;
     } progress;
 };
-
-/* Drops the entry's holds on the copies of its request's value. */
-void rk_apply_unshare(struct rk_apply *apply);
 
 /* Enters a new object (memory is the caller's, zeroed): gives it its id unless restoring
  * (id != 0), puts it in the list and id table. RK_ENOMEM: nothing changed. */

@@ -3,6 +3,7 @@
 #include "api/contracts/message_clock.h"
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/containers/blob.h"
 #include "base/mutant.h"
 #include "state/auth/tokens_internal.h"
 #include "state/caches/caches.h"
@@ -218,7 +219,7 @@ void rk_machine_free(struct rk_machine *machine)
 {
     if (machine == NULL) return;
     rk_machine_snapshot_end(machine);
-    rk_apply_unshare(&entry_of(machine)->apply);
+    rk_blob_drop(entry_of(machine)->apply.shared_value);
     rk_changes_free(machine);
     rk_list_each_safe (link, &machine->objects) {
         struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
@@ -297,7 +298,8 @@ static enum rk_status entry_run(struct rk_machine *machine, struct entry *entry,
         output != NULL && output->reply != NULL)
         output->reply(output->context, entry->command.client, entry->command.seq,
                       &entry->reply);
-    rk_apply_unshare(apply);
+    rk_blob_drop(apply->shared_value);
+    apply->shared_value = NULL;
     return status;
 }
 

@@ -400,44 +400,11 @@ static void test_a_remembered_consume_holds_its_messages(void **state)
     bench_free(bench);
 }
 
-static void test_the_members_of_one_ack_share_their_result(void **state)
-{
-    enum { COUNT = 20 };
-    static char value[100000];
-    struct bench *bench = *state;
-    id_text texts[COUNT];
-    struct rk_slice ids[COUNT];
-    memset(value, '1', sizeof(value) - 1);
-    assert_true(q_json(bench, RK_OP_JOBSET_OPEN, "{'topic':'t','name':'s'}")->created);
-    for (int i = 0; i < COUNT; i++) {
-        (void)q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','jobset':'s','data':1}");
-        q_take(bench, "t", "1", texts[i]);
-        ids[i] = rk_slice_of_string(texts[i]);
-    }
-    struct rk_request ack;
-    rk_request_init(&ack, RK_OP_QUEUE_ACK);
-    ack.ids = (struct rk_strings){ids, COUNT};
-    ack.is_bulk = true;
-    ack.value = (struct rk_value){rk_slice_of_string(value), RK_ENCODING_JSON};
-    RK_SET(&ack, IDS);
-    RK_SET(&ack, VALUE);
-    assert_int_equal(rk_buf_reserve(&bench->log, 2 * sizeof(value)), RK_OK);
-    int64_t before = rk_alloc_live();
-    assert_int_equal(bench_call(bench, &ack)->status, RK_OK);
-    assert_true(rk_machine_bytes(bench->machine) > COUNT * sizeof(value));
-    for (int round = 0; round < 2; round++) {
-        rk_arena_fini(&bench->arena); /* the bench's copy */
-        assert_true(rk_alloc_live() - before < 4 * (int64_t)sizeof(value));
-        bench_restore(bench);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_snapshot_holds_what_goes_instead_of_copying_it),
         cmocka_unit_test(test_a_remembered_consume_holds_its_messages),
-        NEWEST_TEST(test_the_members_of_one_ack_share_their_result),
         cmocka_unit_test(test_snapshot_while_entries_are_applied),
         cmocka_unit_test(test_restored_machine_goes_on_alike),
         cmocka_unit_test(test_damaged_records),

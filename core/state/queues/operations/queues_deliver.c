@@ -1,5 +1,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/containers/blob.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "api/delivery_id.h"
@@ -107,7 +108,8 @@ static enum rk_status settle_with(struct rk_machine *machine, struct rk_apply *a
     apply->request = &own;
     enum rk_status status = settle(machine, apply, one, result);
     apply->request = whole;
-    rk_apply_unshare(apply);
+    rk_blob_drop(apply->shared_value);
+    apply->shared_value = NULL;
     return status;
 }
 
