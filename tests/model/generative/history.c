@@ -69,6 +69,22 @@ static bool is_unlimited(const struct rk_machine *machine, enum rk_op op)
     return op == RK_OP_QUEUE_CONSUME && machine->version < CONSUME_LIMIT_VERSION;
 }
 
+/* An ack stores its result once for each member of a job set, and admission counts all. */
+static uint64_t admitted_set_results(const struct rk_machine *machine,
+                                     const struct rk_command *command)
+{
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_request request;
+    struct rk_growth growth = {0};
+    if (rk_request_op(command->request) == RK_OP_QUEUE_ACK &&
+        rk_request_decode(&request, command->request, &arena) == RK_OK &&
+        request.ids.count > 1)
+        rk_machine_growth(machine, command, &request, &growth);
+    rk_arena_fini(&arena);
+    return growth.purpose == RK_FOR_SET_RESULTS ? growth.bytes : 0;
+}
+
 /* A client must be able to read every response. */
 static void check_response(struct history *history, const struct rk_reply *reply,
                            size_t size)
@@ -145,9 +161,10 @@ static uint64_t apply_to(struct history *history, struct rk_machine *machine,
     bool has_snapshot = machine->snapshot.is_running;
     struct rk_command command;
     uint64_t limit = has_snapshot ? SNAPSHOT_ALLOCATION_MAX : ENTRY_ALLOCATION_MAX;
-    if (rk_command_decode(&command, entry) == RK_OK &&
-        is_unlimited(machine, rk_request_op(command.request)))
-        limit = 0;
+    if (rk_command_decode(&command, entry) == RK_OK) {
+        limit += admitted_set_results(machine, &command);
+        if (is_unlimited(machine, rk_request_op(command.request))) limit = 0;
+    }
     (void)allocations_watch(limit);
     segments.withhold_percent = machine == history->primary ? 0 : 50;
     enum rk_status status = rk_machine_apply(machine, index, entry, &output);
