@@ -76,8 +76,9 @@ def test_searches_go_through_all(cluster):
         for line in part["keys"]
     ]
     assert sorted(keys) == sorted(f"k{n}" for n in range(2500))
-    caches = node.post("/cache/list", {"prefix": "fi"})["caches"]
-    assert [(line["cache"], line["entries"]) for line in caches] == [("find", 2500)]
+    # The Redis engine counts in the background, and is exact only after the writes stop.
+    wait_until(lambda: [(line["cache"], line["entries"]) for line in
+                        node.post("/cache/list", {"prefix": "fi"})["caches"]] == [("find", 2500)])
     for after in "x", "1", ":", "0:", "99999999999999999999999:a", "7:-1":
         answer = node.post("/cache/find", {"after": after})
         assert answer.status == 400, after
