@@ -416,6 +416,7 @@ static void go_silent(struct rk_redis_caches *caches)
 {
     if (caches->is_live) caches->silences++;
     caches->is_live = false;
+    caches->has_gap = true;
     rk_lru_empty(&caches->lru);
 }
 
@@ -437,6 +438,7 @@ static void on_gap(void *context)
     struct rk_redis_caches *caches = context;
     rk_lru_empty(&caches->lru);
     rk_caches_index_gap(caches);
+    caches->has_gap = true;
     if (rk_redis_channels_are_sharded(caches->redis)) return;
     go_silent(caches);
     caches->tick_ms = 0;
@@ -455,6 +457,10 @@ void rk_caches_bus_run(struct rk_redis_caches *caches, uint64_t now_ms)
                        "not receiving cache invalidations; bypassing the local cache and "
                        "reading from Redis");
         go_silent(caches);
+    }
+    if (caches->has_gap && caches->is_live) {
+        caches->has_gap = false;
+        rk_caches_wake_after_gap(caches);
     }
     if (now_ms < caches->tick_ms && now_ms < caches->settings_ms) return;
     if (now_ms >= caches->tick_ms) {

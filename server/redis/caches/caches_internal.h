@@ -131,8 +131,9 @@ struct rk_cache_call {
     uint32_t open_count;  /* commands under way */
     uint64_t value_bytes; /* of the values read or counted so far */
     uint64_t entry_count; /* internal.cache_usage: entries counted so far */
-    bool is_filling;      /* in a list of waiting */
-    bool has_waited;      /* it has been in such a list */
+    bool is_filling;      /* it waits for another caller's value, with no read in flight */
+    bool has_waited;      /* is_filling has been set */
+    bool is_outdated;     /* its key may have changed since its last read was sent */
     bool has_done;        /* a key was changed, or may have been */
     struct rk_entry_out *entries;
     struct rk_result *results;
@@ -255,7 +256,8 @@ struct rk_redis_caches {
     struct rk_lru lru;
     struct rk_map calls;
     struct rk_heap timers;
-    struct rk_list waiting[RK_CACHES_WAITING];
+    struct rk_list waiting[RK_CACHES_WAITING]; /* gets with fill_ms, also while they read */
+    bool has_gap;           /* notifications were lost since these calls were last woken */
     struct rk_list unready; /* came before history or settings are known */
     struct rk_cache_call *free_calls;
     uint32_t free_count;
@@ -351,6 +353,8 @@ void rk_cache_positions_fill(struct rk_cache_call *call, struct rk_reply *reply)
 /* The key has another value: whoever waits for it asks again. */
 void rk_caches_wake(struct rk_redis_caches *caches, struct rk_slice cache,
                     struct rk_slice key);
+/* Notifications were lost: wakes the calls whose keys the node is subscribed to again. */
+void rk_caches_wake_after_gap(struct rk_redis_caches *caches);
 
 /* caches_write.c */
 struct rk_redis_cache_handler {

@@ -219,6 +219,23 @@ static struct rk_slice decimal(char out[24], uint64_t number)
     return rk_slice_of(out, (size_t)snprintf(out, 24, "%" PRIu64, number));
 }
 
+static struct rk_list *waiting_of(struct rk_redis_caches *caches, struct rk_slice cache,
+                                  struct rk_slice key)
+{
+    return &caches->waiting[key_hash(cache, key) % RK_CACHES_WAITING];
+}
+
+/* Notifications use another connection and can overtake the reply to a read. A call that
+ * may have to wait therefore watches its key from before the read. */
+static void watch_key(struct rk_cache_call *call)
+{
+    call->is_outdated = false;
+    if (rk_list_is_linked(&call->link)) return;
+    rk_list_push_back(
+        waiting_of(call->caches, rk_cache_call_cache(call), call->parts[0].key),
+        &call->link);
+}
+
 /* A value above size_max is withheld. */
 static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
 {
@@ -244,7 +261,10 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     }
     if (fill_ms != 0 || count == RK_UNFILL_END)
         args[RK_GET_CHANNEL] = rk_caches_channel(caches);
-    if (fill_ms != 0) args[RK_GET_MUST_CHECK] = rk_cache_check_flag(call);
+    if (fill_ms != 0) {
+        args[RK_GET_MUST_CHECK] = rk_cache_check_flag(call);
+        watch_key(call);
+    }
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
     return rk_cache_part_eval(part, &caches->get, 2, args, count, on_read);
 }
@@ -290,12 +310,6 @@ static bool withheld_ask(struct rk_cache_call *call)
 
 /* --- filling ------------------------------------------------------------------------- */
 
-static struct rk_list *waiting_of(struct rk_redis_caches *caches, struct rk_slice cache,
-                                  struct rk_slice key)
-{
-    return &caches->waiting[key_hash(cache, key) % RK_CACHES_WAITING];
-}
-
 /* Another caller fills the key: its value, its end or our own wakes the call. */
 static void wait_for_value(struct rk_cache_call *call, uint64_t busy_ms)
 {
@@ -304,10 +318,10 @@ static void wait_for_value(struct rk_cache_call *call, uint64_t busy_ms)
     struct rk_fill_times times = {call->wait_ms, call->deadline_ms, again};
     if (!call->has_waited) call->wait_ms = rk_fill_wait_end(&call->request, times);
     call->has_waited = true;
-    rk_list_push_back(waiting_of(caches, rk_cache_call_cache(call), call->parts[0].key),
-                      &call->link);
+    RK_ASSERT(rk_list_is_linked(&call->link));
     call->is_filling = true;
     caches->filling++;
+    if (call->is_outdated) again = rk_redis_caches_now();
     rk_cache_call_wake_at(call, again < call->wait_ms ? again : call->wait_ms);
 }
 
@@ -332,11 +346,25 @@ void rk_caches_wake(struct rk_redis_caches *caches, struct rk_slice cache,
         if (!rk_slice_is_equal(call->parts[0].key, key) ||
             !rk_slice_is_equal(rk_cache_call_cache(call), cache))
             continue;
+        call->is_outdated = true;
+        if (!call->is_filling) continue;
         rk_list_remove(link);
         rk_list_push_back(&woken, link);
     }
     while (!rk_list_is_empty(&woken))
         rk_cache_read_wake(RK_CONTAINER(woken.next, struct rk_cache_call, link));
+}
+
+void rk_caches_wake_after_gap(struct rk_redis_caches *caches)
+{
+    for (uint32_t i = 0; i < RK_CACHES_WAITING; i++)
+        rk_list_each (link, &caches->waiting[i]) {
+            struct rk_cache_call *call = RK_CONTAINER(link, struct rk_cache_call, link);
+            if (!rk_caches_hears(caches, rk_cache_call_cache(call), call->parts[0].key))
+                continue;
+            call->is_outdated = true;
+            if (call->is_filling) rk_cache_call_wake_at(call, rk_redis_caches_now());
+        }
 }
 
 static void give_token(const struct rk_cache_call *call, struct rk_reply *reply,
