@@ -276,12 +276,16 @@ void rk_redis_caches_call(struct rk_redis_caches *caches, uint64_t number,
     uint64_t now = rk_redis_caches_now();
     call->deadline_ms = now + deadline_ms;
     call->wait_ms = now + call->request.wait_ms;
-    if (is_ready(call)) {
+    if (is_ready(call))
         rk_redis_cache_handlers[call->request.op].start(call);
-    } else {
-        rk_list_push_back(&caches->unready, &call->link);
-        rk_cache_call_wake_at(call, call->deadline_ms);
-    }
+    else
+        rk_cache_call_postpone(call);
+}
+
+void rk_cache_call_postpone(struct rk_cache_call *call)
+{
+    rk_list_push_back(&call->caches->unready, &call->link);
+    rk_cache_call_wake_at(call, call->deadline_ms);
 }
 
 /* Answers may let others come in: those who wait are put aside before the first one. */

@@ -302,6 +302,7 @@ static void on_clear(struct rk_redis_caches *caches, const json_t *message)
         return;
     }
     rk_lru_clear(&caches->lru, change.cache, change.prefix);
+    rk_caches_wake_prefix(caches, change.cache, change.prefix);
     caches->io.changed(caches->io.context, &change);
 }
 

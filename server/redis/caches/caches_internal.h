@@ -287,6 +287,8 @@ __attribute__((format(printf, 4, 5))) void rk_cache_call_fail(struct rk_cache_ca
 void rk_cache_call_check(struct rk_cache_call *call);
 void rk_cache_call_answer(struct rk_cache_call *call, struct rk_reply *reply);
 void rk_cache_call_wake_at(struct rk_cache_call *call, uint64_t at_ms);
+/* Starts the call once the node has verified Redis's data, or fails it at its deadline. */
+void rk_cache_call_postpone(struct rk_cache_call *call);
 /* For an invalidation: counts as a command in flight until its timer fires. */
 void rk_cache_call_sleep(struct rk_cache_call *call, uint64_t until_ms);
 void rk_caches_timer_set(struct rk_redis_caches *caches);
@@ -353,6 +355,9 @@ void rk_cache_positions_fill(struct rk_cache_call *call, struct rk_reply *reply)
 /* The key has another value: whoever waits for it asks again. */
 void rk_caches_wake(struct rk_redis_caches *caches, struct rk_slice cache,
                     struct rk_slice key);
+/* The same for all keys with this prefix. */
+void rk_caches_wake_prefix(struct rk_redis_caches *caches, struct rk_slice cache,
+                           struct rk_slice prefix);
 /* Notifications were lost: wakes the calls whose keys the node is subscribed to again. */
 void rk_caches_wake_after_gap(struct rk_redis_caches *caches);
 

@@ -332,6 +332,10 @@ void rk_cache_read_wake(struct rk_cache_call *call)
     rk_heap_remove(&caches->timers, &call->timer);
     call->is_filling = false;
     caches->filling--;
+    if (!caches->is_verified) {
+        rk_cache_call_postpone(call);
+        return;
+    }
     (void)part_ask(&call->parts[0], RK_REDIS_REPLY_SMALL);
     rk_cache_call_check(call);
 }
@@ -355,15 +359,32 @@ void rk_caches_wake(struct rk_redis_caches *caches, struct rk_slice cache,
         rk_cache_read_wake(RK_CONTAINER(woken.next, struct rk_cache_call, link));
 }
 
+/* It uses the timer, so that no list of waiting calls changes. */
+static void read_again_soon(struct rk_cache_call *call)
+{
+    call->is_outdated = true;
+    if (call->is_filling) rk_cache_call_wake_at(call, rk_redis_caches_now());
+}
+
+void rk_caches_wake_prefix(struct rk_redis_caches *caches, struct rk_slice cache,
+                           struct rk_slice prefix)
+{
+    for (uint32_t i = 0; i < RK_CACHES_WAITING; i++)
+        rk_list_each (link, &caches->waiting[i]) {
+            struct rk_cache_call *call = RK_CONTAINER(link, struct rk_cache_call, link);
+            if (rk_slice_is_equal(rk_cache_call_cache(call), cache) &&
+                rk_slice_has_prefix(call->parts[0].key, prefix))
+                read_again_soon(call);
+        }
+}
+
 void rk_caches_wake_after_gap(struct rk_redis_caches *caches)
 {
     for (uint32_t i = 0; i < RK_CACHES_WAITING; i++)
         rk_list_each (link, &caches->waiting[i]) {
             struct rk_cache_call *call = RK_CONTAINER(link, struct rk_cache_call, link);
-            if (!rk_caches_hears(caches, rk_cache_call_cache(call), call->parts[0].key))
-                continue;
-            call->is_outdated = true;
-            if (call->is_filling) rk_cache_call_wake_at(call, rk_redis_caches_now());
+            if (rk_caches_hears(caches, rk_cache_call_cache(call), call->parts[0].key))
+                read_again_soon(call);
         }
 }
 

@@ -6,7 +6,7 @@ import pytest
 from api.redis.test_key_index import start
 from harness.notifications import wait_sharded
 from harness.redis_server import Redis, Tap, wait_until
-from harness.rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster, RpcError
 
 pytestmark = pytest.mark.sanitize
 #: The socket times out long before the token expires.
@@ -64,3 +64,32 @@ def test_a_value_that_is_stored_while_the_node_is_not_subscribed(kind: str) -> N
         world.writer.call("cache.put", key="k", value="made", fill_token=token)
         world.allow("+subscribe", "+ssubscribe")
         assert world.rpc.wait(sent)["value"] == "made"
+
+
+def test_a_rule_that_voids_the_fill_token() -> None:
+    """An invalidation of many entries stores a rule, and announces only its prefix."""
+    with start("single") as world:
+        fill = {**FILL, "cache": "c", "key": "user/1"}
+        world.writer.call("cache.get", **fill)
+        sent = world.rpc.send("cache.get", **fill)
+        wait_until(lambda: world.nodes["n1"].metric("rukun_lru_filling") == 1, what="it waits")
+        assert world.store("DEL", "cache:c:{user/1}:fill") == 1
+        world.store("PUBLISH", "cache:cluster",
+                    '{"op":"clear","cache":"c","prefix":"user/","version":1}')
+        assert "fill_token" in world.rpc.wait(sent)
+
+
+@pytest.mark.nightly
+def test_a_waiting_reader_gets_no_value_of_another_cluster() -> None:
+    with Redis(aof=True) as own, Redis(aof=True) as other:
+        with Cluster(1, ["--engine", "redis", "--redis-url", other.url()]) as nodes, \
+                nodes.wait_ready()["n1"].connect() as rpc:
+            rpc.call("cache.put", key="k", value="foreign")
+        with Cluster(1, ["--engine", "redis", "--redis-url", own.url()]) as nodes, \
+                nodes.wait_ready()["n1"].connect(timeout=60) as rpc:
+            rpc.call("cache.get", **FILL)
+            sent = rpc.send("cache.get", **FILL, deadline_ms=10_000)
+            wait_until(lambda: nodes["n1"].metric("rukun_lru_filling") == 1, what="it waits")
+            own.become(other)
+            with pytest.raises(RpcError, match="unavailable"):
+                rpc.wait(sent)
