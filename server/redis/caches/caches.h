@@ -56,6 +56,9 @@ struct rk_redis_caches_io {
     bool (*has_shard_channels)(void *context);
     /* Whether all nodes announce fill tokens and deletions. May be NULL if they do not. */
     bool (*has_key_index)(void *context);
+    /* Requests rk_redis_caches_history or rk_redis_caches_refuse, perhaps within this call.
+     * May be NULL. */
+    void (*verify)(void *context);
 };
 
 struct rk_redis_caches_options {

@@ -334,6 +334,7 @@ void rk_cache_read_wake(struct rk_cache_call *call)
     caches->filling--;
     if (!caches->is_verified) {
         rk_cache_call_postpone(call);
+        if (caches->io.verify != NULL) caches->io.verify(caches->io.context);
         return;
     }
     (void)part_ask(&call->parts[0], RK_REDIS_REPLY_SMALL);

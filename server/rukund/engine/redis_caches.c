@@ -85,6 +85,11 @@ static bool has_key_index(void *context)
     return rk_redis_engine_has_version(context, RK_KEY_INDEX_VERSION);
 }
 
+static void verify(void *context)
+{
+    rk_redis_engine_verify(context);
+}
+
 static uint32_t group_count(void *context)
 {
     return rk_host_group_count(((struct rk_redis_engine *)context)->base->host);
@@ -119,7 +124,7 @@ enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
         .io = {engine, rk_redis_engine_respond, group_of, leads_first_slot,
                rk_redis_engine_log, rk_redis_feed_on_change, rk_redis_feed_on_mark,
                rk_redis_feed_restart, has_tables, has_clears, group_count,
-               has_shard_channels, has_key_index},
+               has_shard_channels, has_key_index, verify},
     };
     cache_limits(&options, base);
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);

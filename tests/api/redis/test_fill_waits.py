@@ -80,7 +80,7 @@ def test_a_rule_that_voids_the_fill_token() -> None:
 
 
 @pytest.mark.nightly
-def test_a_waiting_reader_gets_no_value_of_another_cluster() -> None:
+def test_a_reader_that_wakes_after_a_reconnect_rejects_foreign_data() -> None:
     with Redis(aof=True) as own, Redis(aof=True) as other:
         with Cluster(1, ["--engine", "redis", "--redis-url", other.url()]) as nodes, \
                 nodes.wait_ready()["n1"].connect() as rpc:
@@ -88,8 +88,8 @@ def test_a_waiting_reader_gets_no_value_of_another_cluster() -> None:
         with Cluster(1, ["--engine", "redis", "--redis-url", own.url()]) as nodes, \
                 nodes.wait_ready()["n1"].connect(timeout=60) as rpc:
             rpc.call("cache.get", **FILL)
-            sent = rpc.send("cache.get", **FILL, deadline_ms=10_000)
+            sent = rpc.send("cache.get", **FILL, deadline_ms=30_000)
             wait_until(lambda: nodes["n1"].metric("rukun_lru_filling") == 1, what="it waits")
             own.become(other)
-            with pytest.raises(RpcError, match="unavailable"):
+            with pytest.raises(RpcError, match="unavailable: Redis contains the data of cluster"):
                 rpc.wait(sent)
