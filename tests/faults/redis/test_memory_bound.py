@@ -146,7 +146,14 @@ def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded]
 
 def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
     """The buffers of Redis count too, so the first rejection can be temporary."""
-    totals = itertools.accumulate(call.fill("x" * 50) for _ in itertools.count())
+    def fill() -> int:
+        # The scripts take about 620 KB. Redis keeps each in the buffer that received it, so
+        # loading a small one after a large one can take 320 KB more.
+        scripts = int(call.redis("INFO", "memory").split("scripts_eval:")[1].split()[0])
+        call.redis("CONFIG", "SET", "maxmemory", MAXMEMORY + max(0, scripts - 620_000))
+        return call.fill("x" * 50)
+
+    totals = itertools.accumulate(fill() for _ in itertools.count())
     wait_until(lambda: next(totals) >= 47500, 60, "47,500 messages fit")
 
 
