@@ -120,7 +120,8 @@ def test_readers_that_sleep_cost_only_their_own(node, door):
     # More than the kernel takes for them.
     data += 5 * (data if door == "http" else msgpack.packb([0, 2, "queue.peek", [peek]]))
     socks = [say(node, door, data) for _ in range(200)]
-    wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, what="a cut")
+    # The kernel takes about 500 MB of HTTP responses before the node has to buffer any.
+    wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, 60, "a cut")
     others_are_served(node, door)
     leave(node, socks)
 
