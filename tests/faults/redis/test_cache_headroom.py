@@ -7,6 +7,7 @@ import re
 import pytest
 
 from harness import redis_server
+from harness.notifications import wait_sharded
 from harness.rukun_cluster import Cluster, RpcError
 
 MIB = 1 << 20
@@ -55,6 +56,10 @@ def test_writes_to_a_redis_with_free_memory_do_not_run_info(master_count):
 def test_a_burst_from_all_nodes_stops_at_the_limit_and_a_delete_ends_that(master_count, value_size):
     maxmemory, value = 24 * MIB, "v" * value_size
     with deployment(master_count, 3, maxmemory) as (masters, nodes):
+        # Without shard channels, the delete's broadcasts briefly take 1 MB on the cluster bus.
+        if master_count > 1:
+            wait_sharded(masters, nodes)
+
         def burst(node):
             stored = []
             with node.connect() as connection:
