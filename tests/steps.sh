@@ -192,7 +192,7 @@ step_faults_cluster() {
 
 step_faults_cluster-redis() {
     build_bench
-    run_on redis "${node_tests[@]}" -m faults
+    workers=$fewer_workers run_on redis "${node_tests[@]}" -m faults
 }
 
 step_faults_redis() {

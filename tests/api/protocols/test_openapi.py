@@ -499,7 +499,7 @@ def search_many_topics(api):
             for number in [rpc.send("queue.configure", topic=next(api.names), dedup_ms=1)
                            for _ in range(500)]:
                 rpc.wait(number)
-    api.do("queue.find", sort="ready")
+    api.do("queue.find", sort="ready", deadline_ms=25_000)  # it first reads all those topics
 
 
 def diagnose(api):
