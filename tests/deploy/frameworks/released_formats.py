@@ -163,6 +163,28 @@ def test_django_cache(roles: Roles) -> None:
     assert not roles.admin.cache("django").get_many(stored)
 
 
+def test_django_timed_locks(roles: Roles) -> None:
+    def lock(*operations: str) -> Any:
+        token = roles.token(*(f"{operation} django/" for operation in operations))
+        return RukunCache(roles.address, {"OPTIONS": {"token": token}}).lock("k", timeout=600)
+
+    prefix = "850f7dc43910ff890f8879c0ed26fe69/"
+    own = lock("lock.acquire", "lock.renew", "lock.release")
+    assert own.acquire(token="café")
+    (holder,) = roles.admin.holders("django/:1:k")
+    assert holder["owner"].startswith(prefix) and len(holder["owner"]) == len(prefix) + 32
+    assert own.reacquire()
+    own.release()
+
+    roles.admin.call("lock.acquire", resource="django/:1:k", owner=prefix + "0" * 32,
+                     lease_ms=600_000)
+    other = lock("lock.info", "lock.renew", "lock.release")
+    other.local.token = "café".encode()
+    assert other.owned() and other.extend(60)
+    other.release()
+    assert not roles.admin.holders("django/:1:k")
+
+
 def add(a: int, b: int) -> int:
     return a + b
 
