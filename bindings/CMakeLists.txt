@@ -37,8 +37,18 @@ if(RK_LUA)
     endif()
 endif()
 
-set(public_headers rukun.h rukun/async.h rukun/cache.h rukun/election.h rukun/fill.h rukun/jobset.h
-    rukun/worker.h rukun/limit.h rukun/lock.h rukun/near.h rukun/queue.h)
+# rk_find_files(OUT DIRECTORY pattern ...): the matching files at any depth, relative to DIRECTORY.
+# A build notices new and deleted files without a manual run of CMake.
+function(rk_find_files out directory)
+    list(TRANSFORM ARGN PREPEND ${directory}/ OUTPUT_VARIABLE patterns)
+    file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE ${directory} ${patterns})
+    # Editors keep lock and backup files beside the sources, such as .#cache.py.
+    list(FILTER files EXCLUDE REGEX "(^|/)\\.")
+    set(${out} ${files} PARENT_SCOPE)
+endfunction()
+
+rk_find_files(interfaces ${CMAKE_CURRENT_SOURCE_DIR} *.i *.h)
+rk_find_files(public_headers ${PROJECT_SOURCE_DIR}/clients/c/include *.h)
 list(TRANSFORM public_headers PREPEND ${PROJECT_SOURCE_DIR}/clients/c/include/)
 
 # rk_binding(TARGET LANGUAGE OUTPUT-FOLDER swig options ...): _rukun.so in the folder.
@@ -50,9 +60,7 @@ function(rk_binding target language folder)
                 -I${CMAKE_CURRENT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/clients/c/include
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
-        DEPENDS rukun.i hooks.h losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
-                ${language}/hooks.i ${language}/values.i unpack.h lua/bytes.i lua/stopping.i
-                python/arguments.i python/follow_ups.i ${public_headers}
+        DEPENDS ${interfaces} ${public_headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
     add_library(${target} MODULE ${generated})
@@ -71,10 +79,20 @@ function(rk_binding target language folder)
     endif()
 endfunction()
 
-# rk_copied(TARGET FROM TO file ...): the files of a layer, copied when they change.
+# rk_copied(TARGET FROM TO pattern ...): keeps the matching files in TO equal to those in FROM.
 function(rk_copied target from to)
+    rk_find_files(files ${CMAKE_CURRENT_SOURCE_DIR}/${from} ${ARGN})
+
+    # The copy of a deleted or renamed module would still load.
+    list(TRANSFORM ARGN PREPEND ${to}/ OUTPUT_VARIABLE patterns)
+    file(GLOB_RECURSE stale RELATIVE ${to} ${patterns})
+    list(REMOVE_ITEM stale ${files})
+    foreach(file IN LISTS stale)
+        file(REMOVE ${to}/${file})
+    endforeach()
+
     set(copies)
-    foreach(file IN LISTS ARGN)
+    foreach(file IN LISTS files)
         add_custom_command(
             OUTPUT ${to}/${file}
             COMMAND ${CMAKE_COMMAND} -E copy ${CMAKE_CURRENT_SOURCE_DIR}/${from}/${file}
@@ -91,12 +109,7 @@ if(RK_LUA)
 set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
-rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua handlers.lua held.lua hooks.lua jobs.lua
-    json.lua msgpack.lua options.lua queue.lua resty.lua
-    resty_election.lua resty_http.lua resty_json.lua
-    resty_calls.lua resty_cluster.lua resty_leases.lua stale.lua values.lua versions.lua
-    jobset.lua memoize.lua resty_encode.lua resty_exit.lua stopping.lua submission.lua)
+rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun *.lua)
 endif()
 
 if(NOT RK_PYTHON)
@@ -107,27 +120,7 @@ rk_binding(rukun_python python ${python_folder}/rukun
     -builtin -threads -module rukun -interface _rukun)
 target_include_directories(rukun_python PRIVATE python)
 target_link_libraries(rukun_python PRIVATE Python3::Module)
-# A module in builds of before; now a package.
-file(REMOVE ${python_folder}/rukun/aio.py)
-rk_copied(rukun_python python/rukun ${python_folder}/rukun
-    __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
-    callers.py hooks.py retries.py settling.py watching.py dropped.py grants.py
-    aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
-    failures.py paging.py pauses.py reserve.py restarts.py runner.py termination.py
-    losses.py near.py notices.py process.py queue.py serializers.py testing.py
-    aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
-    arrivals.py job.py memoize_space.py memoize_stale.py aio/runner.py
-    aio/jobset.py jobsets/__init__.py jobsets/deadlock.py jobsets/keys.py jobsets/steps.py
-    jobsets/retention.py jobsets/submission.py handling/nesting.py handling/results.py extensions.py
-    handling/__init__.py handling/crashes.py handling/follow_ups.py
-    handling/limits.py handling/live.py handling/progress.py handling/scheduler.py
-    handling/acks.py handling/timeouts.py handling/waits.py worker/declarations.py
-    aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py
-    records.py schedule.py worker/__init__.py worker/__main__.py worker/loop.py
-    outbox/__init__.py outbox/__main__.py outbox/checks.py outbox/drivers.py outbox/relay.py
-    outbox/connectors.py outbox/publisher.py outbox/table.py entries.py urls.py
-    backends/__init__.py backends/cachelib.py backends/connection.py backends/flask_caching.py
-    backends/limits.py)
+rk_copied(rukun_python python/rukun ${python_folder}/rukun *.py *.pyi py.typed)
 
 # A wheel that brings librukun along; libevent, jansson and msgpack-c are the system's.
 set(wheel_folder ${CMAKE_CURRENT_BINARY_DIR}/wheel)

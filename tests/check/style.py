@@ -144,9 +144,14 @@ def check_marks(tree: Tree) -> Iterator[Finding]:
 
 
 def check_builds(tree: Tree) -> Iterator[Finding]:
-    """Sources are named one by one, so that a forgotten file is seen, not swept in."""
+    """Sources are named one by one, so that a forgotten file is seen, not swept in.
+
+    The bindings compile only SWIG's output. They may find their Python and Lua modules by
+    pattern, because no linker reports a module that a list forgets."""
     for path in tree.select("CMakeLists.txt", ".cmake"):
         text = re.sub(r"#[^\n]*", "", tree.text(path))
+        if path == "bindings/CMakeLists.txt" and not re.search(r"\*\.c\b|aux_source", text):
+            continue
         for match in re.finditer(r"\bGLOB(?:_RECURSE)?\b|aux_source_directory", text):
             yield Finding(path, _line_of(text, match.start()), "sources are not swept in")
 

@@ -148,6 +148,13 @@ def test_marks_builds_and_scripts(findings):
     assert run == "run.sh:1: has no set -e"
 
 
+def test_the_bindings_may_find_modules_but_not_c_sources(findings) -> None:
+    path = "bindings/CMakeLists.txt"
+    assert findings(style.check_builds, {path: "file(GLOB all *.lua)\n"}) == []
+    assert findings(style.check_builds, {path: "file(GLOB all *.lua *.c)\n"}) == [
+        f"{path}:1: sources are not swept in"]
+
+
 def test_headers(findings):
     found = findings(headers.check_headers, {
         "core/base/good.h": "#include <stddef.h>\nstatic inline size_t f(void)\n{ return 0; }\n",
