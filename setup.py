@@ -25,7 +25,8 @@ else:
 
 ROOT = pathlib.Path(__file__).resolve().parent
 LAYER = "bindings/python"
-ADAPTERS = {"kombu_rukun": f"{LAYER}/kombu-rukun", "django_rukun": f"{LAYER}/django-rukun"}
+ADAPTERS = {path.name.replace("-", "_"): f"{LAYER}/{path.name}"
+            for path in sorted(ROOT.glob(f"{LAYER}/*-rukun"))}
 SCRIPTS = [f"rukun-{name} = rukun.{name}.__main__:main" for name in ("outbox", "worker")]
 HEADERS = """
 Building rukun from source needs a C compiler, pkg-config and the headers of libevent,
@@ -59,8 +60,8 @@ def adapter_entry_points() -> dict[str, list[str]]:
 
 def adapter_modules() -> dict[str, str]:
     """The file of each module that an adapter has outside its package."""
-    return {name: f"{folder}/{name}.py" for folder in ADAPTERS.values()
-            for name in manifest(folder)["tool"]["setuptools"].get("py-modules", [])}
+    return {path.stem: f"{folder}/{path.name}" for name, folder in ADAPTERS.items()
+            for path in sorted(ROOT.glob(f"{folder}/{name}_*.py"))}
 
 
 class BuildWithAdapters(build_py):  # type: ignore[misc]
@@ -97,7 +98,7 @@ setup(
     packages=[name for folder in (LAYER, *ADAPTERS.values()) for name in find_packages(folder)],
     py_modules=list(adapter_modules()),
     entry_points=adapter_entry_points() | {"console_scripts": SCRIPTS},
-    package_data={"": ["py.typed"], "rukun": ["_rukun.pyi"]},
+    package_data={"": ["py.typed", "*.pyi"]},
     ext_modules=[Extension("rukun._rukun", sources=[])],
     cmdclass={"build_ext": BuildByCMake, "build_py": BuildWithAdapters},
 )

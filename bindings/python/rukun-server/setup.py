@@ -11,7 +11,7 @@ import shlex
 import subprocess
 import sys
 
-from setuptools import Distribution, setup  # type: ignore[import]
+from setuptools import Distribution, find_packages, setup  # type: ignore[import]
 from setuptools.command.bdist_wheel import bdist_wheel  # type: ignore[import]
 from setuptools.command.build_py import build_py  # type: ignore[import]
 
@@ -73,7 +73,7 @@ class WheelForAnyPython(bdist_wheel):  # type: ignore[misc]
 setup(
     version=version(),
     license="Apache-2.0",
-    packages=["rukun_server"],
+    packages=find_packages(),
     distclass=BinaryDistribution,
     cmdclass={"build_py": BuildWithBinaries, "bdist_wheel": WheelForAnyPython},
 )
