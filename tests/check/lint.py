@@ -15,7 +15,7 @@ from headers import INCLUDED, _package_flags
 from tree import Finding, Tree
 
 OLDER = "tests/check/unlinted.txt"
-DATA = ("tests/compat/released/api/rukun-0.1.0.h",)  # a copy of what was released
+DATA = ("tests/compat/released/3c74fb4/rukun-0.1.0.h",)  # a copy of what was released
 #: What CMake passes to single files.
 OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
              "tests/unit/api/test_operations.c": ("-DRELEASED_VERSION=1",),

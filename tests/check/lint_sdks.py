@@ -21,7 +21,7 @@ ENVIRONMENT = {"NODE_PATH": "/usr/share/nodejs", "GOPROXY": "off", "GOFLAGS": "-
 PAGE = "server/ui/"
 COLUMNS_MAX = 100
 # These scripts predate the limit on columns. Do not add to them.
-WIDE_SCRIPTS = {"tests/unit/page/test.js", "tests/compat/released/2f6f8116/names.js", *(
+WIDE_SCRIPTS = {"tests/unit/page/test.js", "tests/compat/released/checks/names.js", *(
     f"{PAGE}{name}.js" for name in (
         "api audit caches charts consumers dom limits locks main messages nodes overview "
         "schedules series subscriptions text topics waits").split())}

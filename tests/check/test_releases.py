@@ -33,7 +33,7 @@ def test_the_table_has_every_release_of_the_changelog():
 @pytest.mark.parametrize("commit", releases.RELEASES[1:])
 def test_a_release_has_recorded_names_data_and_golden_logs(commit):
     assert (KIT / commit / "recorded").is_dir() and (KIT / commit / "data").is_dir()
-    assert f'"{commit}/data"' in (KIT / "run").read_text()
+    assert 'shared("data"' in (KIT / commit / "table.py").read_text()
     assert (ROOT / "tests/compat/golden" / releases.TABLE[commit].version / "expected").is_file()
 
 

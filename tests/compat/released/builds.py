@@ -15,6 +15,9 @@ PYTHON = "/usr/bin/python3"  # The binding is built for Debian's interpreter.
 CPUS = int(os.environ.get("RUKUN_JOBS") or len(os.sched_getaffinity(0)))
 #: Neither optimization nor diagnostics, which together take more than half of the time.
 C_FLAGS = "-O0 -DNDEBUG -w -pipe -ftrack-macro-expansion=0"
+#: Another build on these paths could supply what one lacks, and the credentials are for other nodes.
+NOT_INHERITED = ("PYTHONPATH", "LUA_PATH", "LUA_CPATH",
+                 "RUKUN_TOKEN", "RUKUN_CA", "RUKUN_CERT", "RUKUN_KEY")
 
 
 class Build:
@@ -27,9 +30,7 @@ class Build:
             sys.exit(f"{self.folder} is not a CMake build directory")
         (source,) = re.findall(r"CMAKE_HOME_DIRECTORY:\w+=(.*)", cache.read_text())
         self.source = pathlib.Path(source)
-        # Another build on these paths could supply what this one lacks.
-        inherited = {name: value for name, value in os.environ.items()
-                     if name not in ("PYTHONPATH", "LUA_PATH", "LUA_CPATH")}
+        inherited = {name: value for name, value in os.environ.items() if name not in NOT_INHERITED}
         printed = subprocess.check_output(
             ["bash", "-c", 'exports=$("$0" env 2>/dev/null) && eval "$exports" && env -0', self.source / "dev"],
             text=True, env=inherited | {

@@ -72,7 +72,8 @@ class Runner:
                 has_passed, lines = self.execute(part, {})
             else:
                 with Cluster(part.rukund) as cluster:
-                    cluster.start()
+                    # A ready node rejects newer operations until its groups have raised their version.
+                    cluster.start().wait_settled()
                     has_passed, lines = self.execute(
                         part, {"RUKUN_ENDPOINTS": cluster.rpc, "RUKUN_HTTP": cluster.http})
         except (RuntimeError, TimeoutError) as error:

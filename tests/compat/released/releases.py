@@ -9,15 +9,15 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 FORMAT_CONSTANT = r"\b[A-Z_]*(VERSION|FORMAT[A-Z_]*|PROTOCOL) = [0-9]+"
 
 
-class Release(NamedTuple):
+class Versions(NamedTuple):
     version: str
     machine_version: int
     redis_format: int
 
 
-def read_table() -> dict[str, Release]:
+def read_table() -> dict[str, Versions]:
     lines = pathlib.Path(__file__).with_suffix(".txt").read_text().splitlines()
-    return {commit: Release(version, int(machine), int(redis)) for commit, version, machine, redis
+    return {commit: Versions(version, int(machine), int(redis)) for commit, version, machine, redis
             in (line.split() for line in lines if not line.startswith("#"))}
 
 

@@ -9,8 +9,8 @@ import concurrent.futures
 import pathlib
 import sys
 
+from fixtures.redis import Redis
 from kit import Checks, Cluster, ask, call, wait_until
-from open_data import Redis
 from rolling import replace
 
 JOB_VERSION = 8

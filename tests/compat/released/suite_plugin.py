@@ -8,17 +8,19 @@ from typing import Any
 
 import pytest
 from suite_exceptions import EXPECTED_FAILURES, NOT_RUN
+from suite_layout import name_of, path_in
 
-EXPECTED = EXPECTED_FAILURES[pathlib.Path(__file__).parent.name]
+TREE = pathlib.Path(__file__).parent
+EXPECTED = EXPECTED_FAILURES[TREE.name]
 #: A later version runs the same code.
-REPEATED = set(pathlib.Path(__file__).with_name("repeated.txt").read_text().split())
+REPEATED = set((TREE / "repeated.txt").read_text().split())
 node_exits: list[str] = []
 repeated: list[pytest.Item] = []
 
 
 def names_of(item: pytest.Item) -> set[str]:
     """The test with and without its parameters, and its file."""
-    name = item.nodeid.removeprefix("tests/")
+    name = name_of(item.nodeid)
     return {name, name.split("[")[0], name.split("::")[0]}
 
 
@@ -43,7 +45,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_sessionstart() -> None:
     """The harness before e5ec8546 forgets a node that has already exited."""
-    if pathlib.Path(__file__).with_name("tests").joinpath("harness/crashes.py").exists():
+    if (TREE / path_in(TREE, "harness/crashes.py")).exists():
         return
     import rukun_cluster
     end = rukun_cluster.Node.end

@@ -1,7 +1,7 @@
 /* A program of version 0.1.0, built with its header: all its option structs end where
  * readable memory does, so a library that reads or writes more of them ends it. Arguments:
  * endpoints, a suffix for names. */
-#include "../../compat/released/api/rukun-0.1.0.h"
+#include "../../compat/released/3c74fb4/rukun-0.1.0.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 """A program written against the Python SDK of 39b9cda1. It starts a node for each engine.
 
-    workflows.py RUKUND"""
+    python3 -m 39b9cda1.workflows RUKUND"""
 
 import asyncio
 import contextlib
@@ -9,14 +9,13 @@ import sys
 import threading
 import time
 
-import forerunner  # noqa: F401
-import jobs
 import rukun
 import rukun.aio
 import rukun.worker
-from common import send, wait_settled
-from jobs import WAIT, check, topic
-from kit import wait_until
+from fixtures.engines import WAIT, run_on_both_engines, topic
+from kit import Checks, send, wait_until
+
+check = Checks()
 
 # The cluster stores these, and all SDKs must compute the same: see use.go and use.ts.
 ITEMS = [{"b": 1.5, "a": "ü"}, 7, 7, None]
@@ -181,7 +180,7 @@ def with_asyncio(endpoints):
 
 
 def use(cluster):
-    wait_settled(cluster.start())
+    cluster.start().wait_settled()
     with rukun.Client(cluster.rpc, deadline=WAIT) as client:
         wait_until(lambda: client.call("jobset.open", topic="first", name="s").get("keyed"))
         for part in resuming, aborting, repairing, nesting, retaining, failing_function, vacancies:
@@ -193,7 +192,4 @@ def use(cluster):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    jobs.use = use
-    for engine in jobs.embedded, jobs.with_redis:
-        check.part(engine, sys.argv[1])
-    check.end()
+    run_on_both_engines(check, sys.argv[1], use)

@@ -1,19 +1,18 @@
 """A program written against the Python SDK of b43979c4. It starts a node for each engine.
 
-    sets.py RUKUND"""
+    python3 -m b43979c4.sets RUKUND"""
 
 import asyncio
 import sys
 import threading
 
-import predecessor  # noqa: F401
-import jobs
 import rukun
 import rukun.aio
 import rukun.worker
-from common import wait_settled
-from jobs import WAIT, check, topic
-from kit import wait_until
+from fixtures.engines import WAIT, run_on_both_engines, topic
+from kit import Checks, wait_until
+
+check = Checks()
 
 
 def counts(info):
@@ -139,7 +138,7 @@ def with_asyncio(endpoints):
 
 
 def use(cluster):
-    wait_settled(cluster.start())
+    cluster.start().wait_settled()
     with rukun.Client(cluster.rpc, deadline=WAIT) as client:
         for part in next_steps, in_steps, controls, worker:
             check.part(part, client)
@@ -150,7 +149,4 @@ def use(cluster):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    jobs.use = use
-    for engine in jobs.embedded, jobs.with_redis:
-        check.part(engine, sys.argv[1])
-    check.end()
+    run_on_both_engines(check, sys.argv[1], use)

@@ -1,28 +1,18 @@
 """A program written against the Python SDK of e5ec8546. It starts a node for each engine.
 
-    jobs.py RUKUND"""
+    python3 -m e5ec8546.jobs RUKUND"""
 
 import asyncio
 import concurrent.futures
-import logging
 import sys
 import threading
 
-import previous  # noqa: F401
 import rukun
 import rukun.aio
-from common import wait_settled
-from kit import SLOW, Checks, Cluster, wait_until
-from open_data import Redis
+from fixtures.engines import WAIT, run_on_both_engines, topic
+from kit import Checks, wait_until
 
 check = Checks()
-WAIT = 30 * SLOW
-logging.disable()
-
-
-def topic(client, name, **settings):
-    client.queue(name).configure(keep_ms=3600000, **settings)
-    return client.queue(name)
 
 
 def snooze(client):
@@ -109,7 +99,7 @@ def use(cluster):
     with rukun.Client(cluster.rpc, connect="background", deadline=WAIT, on_call=calls.append,
                       on_state=lambda connection: states.append(connection.state)) as client:
         wait_until(lambda: "unavailable" in states, 20, "on_state reports the outage")
-        wait_settled(cluster.start())
+        cluster.start().wait_settled()
         wait_until(lambda: "connected" in states, 20, "on_state reports its end")
         for part in snooze, cancel, wait, search, handler_timeout, alone:
             check.part(part, client)
@@ -117,25 +107,7 @@ def use(cluster):
     check.part(with_asyncio, cluster.rpc)
 
 
-def embedded(rukund):
-    with Cluster(rukund, size=1) as cluster:
-        use(cluster)
-
-
-def with_redis(rukund):
-    with Cluster(rukund, size=1) as cluster:
-        redis = Redis(cluster.folder / "redis")
-        try:
-            cluster.flags += ["--engine", "redis", "--redis-url", f"redis://127.0.0.1:{redis.port}"]
-            use(cluster)
-        finally:
-            cluster.stop()
-            redis.close()
-
-
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    for engine in embedded, with_redis:
-        check.part(engine, sys.argv[1])
-    check.end()
+    run_on_both_engines(check, sys.argv[1], use)

@@ -1,29 +1,29 @@
-"""Wrote this folder, with the build of 2f6f8116. It is never run with a later one.
+"""Wrote this directory, with the build of 2f6f8116. See recording/release_data.py."""
 
-    make.py RUKUND BINDINGS/PYTHON
-
-It stores what ../../bb09a4f/data/make.py stores, in the new formats, and everything added since."""
-
-import json
-import lzma
-import os
 import pathlib
 import sqlite3
-import sys
 
-from release import aws, notification, queue_arn, subscription, with_sqs
 import rukun.outbox
-from common import Access
-from kit import Cluster, wait_until
-from reopen import OUTBOX_OPTIONS, OUTBOX_VALUES, Invoice
-from bb09a4f.data import make as earlier
+from fixtures.aws import aws, notification, queue_arn, subscription, with_sqs
+from kit import Access, Cluster, wait_until
+from recording.machine_data import DAY, HOUR, YEAR
+from recording.release_data import BACKLOG, BATCH, PADDING, main, secret, store_of
 
-HERE = pathlib.Path(__file__).resolve().parent
-HOUR, DAY, YEAR = earlier.HOUR, earlier.DAY, earlier.YEAR
-BACKLOG, BATCH, PADDING = 160, 8, {"$text": 60000}
+from ..stored import OUTBOX_OPTIONS, OUTBOX_VALUES, Invoice
 
 
-class Store(earlier.Store):
+class Store(store_of("bb09a4f")):
+    @staticmethod
+    def new_cluster(rukund: str, flags: list[str]) -> Cluster:
+        return with_sqs(Cluster(rukund, flags=[*flags, "--memory-bytes", "64MiB"]))
+
+    def dump(self) -> str:
+        """Keys that are about to expire go first, so that none expires during the dump."""
+        for key in self.redis("KEYS", "*"):
+            if 0 <= self.redis("TTL", key) < 20:
+                self.redis("DEL", key)
+        return super().dump()
+
     def backlog(self, at):
         """More than stays in memory, with every kind of waiting message."""
         topic = at + "backlog"
@@ -116,7 +116,7 @@ class Store(earlier.Store):
     def sqs(self, at):
         name = at[:-1]
         pair = self("token.access_key", self.token("token.create", "aws-" + name,
-                                                   earlier.secret("aws-" + name), role="admin"))
+                                                   secret("aws-" + name), role="admin"))
 
         def store(action, **fields):
             answer = aws(self.cluster.nodes[0], pair, action, fields)
@@ -176,43 +176,20 @@ class Store(earlier.Store):
 
     def all(self, sources):
         if self.is_redis:
-            self.token("token.create", "root", earlier.secret("root"), role="admin")
-            Access.token = earlier.secret("root")
+            self.token("token.create", "root", secret("root"), role="admin")
+            Access.token = secret("root")
         super().all(sources)
 
 
-def outbox_table():
+def outbox_table(out: pathlib.Path) -> None:
     database = sqlite3.connect(":memory:")
     outbox = rukun.outbox.Outbox(serializer=rukun.TypedSerializer(Invoice))
     outbox.create_table(database)
     for value in OUTBOX_VALUES:
         outbox.enqueue(database, "orders", value, **OUTBOX_OPTIONS)
     outbox.enqueue(database, "later", 1, delay=3600, ttl=7200, unique="u")
-    (HERE / "outbox.sql").write_text("\n".join(database.iterdump()) + "\n")
-
-
-def dump(redis, plain=earlier.first.dump):
-    """Keys that are about to expire go first, so that none expires during the dump."""
-    for key in redis("KEYS", "*"):
-        if 0 <= redis("TTL", key) < 20:
-            redis("DEL", key)
-    return plain(redis)
-
-
-def main():
-    rukund, sources = map(os.path.abspath, sys.argv[1:3])
-    earlier.Store, earlier.first.dump = Store, dump
-    earlier.Cluster = lambda program, flags: with_sqs(
-        Cluster(program, flags=[*flags, "--memory-bytes", "64MiB"]))
-    outbox_table()
-    one, two = earlier.embedded(rukund, sources, HERE), earlier.with_redis(rukund, sources, HERE)
-    expect = {"token": earlier.secret("root"), "stored_ms": one.ended_ms,
-              "redis_stored_ms": two.ended_ms, "folders": one.kept, "backup": one.restored,
-              "redis": two.kept}
-    (HERE / "expect.json.xz").write_bytes(lzma.compress(json.dumps(expect, indent=1).encode()))
+    (out / "outbox.sql").write_text("\n".join(database.iterdump()) + "\n")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
-        sys.exit(__doc__)
-    main()
+    outbox_table(main(Store))

@@ -1,29 +1,24 @@
-"""Wrote this folder, with the build of 39b9cda1. It is never run with a later one.
+"""Wrote this directory, with the build of 39b9cda1. See recording/release_data.py.
 
-    make.py RUKUND BINDINGS/PYTHON
-
-It stores what ../../b43979c4/data/make.py stores, in the new formats, and everything added since.
-It leaves out the bulky kinds whose formats have not changed."""
+It leaves out the bulky kinds of objects whose formats have not changed."""
 
 import contextlib
-import importlib
-import lzma
-import pathlib
 import re
-import sys
 import time
 import unittest.mock
 
-import resume
+from checks.expectations import QUOTA, RESULT, run_set
+from checks.stored import connect
 from kit import call, wait_until
+from recording.machine_data import DAY, HOUR, YEAR
+from recording.release_data import main, store_of
 
-last = importlib.import_module("b43979c4.data.make")
-HERE = pathlib.Path(__file__).resolve().parent
-earlier, HOUR, DAY, YEAR = last.earlier, last.HOUR, last.DAY, last.YEAR
+from ..stored import KEYS, ROWS, rate, submit
+
 MIB = 1 << 20
 
 
-class Store(last.Store):
+class Store(store_of("b43979c4")):
     mishaps = unconfirmed = long_outbox = backlog = sizes = small_messages = lambda *_: None
 
     def __call__(self, operation, headers=None, /, **fields):
@@ -97,11 +92,11 @@ class Store(last.Store):
         """Under a quota, the oldest set is retained, and the next one has lost its results."""
         topic, node, until = f"tight/{at}parts", self.cluster.nodes[0].http, 360 * DAY
         kept, shrunk = ({"topic": topic, "name": name} for name in ("kept", "0"))
-        self("quota.set", prefix="tight/" + at, bytes_max=resume.QUOTA)
-        assert resume.run_set(node, topic, "kept")
+        self("quota.set", prefix="tight/" + at, bytes_max=QUOTA)
+        assert run_set(node, topic, "kept")
         self("jobset.retain", **kept, ttl_ms=YEAR, owner="report")
         for number in range(60):
-            assert resume.run_set(node, topic, str(number))
+            assert run_set(node, topic, str(number))
             time.sleep(0.2)
             if self("jobset.info", **shrunk).get("shrunk"):
                 break
@@ -111,7 +106,7 @@ class Store(last.Store):
                 ("its name", "jobset.open", {"created": False}, shrunk),
                 ("another owner", "jobset.retain", {}, kept | {"ttl_ms": 100, "owner": "other"}),
                 ("more sets", "crowd", {}, {"topic": topic}),
-                ("a retained set", "jobset.results", {"results": [{"result": resume.RESULT}]}, kept)]:
+                ("a retained set", "jobset.results", {"results": [{"result": RESULT}]}, kept)]:
             self.later(f"{topic}: {what}", operation, wanted, ..., until, **fields)
 
     def prefixes(self, at):
@@ -190,17 +185,17 @@ class Store(last.Store):
 
     def with_sdk(self):
         def interrupted():
-            yield from resume.ROWS[:2]
+            yield from ROWS[:2]
             raise ConnectionError
-        with resume.connect(self.cluster) as client, \
+        with connect(self.cluster) as client, \
                 unittest.mock.patch("rukun.jobsets.submission._BATCH_MAX", 2):
-            for kind in resume.KEYS:
-                resume.submit(client, "sealed", kind, resume.ROWS)
+            for kind in KEYS:
+                submit(client, "sealed", kind, ROWS)
                 with contextlib.suppress(ConnectionError):
-                    resume.submit(client, "open", kind, interrupted())
-            resume.rate(client, lambda: "stored")
+                    submit(client, "open", kind, interrupted())
+            rate(client, lambda: "stored")
             time.sleep(0.3)
-            assert resume.rate(client, lambda: 1 / 0) == "stored"  # This stores the retry key.
+            assert rate(client, lambda: 1 / 0) == "stored"  # This stores the retry key.
 
     def removed(self, at):
         """The first step of each half."""
@@ -219,22 +214,15 @@ class Store(last.Store):
         if self.is_redis:
             self.unswept()
 
-
-def dump(redis, plain=earlier.dump):
-    """Without the keys that only made the scan slow."""
-    redis("ACL", "SETUSER", "default", "+scan")
-    for first in range(0, 200000, 10000):
-        redis("DEL", *(f"filler:{n}" for n in range(first, first + 10000)))
-    assert redis("EXISTS", "{cache:names}:clears") and len(redis("KEYS", "*cleared*a/*")) > 1
-    return plain(redis)
+    def dump(self) -> str:
+        """Leaves out the keys that only made the scan slow."""
+        redis = self.redis
+        redis("ACL", "SETUSER", "default", "+scan")
+        for first in range(0, 200000, 10000):
+            redis("DEL", *(f"filler:{n}" for n in range(first, first + 10000)))
+        assert redis("EXISTS", "{cache:names}:clears") and len(redis("KEYS", "*cleared*a/*")) > 1
+        return super().dump()
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
-        sys.exit(__doc__)
-    earlier.HERE, earlier.Store, earlier.dump = HERE, Store, dump
-    earlier.earlier.Redis, earlier.earlier.pack = last.start_redis, last.pack
-    earlier.outbox_table = lambda: None  # Its format has not changed.
-    earlier.main()
-    for file in HERE.glob("*.xz"):  # A larger window finds what the three nodes have in common.
-        file.write_bytes(lzma.compress(lzma.decompress(file.read_bytes()), preset=9))
+    main(Store)

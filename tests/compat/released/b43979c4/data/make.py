@@ -1,24 +1,15 @@
-"""Wrote this folder, with the build of b43979c4. It is never run with a later one.
+"""Wrote this directory, with the build of b43979c4. See recording/release_data.py."""
 
-    make.py RUKUND BINDINGS/PYTHON
-
-It stores what ../../e5ec8546/data/make.py stores, in the new formats, and everything added since."""
-
-import importlib
-import pathlib
-import sys
-
-from revisit import submitted
 from kit import call, wait_until
+from recording.machine_data import DAY, HOUR, YEAR
+from recording.release_data import BACKLOG, PADDING, main, store_of
 
-last = importlib.import_module("e5ec8546.data.make")
-HERE = pathlib.Path(__file__).resolve().parent
-earlier, HOUR, DAY, YEAR = last.earlier, last.HOUR, last.DAY, last.YEAR
-BACKLOG, BATCH, PADDING = last.BACKLOG, last.BATCH, last.PADDING
+from ..stored import submitted
+
 COUNTS = "state", "total", "pending", "done", "dead", "removed", "added", "checksum"
 
 
-class Store(last.Store):
+class Store(store_of("e5ec8546")):
     def __call__(self, operation, headers=None, /, **fields):
         """A response is kept for a minute after its deadline, which a slow machine would exceed."""
         patience = {"deadline_ms": HOUR // 6} if "client" in fields else {}
@@ -255,22 +246,5 @@ class Store(last.Store):
             self.reserve()
 
 
-def start_redis(folder, plain=earlier.earlier.Redis):
-    Store.redis = plain(folder)
-    return Store.redis
-
-
-def pack(archive, paths, plain=earlier.earlier.pack):
-    """Without the disk reserve, which does not compress. A node creates it again."""
-    for path in paths:
-        (path / "reserve").unlink()
-    plain(archive, paths)
-
-
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
-        sys.exit(__doc__)
-    earlier.HERE, earlier.Store = HERE, Store
-    earlier.earlier.Redis, earlier.earlier.pack = start_redis, pack
-    earlier.outbox_table = lambda: None  # Its format has not changed.
-    earlier.main()
+    main(Store)

@@ -1,27 +1,17 @@
-"""Wrote this folder, with the build of e5ec8546. It is never run with a later one.
-
-    make.py RUKUND BINDINGS/PYTHON
-
-It stores what ../../2f6f8116/data/make.py stores, in the new formats, and everything added since."""
+"""Wrote this directory, with the build of e5ec8546. See recording/release_data.py."""
 
 import concurrent.futures
-import importlib
-import pathlib
-import sys
 import time
 
-from recall import memoized
-from common import ask
-from kit import call, wait_until
-from open_data import Clock
+from fixtures.clock import Clock
+from kit import ask, call, wait_until
+from recording.machine_data import DAY, HOUR, YEAR
+from recording.release_data import BACKLOG, BATCH, PADDING, main, store_of
 
-earlier = importlib.import_module("2f6f8116.data.make")
-HERE = pathlib.Path(__file__).resolve().parent
-HOUR, DAY, YEAR = earlier.HOUR, earlier.DAY, earlier.YEAR
-BACKLOG, BATCH, PADDING = earlier.BACKLOG, earlier.BATCH, earlier.PADDING
+from ..stored import memoized
 
 
-class Store(earlier.Store):
+class Store(store_of("2f6f8116")):
     def on_disk(self, topic):
         return self("queue.find", prefix=topic)["topics"][0].get("disk_messages")
 
@@ -181,8 +171,4 @@ class Store(earlier.Store):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
-        sys.exit(__doc__)
-    earlier.HERE, earlier.Store = HERE, Store
-    earlier.outbox_table = lambda: None  # Its format has not changed.
-    earlier.main()
+    main(Store)
