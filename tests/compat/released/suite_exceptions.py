@@ -1,4 +1,4 @@
-"""The tests of a release that `suites` does not require to pass. Paths are relative to tests/.
+"""The tests of a release that `suites` does not require to pass. suite_layout.py defines the paths.
 
 A test that fails because a user's program would break does not belong here. Fix the product."""
 
@@ -134,6 +134,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         # get_many no longer limits the number of keys.
         ("bindings/test_values_everywhere.py", "[*keys, 'more']", "[*keys, '']"),
     ],
+    "e1be994d": [],
 }
 
 #: Helpers that a later release only added to. They count as equal when tests are compared.
@@ -170,4 +171,5 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
         "bindings/test_lua_connection.py::test_a_write_that_a_revocation_cuts_off_is_not_sent_twice":
             "expects unknown_outcome; the write is now repeated under its request ID, and succeeds",
     },
+    "e1be994d": {},
 }
