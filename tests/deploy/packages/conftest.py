@@ -2,18 +2,23 @@
 
 The artifacts come from dist/, so run `./dev release` first. `deploy/packages` does."""
 
+import functools
 import os
 import pathlib
 import platform
 import shutil
 import tempfile
+from collections.abc import Callable, Iterator
 
 import pytest
 
 from procedures import blocks
 from roots import DIST, SUITES, Root, artifact, interpreters, place_sources, run
 
-from harness.rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster, Node
+
+FRAMEWORKS = ["celery", "django", "django-tasks", "flask", "flask-caching", "flask-limiter",
+              "flask-session"]
 
 
 @pytest.fixture(scope="session", params=SUITES)
@@ -83,7 +88,27 @@ def repository(tmp_path_factory):
     return folder
 
 
+@pytest.fixture(scope="session")
+def frameworks(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], pathlib.Path]:
+    """A function that returns a directory with the adapters' frameworks for a version of Python."""
+    @functools.cache
+    def install(version: str) -> pathlib.Path:
+        if version not in interpreters():
+            pytest.skip(f"this machine has no Python {version} to install the frameworks for")
+        directory = tmp_path_factory.mktemp("frameworks")
+        run(interpreters()[version], "-m", "pip", "-q", "install", "--no-compile", "--target",
+            directory, *FRAMEWORKS)
+        return directory
+
+    return install
+
+
 @pytest.fixture(scope="module")
-def nodes():
+def node() -> Iterator[Node]:
     with Cluster() as cluster:
-        yield cluster.wait_ready().nodes[0].rpc
+        yield cluster.wait_ready().nodes[0]
+
+
+@pytest.fixture(scope="module")
+def nodes(node: Node) -> str:
+    return node.rpc

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from roots import ROOT, artifact
 
+from deploy.packages.installation import Installation
 from harness.rukun_cluster import Cluster
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -44,3 +45,9 @@ def test_it_builds_and_works(cluster, tmp_path, version, programs):
         done = subprocess.run([program, HERE / "rock.lua", program], env=environment, text=True,
                               capture_output=True, timeout=120)
         assert (done.stdout, done.returncode) == ("done\n", 0), program + done.stderr
+    paths = {"LUA_PATH": f"{share}/?.lua", "LUA_CPATH": f"{lib}/?.so"}
+    for program in programs:
+        Installation.local(cluster.nodes[0], tmp_path, **paths).check_lua(program, tmp_path)
+    if version == "5.1":
+        nginx = Installation.local(cluster.nodes[0], tmp_path, LUA_PATH=f"{share}/?.lua;;")
+        nginx.check_openresty(share)
