@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 from harness.paths import ROOT
-from compat.released import releases
+from compat.released import gates, releases
 
 KIT = ROOT / "tests/compat/released"
 
@@ -40,8 +40,21 @@ def test_a_release_has_recorded_names_data_and_golden_logs(commit):
 def test_every_machine_version_has_recorded_data():
     first = releases.TABLE[releases.RELEASES[1]].machine_version
     last = newest(releases.format_versions(), "RK_MACHINE_VERSION ")
-    assert {path.name for path in KIT.glob("data-machine-*")} == {
+    assert {path.name.removesuffix("-final") for path in KIT.glob("data-machine-*")} == {
         f"data-machine-{version}" for version in range(first, last + 1)}
+
+
+def test_the_released_versions_do_not_change_in_place() -> None:
+    commit = releases.RELEASES[-1]
+    _, machine_version, redis_format = releases.TABLE[commit]
+    assert gates.added_uses(commit, machine_version, redis_format) == {}, (
+        "new behavior needs a new version; see Formats and versions in CONTRIBUTING.md")
+
+
+def test_a_change_in_place_is_found() -> None:
+    """These commits changed both versions before their release."""
+    assert "RK_EDITS_VERSION" in gates.added_uses("2cd8c5b5^", 21, 8, "2cd8c5b5")
+    assert "has_endings" in gates.added_uses("a948e315^", 21, 8, "a948e315")
 
 
 def test_every_documented_format_constant_is_watched():

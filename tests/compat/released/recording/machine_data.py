@@ -20,6 +20,7 @@ from checks.expectations import pattern
 from fixtures.redis import Redis
 from kit import Cluster, ask, call, free_ports, lack, wait_until
 from open_data import metric_names
+from recording import version_21
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
@@ -46,6 +47,10 @@ class Store:
         status, answer = call(node, operation, headers, **fields)
         assert status == 200, (operation, fields, answer)
         return answer
+
+    def status(self, operation: str, /, **fields: object) -> int:
+        """Sends a request that may be rejected."""
+        return call(self.cluster.nodes[0].http, operation, **fields)[0]
 
     def later(self, what, operation, wanted, restored=..., until=None, since=None, /, **fields):
         """`restored`: what a restored cluster answers instead; None: it is not asked that.
@@ -232,7 +237,9 @@ class Store:
             later(at + "unique, " + scope, "queue.publish", {"id": first}, None,
                   6 * DAY if scope == "window" else None, topic=topic, data=scope, unique=unique)
         later(at + "nothing was added", "queue.info", {"ready": 4}, None, 6 * DAY, topic=topic)
-        request = {"topic": at + "requests", "data": 1, "client": "compat" + at[:-1], "seq": 7}
+        # A response is kept for a minute after its deadline, and recording can take longer than that.
+        request = {"topic": at + "requests", "data": 1, "client": "compat" + at[:-1], "seq": 7,
+                   "deadline_ms": HOUR // 6}
         first = store("queue.publish", **request)["id"]
         later(at + "a request once more", "queue.publish", {"id": first}, None, HOUR // 6,
               **request)
@@ -503,6 +510,7 @@ class Store:
             self.failures(at)
             self.job_sets(at)
             self.keyed_sets(at)
+            version_21.store_all(self, at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)
