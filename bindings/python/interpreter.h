@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "background.h"
+
 /* The state of this thread while it is in a call of librukun without the GIL, if that
  * thread belongs to the main interpreter. Only that interpreter handles signals. */
 static _Thread_local PyThreadState *signal_state;
@@ -17,12 +19,14 @@ static PyThreadState *gil_release(void)
     bool is_main = PyInterpreterState_Get() == PyInterpreterState_Main();
     PyThreadState *state = PyEval_SaveThread();
     signal_state = is_main ? state : NULL;
+    background_become_idle();
     return state;
 }
 
 static void gil_acquire(PyThreadState *state)
 {
     signal_state = NULL;
+    background_become_busy();
     PyEval_RestoreThread(state);
 }
 

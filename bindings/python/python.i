@@ -283,6 +283,7 @@ OUT(rukun_near)
 
 %nothread error_factory_use;
 %nothread in_subinterpreter;
+%nothread losses_count;
 %nothread losses_wake;
 %nothread cancel_use;
 %nothread signal_is_default;
@@ -318,6 +319,11 @@ static uint64_t losses_wait(uint64_t seen)
     return loss_wait(seen);
 }
 
+static uint64_t losses_count(void)
+{
+    return atomic_load(&loss_count);
+}
+
 static void losses_wake(void)
 {
     loss_note(NULL, NULL);
@@ -336,3 +342,5 @@ static PyObject *in_subinterpreter(void)
     return PyBool_FromLong(PyInterpreterState_Get() != PyInterpreterState_Main());
 }
 %}
+
+%include "python/background.i"

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 import _thread
 import contextlib
-import time
 
-from . import _rukun, notices, process
+from . import _rukun, background, notices, process
 from .grants import Grant
 
 DELAY_SECONDS = 3.0
@@ -27,14 +26,14 @@ def report(grant: Grant, name: str, has_lease: bool) -> None:
         return
 
     def warn_later() -> None:
-        time.sleep(DELAY_SECONDS)
+        background.sleep(DELAY_SECONDS)
         if grant.is_held:
             _warn(name, has_lease)
         pending.discard(grant)
 
     pending.add(grant)
     with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
-        _thread.start_new_thread(warn_later, ())
+        background.start(lambda target: _thread.start_new_thread(target, ()), warn_later)
 
 
 def _warn(name: str, has_lease: bool) -> None:

@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from . import _rukun, arrivals, errors, hooks, process
+from . import _rukun, arrivals, background, errors, hooks, process
 
 
 def _nothing(_: Any) -> None:
@@ -235,7 +235,7 @@ class _Greenlets:
                     ended.send()
             ended.start(result.set)
             try:
-                self._start_thread(run, ())
+                background.start(lambda target: self._start_thread(target, ()), run)
                 self._wait(result, cancel.set)
             finally:
                 ended.stop()

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from . import _rukun, process
+from . import _rukun, background, process
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -36,16 +36,22 @@ class Watcher(Generic[K, V]):
         return self._local.get().subjects
 
     def add(self, subject: K, value: V) -> None:
+        """If the subject may already have news, the caller then calls `_rukun.losses_wake`."""
         own = self._local.get()
         own.subjects[subject] = value
+
+        def launch(target: Callable[[], None]) -> None:
+            own.thread = threading.Thread(target=target, name=self._name, daemon=True)
+            own.thread.start()
+
         with own.mutex:
             if own.thread is None and not own.is_stopped:
-                own.thread = threading.Thread(target=self._run, args=(own,), name=self._name,
-                                              daemon=True)
-                own.thread.start()
+                seen = _rukun.losses_count()
+                background.start(launch, lambda: self._run(own, seen))
+                background.await_starts()
 
-    def _run(self, own: _Thread[K, V]) -> None:
-        seen = 0
+    def _run(self, own: _Thread[K, V], seen: int) -> None:
+        seen = _rukun.losses_wait(seen)
         # A callback may fork, and gevent's threads survive a fork.
         while own is self._local.get() and not own.is_stopped:
             self._inspect(own.subjects)

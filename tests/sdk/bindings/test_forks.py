@@ -19,7 +19,18 @@ import rukun, rukun.aio
 name = f"{{os.getpid()}}-{{time.time_ns()}}"
 client = rukun.Client(connect=False)
 
+def is_asleep(thread):
+    try:
+        with open(f"/proc/self/task/{{thread}}/stat") as stat:
+            return stat.read().rpartition(")")[2].split()[0] == "S"
+    except OSError:  # It has exited.
+        return True
+
 def fork():
+    # _Fork copies the locks of malloc as they are, so no other thread may be inside malloc.
+    while "{fork}".endswith("_Fork") and not all(
+            is_asleep(one) for one in os.listdir("/proc/self/task") if int(one) != os.getpid()):
+        os.sched_yield()
     pid = {fork}()
     signal.alarm(50)
     return pid
