@@ -18,23 +18,24 @@ export ASAN_OPTIONS=${ASAN_OPTIONS:-strict_string_checks=1:detect_stack_use_afte
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:suppressions=$root/tests/tsan.supp}
 
-# STEP or STEP/PART, its tier, its budget of CPU seconds, and the seconds after which it is stopped.
-# The function step_STEP_PART runs it. It needs at most the step `build`, so it can run alone.
+# STEP or STEP/PART, its tier, its lane, its budget of CPU seconds, and the seconds after which it is
+# stopped. The function step_STEP_PART runs it. It needs at most the step `build`, so it can run alone.
+# Lanes run beside each other: `cpu` computes, and the others mostly wait. A part with "-" runs alone.
 steps() {
     cat <<EOT
-build                 default 400 1800
-check                 full    600 2400
-unit/gcc              default 250 1200
-unit/asan             full    1300 2400
-model                 default 200 900
-api                   default 550 1800
-sdk                   default 350 1200
-compat                default 550 1500
-smoke                 default 50  300
-docs                  default 150 600
+build                 default -   400 1800
+check                 full    cpu 600 3000
+unit/gcc              default cpu 250 1800
+unit/asan             full    cpu 1300 3600
+model                 default cpu 200 1800
+api                   default api 550 2400
+sdk                   default sdk 350 2400
+compat                default sdk 550 2400
+smoke                 default api 50  600
+docs                  default cpu 150 1200
 EOT
     # A nightly part has a time limit in minutes. Its budget is that time on one and a half CPUs.
-    awk -v scale="$scale" '{print $1, "nightly", 90 * $2 * scale, 60 * $2 * scale}' <<EOT
+    awk -v scale="$scale" '{print $1, "nightly", "-", 90 * $2 * scale, 60 * $2 * scale}' <<EOT
 faults/cluster        30
 faults/cluster-redis  20
 faults/redis          20
@@ -71,7 +72,7 @@ stress/cluster-redis  20
 stress/redis-limits   20
 stress/clients        40
 stress/million-sets   20
-stress/pauses         20
+stress/pauses         30
 stress/placement      20
 EOT
 }
@@ -454,9 +455,8 @@ step_stress_million-sets() {
 # A test of the gate that fails here depends on timing.
 step_stress_pauses() {
     export RUKUN_TEST_PAUSES=1
-    run_on embedded "${node_tests[@]}" -m gate
-    run_on embedded tests/api/sqs -m gate
-    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate
+    step_api
+    step_sdk
 }
 
 # Leaders spread only if the machine has idle CPUs, so this test runs alone.

@@ -15,16 +15,17 @@ from harness.waiting import wait_until
 STEPS = """
 steps() {
     cat <<EOT
-build      default 60 60
-unit/plain default ${BUDGET:-60} 60
-unit/asan  full    40 60
-more       full    60 ${LIMIT:-60}
-rare       nightly 60 60
-deploy/a   nightly 60 60
-deploy/b   nightly 60 60
+build      default -     60 60
+unit/plain default left  ${BUDGET:-60} 60
+unit/asan  full    left  40 60
+more       full    right 60 ${LIMIT:-60}
+rare       nightly -     60 60
+deploy/a   nightly -     60 60
+deploy/b   nightly -     60 60
 EOT
 }
 ran() { echo "$1" >>build/ran; eval "${!2:-}"; }
+wait_for() { until grep -qx "$1" build/ran; do sleep 0.05; done; }
 step_build() { ran build BUILD; }
 step_unit_plain() { ran plain PLAIN; }
 step_unit_asan() { ran asan ASAN; }
@@ -73,8 +74,8 @@ class Checkout:
         return dict(line.partition(" (")[0].split(None, 1)
                     for line in self.section("results"))[step]
 
-    def wait_for_exit_of_hung_process(self):
-        directory = pathlib.Path("/proc", (self.root / "build/pid").read_text().strip(), "cwd")
+    def wait_for_exit_of_hung_process(self, file="pid"):
+        directory = pathlib.Path("/proc", (self.root / "build" / file).read_text().strip(), "cwd")
         wait_until(lambda: not os.path.exists(directory), what="the step's process exits")
 
 
@@ -107,6 +108,34 @@ def test_a_failed_variant_fails_the_run_and_stops_nothing(checkout):
     assert (checkout.verdict("unit"), checkout.verdict("more")) == ("FAILED", "ok")
     assert checkout.section("errors")[-2:] == ["unit-plain: later", 'unit-plain: dev: failed: "a"']
     assert checkout.section("to repeat only what failed") == ["./dev test unit/plain"]
+
+
+def test_lanes_run_beside_each_other_and_their_output_does_not_mix(checkout):
+    checkout.test("--full", BUILD="mkfifo build/pipe",
+                  PLAIN="echo a; cat build/pipe; echo b",
+                  MORE="echo c; : >build/pipe; echo d; wait_for asan; echo e", ASAN="echo f")
+    assert [checkout.section(name) for name in ("unit/plain", "more", "unit/asan")] == \
+        [["a", "b"], ["c", "d", "e"], ["f"]]
+
+
+def test_a_part_waits_for_its_lane_or_for_the_whole_machine(checkout):
+    def slowly(name):
+        return f"sleep 0.5; echo {name}-ended >>build/ran"
+
+    checkout.test("--all", BUILD=slowly("build"), PLAIN=slowly("plain"), RARE=slowly("rare"),
+                  MORE="wait_for asan; " + slowly("more"))
+    ran = (checkout.root / "build/ran").read_text().split()
+    assert ran[:2] == ["build", "build-ended"] and ran.index("plain-ended") < ran.index("asan")
+    assert ran[-5:] == ["more-ended", "rare", "rare-ended", "a", "b"]
+
+
+def test_an_interruption_ends_every_lane(checkout):
+    process = checkout.start("--full", PLAIN=HANG, MORE=HANG.replace("build/pid", "build/other"))
+    wait_until(lambda: all((checkout.root / "build" / name).exists() for name in ("pid", "other")))
+    process.send_signal(signal.SIGTERM)
+    assert process.communicate(timeout=60)[0].count("did not finish") == 2
+    checkout.wait_for_exit_of_hung_process()
+    checkout.wait_for_exit_of_hung_process("other")
 
 
 def test_no_step_runs_on_a_failed_build(checkout):

@@ -8,8 +8,9 @@ import sys
 import time
 from collections.abc import Iterator
 
-from runner import job, plan, summary
+from runner import lanes, plan, summary
 from runner.history import History
+from runner.job import Job
 from runner.plan import Part
 from runner.verdicts import OK, Store, Verdict
 
@@ -68,21 +69,30 @@ def main() -> int:
     for part in due:
         (LOGS / f"{part.file_name}.log").unlink(missing_ok=True)
 
+    def start(part: Part) -> Job:
+        verdicts[part] = unfinished
+        return Job(ROOT, part, store.begin(part),
+                   may_rerun=not options.strict and part.tier != "nightly")
+
+    def finish(part: Part, verdict: Verdict) -> None:
+        verdicts[part] = verdict
+        store.save(part, verdict)
+        if part.tier == "nightly":
+            history.save(part, verdict)
+
     handle_signals()
+    stages = plan.stages(due) if options.minutes is None else \
+        ([part] for part in within(options.minutes, due, history))
     is_built = True
     try:
-        for part in due if options.minutes is None else within(options.minutes, due, history):
-            verdicts[part], reports = unfinished, store.begin(part)
-            if not is_built and part.step != "check":
+        for stage in stages:
+            blocked = [part for part in stage if not is_built and part.step != "check"]
+            for part in blocked:
+                store.begin(part)
                 verdicts[part] = Verdict(f"FAILED: needs {plan.BUILD}")
-                continue
-            verdicts[part] = job.run(ROOT, part, reports,
-                                     may_rerun=not options.strict and part.tier != "nightly")
-            store.save(part, verdicts[part])
-            if part.tier == "nightly":
-                history.save(part, verdicts[part])
-            if part.name == plan.BUILD:
-                is_built = not verdicts[part].has_failed
+            lanes.run([part for part in stage if part not in blocked], start, finish)
+            if stage[0].name == plan.BUILD:
+                is_built = not verdicts[stage[0]].has_failed
     except KeyboardInterrupt:
         print("\ninterrupted; add --resume to skip the steps that have passed")
 

@@ -4,12 +4,14 @@ import dataclasses
 
 TIERS = ("default", "full", "nightly")
 BUILD = "build"
+ALONE = "-"  # the lane of a part that needs the machine to itself
 
 
 @dataclasses.dataclass(frozen=True)
 class Part:
     name: str  # STEP, or STEP/PART
     tier: str
+    lane: str
     budget_seconds: int  # of CPU time
     limit_seconds: int
 
@@ -23,8 +25,8 @@ class Part:
 
 
 def parse(table: str) -> list[Part]:
-    return [Part(name, tier, int(budget), int(limit))
-            for name, tier, budget, limit in map(str.split, table.splitlines())]
+    return [Part(name, tier, lane, int(budget), int(limit))
+            for name, tier, lane, budget, limit in map(str.split, table.splitlines())]
 
 
 def select(parts: list[Part], tier: str, names: list[str]) -> list[Part]:
@@ -45,3 +47,14 @@ def with_build(parts: list[Part], selected: list[Part]) -> list[Part]:
         return selected
     return [part for part in parts if part.name == BUILD] + \
         [part for part in selected if part.name != BUILD]
+
+
+def stages(parts: list[Part]) -> list[list[Part]]:
+    """A stage is one part that runs alone, or consecutive parts that have lanes."""
+    found: list[list[Part]] = []
+    for part in parts:
+        if found and ALONE not in (part.lane, found[-1][0].lane):
+            found[-1].append(part)
+        else:
+            found.append([part])
+    return found
