@@ -124,7 +124,7 @@ def test_random_pauses_stop_and_continue_a_node(project: Project) -> None:
     project.write("""
         def test_a(server):
             stat = pathlib.Path(f"/proc/{server.pid}/stat")
-            for state in "TS":
+            for state in "tS":
                 rukun_cluster.wait_until(lambda: stat.read_text().split()[2] == state, 60)
         """)
     done = project.pytest("-m", "gate", RUKUN_TEST_PAUSES="1")
