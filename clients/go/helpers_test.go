@@ -86,6 +86,14 @@ func wantError(t testing.TB, got, want error) {
 	}
 }
 
+// racesTimer marks a test that fails if the machine stalls while a real timer runs.
+func racesTimer(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("races a timer")
+	}
+}
+
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {

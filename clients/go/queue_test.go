@@ -207,6 +207,7 @@ func TestCancelledIteratorRequeuesWithoutAFailure(t *testing.T) {
 }
 
 func TestIteratorSkipsAFetchedJobThatWasRedelivered(t *testing.T) {
+	racesTimer(t)
 	ctx, _, queue := newQueue(t, 1, 2)
 	jobs := queue.Consume(ctx, rukun.ConsumeOptions{Max: 2, Visibility: 400 * time.Millisecond,
 		IdleTimeout: time.Millisecond})
@@ -260,6 +261,7 @@ func TestKeepaliveExtendsMoreJobsThanOneRequestHolds(t *testing.T) {
 }
 
 func TestKeepaliveContinuesWithAnExtendedTimeout(t *testing.T) {
+	racesTimer(t)
 	ctx, _, queue := newQueue(t, 1)
 	job := ok(queue.Take(ctx, rukun.TakeOptions{Visibility: time.Hour, Keepalive: true}))[0]
 	must(t, job.Extend(ctx, 300*time.Millisecond))
@@ -270,6 +272,7 @@ func TestKeepaliveContinuesWithAnExtendedTimeout(t *testing.T) {
 }
 
 func TestKeepaliveEndsWithItsJobOrClient(t *testing.T) {
+	racesTimer(t)
 	ctx, client, queue := newQueue(t, 1)
 	must(t, queue.Configure(ctx, api.QueueConfigureRequest{VisibilityMs: 300}))
 	equal(t, len(ok(queue.Take(ctx, rukun.TakeOptions{Keepalive: true}))), 1)

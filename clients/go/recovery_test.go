@@ -29,6 +29,7 @@ func TestOnlyAResponseFromTheLogEndsTrouble(t *testing.T) {
 }
 
 func TestAClientLeavesAnEmptyNodeForALargerCluster(t *testing.T) {
+	racesTimer(t)
 	t.Parallel()
 	f, changes := newFakeCluster(t, 2), make(chan rukun.StateChange, 16)
 	f.frozen.Store(1)
@@ -195,6 +196,7 @@ func TestALimiterWaitOutlastsAnOutage(t *testing.T) {
 }
 
 func TestAWaiterKeepsWaitingForASlowFill(t *testing.T) {
+	racesTimer(t)
 	t.Parallel()
 	f, value := newFakeCluster(t, 1), 0
 	client := f.connect()

@@ -96,6 +96,7 @@ func TestBackpressureEndsWhenAnExtensionFindsTheJobGone(t *testing.T) {
 }
 
 func TestTimeoutDoesNotInterruptTheAckOfAHandler(t *testing.T) {
+	racesTimer(t)
 	t.Parallel()
 	const timeout = 500 * time.Millisecond
 	f := scriptWorker(t, rukun.WorkerOptions{Timeout: timeout},

@@ -65,14 +65,14 @@ describe("calls", { concurrency: true }, () => {
 
   it("retries a busy write and a broken wait as new requests", async (t) => {
     const [node, client] = await single(t);
-    const consume = client.call("queue.consume", { topic: "t", wait_ms: 1000 });
+    const consume = client.call("queue.consume", { topic: "t", wait_ms: 60_000 });
     (await node.next("queue.consume", 0)).fail("busy");
     (await node.next("queue.consume", 1)).socket.destroy();
     (await node.next("queue.consume", 2)).fail("cancelled");
     (await node.next("queue.consume", 3)).reply({});
     await consume;
     assert.deepEqual(node.received("queue.consume").map(({ fields }) => fields.seq), [1, 2, 2, 3]);
-    assert.ok(Number(node.received("queue.consume")[3].fields.wait_ms) < 1000);
+    assert.ok(Number(node.received("queue.consume")[3].fields.wait_ms) < 60_000);
   });
 
   it("follows a redirect", async (t) => {

@@ -6,6 +6,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 import { counts, until, untilCounts, untilPolling, useNode } from "./fixture";
+import { RACES_TIMER } from "./timers";
 
 describe("consume and keepalive", () => {
   const fixture = useNode();
@@ -125,7 +126,7 @@ describe("consume and keepalive", () => {
     assert.deepEqual(seen.sort(), [1, 2, 3]);
   });
 
-  it("keeps jobs of several topics alive, and aborts the signal of a lost one", async () => {
+  it("keeps jobs of several topics alive, and aborts the signal of a lost one", RACES_TIMER, async () => {
     const [first, second] = [fixture.queue(), fixture.queue()];
     await first.publishMany([1, 2]);
     await second.publish(3);

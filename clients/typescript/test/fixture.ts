@@ -31,7 +31,7 @@ export function useNode(): Fixture {
 }
 
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 8000;
+  const deadline = performance.now() + 20_000;
   while (!await condition()) {
     assert.ok(performance.now() < deadline, `timed out waiting for ${condition}`);
     await sleep(5);

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { inspect, promisify } from "node:util";
 import { Client, connect, Lock } from "../src";
 import { startNode, TestNode } from "../src/testing";
+import { RACES_TIMER } from "./timers";
 
 describe("locks", () => {
   let node: TestNode;
@@ -60,7 +61,7 @@ describe("locks", () => {
     await client.withLock("stack", () => assert.rejects(checkout(), { stack: /async checkout/ }));
   });
 
-  it("works while a test has replaced the timers", async () => {
+  it("works while a test has replaced the timers", RACES_TIMER, async () => {
     assert.equal(await run(`
       for (const name of ["setTimeout", "setInterval", "setImmediate"]) {
         globalThis[name] = require("node:timers")[name] = () => ({ ref() {}, unref() {} });

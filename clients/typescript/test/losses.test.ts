@@ -5,6 +5,7 @@ import { performance } from "node:perf_hooks";
 import { describe, it } from "node:test";
 import { Client, ConnectOptions } from "../src";
 import { block, FakeNode, TestContext, until } from "./fake-node";
+import { RACES_TIMER } from "./timers";
 
 async function granting(t: TestContext, options?: ConnectOptions): Promise<[FakeNode, Client]> {
   const [node] = await FakeNode.start(t, 1);
@@ -167,7 +168,7 @@ describe("locks", { concurrency: true }, () => {
     assert.equal((await node.next("lock.release", 2)).fields.to, undefined);
   });
 
-  it("aborts the signals of a lease and a session by its own clock", async (t) => {
+  it("aborts the signals of a lease and a session by its own clock", RACES_TIMER, async (t) => {
     const [node, client] = await granting(t, { sessionTtlMs: 1000 });
     const signals = [(await client.lock("a", { leaseMs: 300 })).signal];
     signals.push((await client.lock("b")).signal);
@@ -178,7 +179,7 @@ describe("locks", { concurrency: true }, () => {
   });
 });
 
-it("a lock is lost right after a pause, before any timer has run", async (t) => {
+it("a lock is lost right after a pause, before any timer has run", RACES_TIMER, async (t) => {
   const [, client] = await granting(t, { sessionTtlMs: 1000 });
   const leased = await client.lock("b", { leaseMs: 900 });
   const limited = await client.lock("c", { leaseMs: 60_000, maxHoldMs: 700 });

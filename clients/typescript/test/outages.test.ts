@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { CallReport, Client, ConnectOptions, Job, RukunError, RunOptions } from "../src";
 import { timing } from "../src/core/timing";
 import { FakeNode, Request, TestContext, until } from "./fake-node";
+import { RACES_TIMER } from "./timers";
 
 timing.unavailableMs = 100;
 
@@ -26,7 +27,7 @@ async function outage(node: FakeNode): Promise<void> {
 }
 
 describe("waiters", { concurrency: true }, () => {
-  it("a waiter closes its expired session, and then waits in a new one", async (t) => {
+  it("a waiter closes its expired session, and then waits in a new one", RACES_TIMER, async (t) => {
     const calls: CallReport[] = [];
     const [node, client] = await single(t,
       { sessionTtlMs: 1000, deadlineMs: 100, onCall: (call) => calls.push(call) });

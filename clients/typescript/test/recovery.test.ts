@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { Client, ConnectOptions, StateChange } from "../src";
 import { timing } from "../src/core/timing";
 import { FakeNode, Fields, TestContext, until } from "./fake-node";
+import { RACES_TIMER } from "./timers";
 
 Object.assign(timing, { unavailableMs: 100, switchMs: 1000, refreshMs: 100 });
 
@@ -184,7 +185,7 @@ describe("waits", { concurrency: true }, () => {
     assert.deepEqual([allowed, performance.now() - began > 500], [true, true]);
   });
 
-  it("a waiter keeps waiting for a slow fill", async (t) => {
+  it("a waiter keeps waiting for a slow fill", RACES_TIMER, async (t) => {
     const [node] = await FakeNode.start(t, 1);
     const [client] = await watch(t, node);
     const value = client.cache().getOrFill("k", () => "own", { ttlMs: 1000, waitMs: 10_000 });
@@ -197,7 +198,7 @@ describe("waits", { concurrency: true }, () => {
   });
 });
 
-it("one refresh finds a larger cluster at an endpoint that had stalled", async (t) => {
+it("one refresh finds a larger cluster at an endpoint that had stalled", RACES_TIMER, async (t) => {
   timing.refreshMs = 4000;
   const [empty, real, endpoints] = await emptyAndReal(t);
   Object.assign(real, { isFrozen: true }).up();

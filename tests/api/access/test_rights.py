@@ -408,24 +408,25 @@ def test_limits(guarded):
     fields = {"name": "x", "role": "app", "limits": "calls=0"}
     bad = node.post("/token/create", fields, headers=headers)
     assert bad.status == 400 and bad["field"] == "limits"
-    paced = bearer(make_token(guarded, "paced", "app", limits="calls=20"))
-    codes = [node.post("/cache/get", {"key": "k"}, headers=paced) for _ in range(60)]
-    refused = [answer for answer in codes if answer.status != 200]
-    assert refused and all(answer.status == 429 for answer in refused)
-    assert refused[0].headers["Retry-After"] == "1"
-    assert "20 requests per second" in refused[0]["detail"]
+    paced = bearer(make_token(guarded, "paced", "app", limits="calls=2"))
+    answers = (node.post("/cache/get", {"key": "k"}, headers=paced) for _ in range(1000))
+    refused = next(answer for answer in answers if answer.status != 200)
+    assert (refused.status, refused.headers["Retry-After"]) == (429, "1")
+    assert "2 requests per second" in refused["detail"]
     assert node.post("/session/open", {}, headers=headers).status == 200
     wait_until(lambda: node.post("/cache/get", {"key": "k"}, headers=paced).status == 200,
                what="the next second")
 
     token = make_token(guarded, "narrow", "app", limits="in_flight=2,connections=1")
     with node.connect(token=token) as rpc:
-        waits = [rpc.send("queue.consume", topic=f"none{i}", wait_ms=1500) for i in range(3)]
+        waits = [rpc.send("queue.consume", topic=f"none{i}", wait_ms=60000) for i in range(3)]
         with pytest.raises(RpcError, match="busy"):
             rpc.wait(waits[2])
         with pytest.raises(RpcError, match="busy"):
             node.connect(token=token)
-        assert rpc.wait(waits[0])["message"] is None and rpc.wait(waits[1])["message"] is None
+        for i in range(2):
+            node.post("/queue/publish", {"topic": f"none{i}", "data": i}, headers=headers)
+            assert rpc.wait(waits[i])["message"] == i
         assert rpc.call("queue.consume", topic="none0")["message"] is None
 
     def again():

@@ -117,7 +117,7 @@ def test_a_job_that_was_handed_out_again_ends(shell, topic):
         "--limit",
         "1",
         "--visibility",
-        "500ms",
+        "6s",
         "--",
         "sh",
         "-c",

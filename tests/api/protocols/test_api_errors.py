@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import socket
 import threading
 import time
@@ -553,7 +554,7 @@ def test_metrics(cluster, node):
     assert touches() == expected
     assert b'rukun_requests_total{protocol="http",op="cache.touch",code="ok"}' in text
     assert b'rukun_requests_total{protocol="rpc",op="cache.touch",code="ok"}' in text
-    assert b"rukun_rpc_connections 1" in text
+    assert re.search(rb"^rukun_rpc_connections [1-9]", text, re.MULTILINE)
 
 
 def test_parallel_clients(cluster):

@@ -49,7 +49,7 @@ def test_it_prints_the_total(fresh: Callable[..., Cluster], tmp_path: pathlib.Pa
                              language: str) -> None:
     log = tmp_path / "log"
     with service(language, fresh(size=1).wait_ready(), log):
-        wait_until(log.read_text, 60)
+        wait_until(log.read_text, 300)
     assert log.read_text() == TOTAL
 
 

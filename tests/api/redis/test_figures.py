@@ -231,7 +231,7 @@ def test_topics_are_told_as_by_the_embedded_engine(nodes):
 
 def test_a_topic_is_told_when_its_time_comes(nodes):
     """Nobody calls for it meanwhile."""
-    ok(nodes["n3"], "/queue/publish", topic="timed", data=1, delay_ms=1500)
+    ok(nodes["n3"], "/queue/publish", topic="timed", data=1, delay_ms=6000)
     wait_told(nodes, 'rukun_topic_delayed_messages{topic="timed"}', 1)
     wait_told(nodes, 'rukun_topic_ready_messages{topic="timed"}', 1)
     wait_told(nodes, 'rukun_topic_delayed_messages{topic="timed"}', 0)

@@ -267,7 +267,7 @@ def test_a_cancel_removes_only_the_pending_members(rpc: Rpc) -> None:
 
 
 def test_an_unsealed_set_expires(rpc: Rpc) -> None:
-    jobs = JobSet(rpc, 2, ttl_ms=2000)
+    jobs = JobSet(rpc, 2, ttl_ms=5000)
     assert jobs.counts(wait_ms=WAIT_MS) == ("expired", 0, 0, 0, 2)
     assert (jobs.fired(), jobs.queue("info")["ready"]) == ([], 0)
 

@@ -274,7 +274,7 @@ def test_a_stopping_worker_gives_up_its_ack(node):
     jobs, stop = [{"messages": [delivery(1)]}], threading.Event()
     node.answers |= {"queue.consume": lambda _: jobs.pop() if jobs else SILENCE, "lock.info": {},
                      "queue.ack": lambda fields: stop.set() or unavailable(fields)}
-    with rukun.Client(node.address, deadline=1, connect=False) as client:
+    with rukun.Client(node.address, deadline=4, connect=False) as client:
         must_return(client.queue("t").run, lambda job: None, visibility=30, stop=stop)
     assert len(node.asked("queue.ack")) > 1
 

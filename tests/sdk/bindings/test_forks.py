@@ -94,7 +94,7 @@ def test_a_lazy_client_starts_over(run):
                 assert raises(rukun.Forked, use)
             assert raises(rukun.LockHeld, lock.acquire)
             lost = threading.Event()
-            own = client.lock(name + "/2", lease=0.3, on_lost=lambda _: lost.set()).acquire()
+            own = client.lock(name + "/2", lease=3, on_lost=lambda _: lost.set()).acquire()
             assert lost.wait(30) and own.state == "lost"
             client.queue(name).publish("child")
             client.close()

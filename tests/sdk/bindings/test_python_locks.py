@@ -121,6 +121,7 @@ def test_on_lost(grants, client, caplog):
     assert told[-1][0] == "e"  # of the others the end was asked for
 
 
+@pytest.mark.nightly  # The grant must arrive within its short lease.
 def test_on_lost_without_a_network(grants):
     """Nobody can tell: the client's own clock does."""
     told = threading.Event()

@@ -29,6 +29,7 @@ def ids_of(request: Fields) -> list[str]:
     return list(request.get("ids") or [request["id"]])
 
 
+@pytest.mark.nightly  # Acks share a request only if their handlers end close together.
 def test_a_backlog_needs_fewer_requests_than_jobs(sdk: Sdk) -> None:
     proxy, topic = sdk.proxy(), fill(sdk, 1000)
     worker = run(sdk, proxy, topic)

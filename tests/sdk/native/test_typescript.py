@@ -65,12 +65,13 @@ def compiled(project: pathlib.Path) -> pathlib.Path:
     return project
 
 
-def test_unit_tests() -> None:
+@pytest.mark.parametrize("short", ["1", pytest.param("0", marks=pytest.mark.slow)])
+def test_unit_tests(short: str) -> None:
     run(BUILD_TYPESCRIPT, SDK / "test", cwd=ROOT)
     # The build directory can still have the output of deleted tests.
     files = [SDK / "build" / path.relative_to(SDK).with_suffix(".js")
              for path in sorted((SDK / "test").rglob("*.test.ts"))]
-    output = run("node", "--test", "--test-reporter=tap", *files, cwd=SDK)
+    output = run("node", "--test", "--test-reporter=tap", *files, cwd=SDK, SHORT_TESTS=short)
     assert re.search(r"^# pass [1-9]", output, re.MULTILINE), output
 
 

@@ -2,6 +2,8 @@
 
 #: A stall of a busy machine is shorter than this, and therefore causes no election.
 ELECTION_TIMEOUT_MS = 3000
+#: The gate shares the machine between its steps, so it stretches the timers of conformance tests.
+TIMER_FACTOR = 3
 
 is_active = False
 is_in_test = False  # in the setup or body of a test, but not in its teardown

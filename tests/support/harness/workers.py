@@ -2,6 +2,10 @@
 crashes outside a test, and a test file that does not exist."""
 
 import pytest
+from xdist.workermanage import NodeManager
+
+# xdist kills a worker that has not exited after this many seconds. A busy machine exceeds its 10.
+NodeManager.EXIT_TIMEOUT = 120
 
 _processes = {}
 

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
+from harness import gate
 from harness.rukun_cluster import SLOW, Node, wait_until
 
 from .deployment import Deployment
@@ -28,7 +29,7 @@ _PROXIED_CONNECT = threading.Lock()
 
 def scaled(milliseconds: int) -> int:
     """A TTL or deadline that must leave a busy machine enough time."""
-    return int(milliseconds * SLOW)
+    return int(milliseconds * SLOW * (gate.TIMER_FACTOR if gate.is_active else 1))
 
 
 class Handle:
