@@ -30,9 +30,10 @@ unit/asan             full    cpu 1300 3600
 model                 default cpu 200 1800
 api                   default api 550 2400
 sdk                   default sdk 350 2400
-compat                default sdk 550 2400
+compat/latest         default sdk 200 1200
 smoke                 default api 50  600
 docs                  default cpu 150 1200
+compat/earlier        full    -   550 1800
 EOT
     # A nightly part has a time limit in minutes. Its budget is that time on one and a half CPUs.
     awk -v scale="$scale" '{print $1, "nightly", "-", 90 * $2 * scale, 60 * $2 * scale}' <<EOT
@@ -170,10 +171,12 @@ step_sdk() {
     workers=3 run_on embedded tests/sdk/native -m gate
 }
 
-step_compat() {
+step_compat_latest() {
     variant symbols "$python" -B tests/check/symbols.py "$build"
-    variant releases tests/compat/released/run "$build"
+    variant release tests/compat/released/run "$build" --latest
 }
+
+step_compat_earlier() { tests/compat/released/run "$build" --earlier; }
 
 step_smoke() {
     workers=0 run_on embedded tests/faults/test_restarts.py -m smoke
