@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import subprocess
+import sysconfig
 from collections.abc import Iterator
 
 import tidy_cache
@@ -19,6 +20,7 @@ DATA = ("tests/compat/released/3c74fb4/rukun-0.1.0.h",)  # a copy of what was re
 #: What CMake passes to single files.
 OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
              "tests/unit/api/test_operations.c": ("-DRELEASED_VERSION=1",),
+             "tests/sdk/bindings/forking_host.c": ("-isystem", sysconfig.get_path("include")),
              "tests/sdk/conformance/drivers/lua/read_input.c": ("-I/usr/include/lua5.4",)}
 LINE = re.compile(r"^(?P<path>[^:\s]+):(?P<line>\d+):(?:\d+:)?\s*(?P<text>.*)$")
 PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",

@@ -337,7 +337,8 @@ def settings(node, area, name):
     """A value for each setting of a topic or cache, as the node's own table lists them."""
     schemas = node.get("/openapi.json")["components"]["schemas"]
     fields, known = schemas[f"{area}.configure"]["properties"], schemas["queue.pause"]["properties"]
-    chosen = {"policy": "lru", "bytes_max": 90 << 20, "retry_max_ms": HOUR, "keep_ms": HOUR}
+    chosen = {"policy": "lru", "bytes_max": 90 << 20, "retry_max_ms": HOUR, "keep_ms": HOUR,
+              "ttl_ms": HOUR, "visibility_ms": HOUR}
     return {field: chosen.get(field, about.get("minimum", 0) + 77)
             for field, about in fields.items() if field not in known and field != name}
 
