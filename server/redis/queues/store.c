@@ -424,19 +424,29 @@ void rk_ask_wake_at(struct rk_ask *call, uint64_t at_ms)
 /* --- life --------------------------------------------------------------------------------
  */
 
+/* Returns what follows lua/lib/clock.lua, which is the first include if any, or NULL. The
+ * build removes the unused keep_ms from rk_lua_clock, but most scripts still have it. */
+static const char *after_clock(const char *script)
+{
+    size_t size = strlen(rk_lua_clock);
+    if (strncmp(script, rk_lua_clock, size) != 0) return NULL;
+    const char *definition = strstr(script, "local function keep_ms(");
+    return definition != NULL ? strchr(definition, '\n') : script + size;
+}
+
 static enum rk_status script_make(struct rk_store *store, enum rk_store_script_id id,
                                   const char *clock)
 {
     const struct embedded *from = &embedded[id];
-    size_t replaced_size = strlen(rk_lua_clock); /* it is the first include, if any */
-    if (clock == NULL || strncmp(from->text, rk_lua_clock, replaced_size) != 0) {
+    const char *rest = clock != NULL ? after_clock(from->text) : NULL;
+    if (rest == NULL) {
         clock = "";
-        replaced_size = 0;
+        rest = from->text;
     }
-    size_t size = strlen(clock) + strlen(from->text) - replaced_size;
+    size_t size = strlen(clock) + strlen(rest);
     char *text = rk_malloc(size + 1);
     if (text == NULL) return RK_ENOMEM;
-    (void)snprintf(text, size + 1, "%s%s", clock, from->text + replaced_size);
+    (void)snprintf(text, size + 1, "%s%s", clock, rest);
     store->script_texts[id] = text;
     store->scripts[id] =
         (struct rk_redis_script){.name = from->name, .text = text, .size = size};

@@ -301,6 +301,14 @@ static void twin_open(struct bench *bench)
 static void twin_close(struct bench *bench)
 {
     (void)bench;
+    /* Redis expires keys by the real clock, which must not overtake the test's. */
+    int64_t is_expiring =
+        twin_eval("for _, key in ipairs(redis.call('KEYS', '*:table:*')) do\n"
+                  "    local left_ms = redis.call('PTTL', key)\n"
+                  "    if left_ms >= 0 and left_ms < 300000 then return 1 end\n"
+                  "end\n"
+                  "return 0");
+    RK_ASSERT(!is_expiring);
     rk_store_free(twin->store);
     twin->store = NULL;
 }
