@@ -84,13 +84,16 @@ def test_sigterm_ends_an_idle_worker(cluster: Cluster, queue: rukun.Queue, start
 
 
 @pytest.mark.parametrize("script", [
-    "queue:run(print); client:queue(arg[2] .. '/next'):run(print)",
+    """print("ready"); io.stdout:flush()
+       queue:run(print); client:queue(arg[2] .. '/next'):run(print)""",
     """queue:publish(1)
        coroutine.wrap(function() queue:run(function(job) job:ack() coroutine.yield() end) end)()
        collectgarbage()
+       print("ready"); io.stdout:flush()
        queue:take({ wait = 600 })"""], ids=["next_topic", "abandoned_run"])
 def test_one_sigterm_is_enough(cluster: Cluster, queue: rukun.Queue, script: str) -> None:
     with lua(cluster, queue, script) as process:
+        assert must_return(process.stdout.readline) == "ready\n"
         wait_until(lambda: any(line["waiting"] for line in queue.consumers()))
         process.terminate()
         assert outcome(process)[2] == -signal.SIGTERM

@@ -2,10 +2,6 @@
 crashes outside a test, and a test file that does not exist."""
 
 import pytest
-from xdist.workermanage import NodeManager
-
-# xdist kills a worker that has not exited after this many seconds. A busy machine exceeds its 10.
-NodeManager.EXIT_TIMEOUT = 120
 
 _processes = {}
 
@@ -14,6 +10,12 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     for argument in session.config.args:
         if not (session.config.invocation_params.dir / argument.partition("::")[0]).exists():
             raise pytest.UsageError(f"file or directory not found: {argument}")
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(config: pytest.Config) -> None:
+    """xdist kills a worker that has not exited after 10 s, which a busy machine can exceed."""
+    config.pluginmanager.getplugin("dsession").nodemanager.EXIT_TIMEOUT = 120
 
 
 @pytest.hookimpl(optionalhook=True)
