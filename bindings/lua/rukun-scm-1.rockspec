@@ -28,7 +28,7 @@ build = {
         -- Without a number, make starts a compiler for every file at once.
         .. " --parallel `getconf _NPROCESSORS_ONLN`",
     -- init.lua becomes rukun.lua, which also a path without ?/init.lua finds.
-    install_command = "mkdir -p '$(LUADIR)' && cp -r bindings/lua/rukun '$(LUADIR)'"
+    install_command = "mkdir -p '$(LUADIR)/rukun' && cp bindings/lua/rukun/*.lua '$(LUADIR)/rukun'"
         .. " && mv '$(LUADIR)/rukun/init.lua' '$(LUADIR)/rukun.lua'",
     install = {
         lib = { ["rukun._rukun"] = "build/luarocks/bindings/lua/rukun/_rukun.so" },

@@ -29,7 +29,8 @@ enum background_state {
 
 static _Thread_local enum background_state background_own;
 static _Thread_local bool background_is_forking;
-static atomic_int background_busy_count; /* includes the threads that are starting */
+static atomic_int background_busy_count;    /* includes the threads that are starting */
+static atomic_int background_overdue_count; /* busy threads that a fork has given up on */
 static atomic_int background_starting_count;
 static atomic_int background_fork_count; /* of forks in progress */
 static pthread_key_t background_exit_key;
@@ -45,16 +46,19 @@ static void background_poll_delay(void)
     (void)nanosleep(&(struct timespec){.tv_nsec = BACKGROUND_POLL_US * 1000L}, NULL);
 }
 
-/* It polls, because a fork would leave a mutex or a condition variable unusable too. */
-static void background_await(atomic_int *count, int wanted)
+/* It polls, because a fork would leave a mutex or a condition variable unusable too.
+ * Returns false after a timeout. */
+static bool background_await(atomic_int *count, int wanted)
 {
     struct timespec start;
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &start);
-    for (now = start; atomic_load(count) > wanted &&
-                      now.tv_sec - start.tv_sec < BACKGROUND_WAIT_SECONDS_MAX;
-         (void)clock_gettime(CLOCK_MONOTONIC, &now))
+    while (atomic_load(count) > wanted) {
+        (void)clock_gettime(CLOCK_MONOTONIC, &now);
+        if (now.tv_sec - start.tv_sec >= BACKGROUND_WAIT_SECONDS_MAX) return false;
         background_poll_delay();
+    }
+    return true;
 }
 
 /* Called after the GIL is released. */
@@ -64,7 +68,9 @@ static void background_become_idle(void)
     if (background_own == BACKGROUND_STARTING)
         atomic_fetch_sub(&background_starting_count, 1);
     background_own = BACKGROUND_IDLE;
-    atomic_fetch_sub(&background_busy_count, 1);
+    int busy_count = atomic_fetch_sub(&background_busy_count, 1) - 1;
+    if (busy_count < atomic_load(&background_overdue_count))
+        atomic_store(&background_overdue_count, busy_count);
 }
 
 /* Called before the GIL is requested. This thread and a forking one each raise their own
@@ -100,19 +106,35 @@ static bool background_holds_gil(void)
     return state != NULL && state->thread_id == PyThread_get_thread_ident();
 }
 
+/* PyOS_BeforeFork takes the import lock. A hook of os.register_at_fork would miss it if
+ * only a sub-interpreter has imported the SDK. Needs the GIL, and keeps it. */
+static bool background_is_in_fork_hooks(void)
+{
+    PyObject *module = PyDict_GetItemString(PyImport_GetModuleDict(), "_imp");
+    if (module == NULL || PyErr_Occurred() != NULL) return false;
+    PyObject *result = PyObject_CallMethod(module, "lock_held", NULL);
+    bool is_held = result == Py_True;
+    Py_XDECREF(result);
+    PyErr_Clear();
+    return is_held;
+}
+
 static void background_before_fork(void)
 {
     bool holds_gil = background_holds_gil();
-    /* A fork from Python code needs no help: os.fork repairs the GIL, and subprocess runs
-     * another program. It also holds locks that a callback may need. */
-    if (holds_gil && PyEval_GetGlobals() != NULL) return;
+    /* Python's fork hooks repair the GIL, and subprocess runs another program. Such a fork
+     * must not release the GIL, because it holds locks that a callback may need. */
+    if (holds_gil && (PyEval_GetGlobals() != NULL || background_is_in_fork_hooks())) return;
 
     background_is_forking = true;
     atomic_fetch_add(&background_fork_count, 1);
     int own_count = background_is_busy() ? 1 : 0;
-    if (atomic_load(&background_busy_count) <= own_count) return;
+    int wanted = own_count + atomic_load(&background_overdue_count);
+    if (atomic_load(&background_busy_count) <= wanted) return;
     PyThreadState *state = holds_gil ? PyEval_SaveThread() : NULL;
-    background_await(&background_busy_count, own_count);
+    if (!background_await(&background_busy_count, wanted))
+        atomic_store(&background_overdue_count,
+                     atomic_load(&background_busy_count) - own_count);
     if (holds_gil) PyEval_RestoreThread(state);
 }
 
@@ -126,6 +148,7 @@ static void background_after_fork_in_child(void)
 {
     background_is_forking = false;
     atomic_store(&background_fork_count, 0);
+    atomic_store(&background_overdue_count, 0);
     atomic_store(&background_busy_count, background_is_busy() ? 1 : 0);
     atomic_store(&background_starting_count, background_own == BACKGROUND_STARTING ? 1 : 0);
 }

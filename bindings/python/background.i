@@ -25,7 +25,7 @@ static int background_is_native(void)
 
 static void background_await_starts(void)
 {
-    background_await(&background_starting_count, 0);
+    (void)background_await(&background_starting_count, 0);
 }
 
 static void background_sleep(uint64_t ms)

@@ -5,8 +5,10 @@ exited. They must therefore not block anywhere else. background.h has the detail
 
 from __future__ import annotations
 
+import _thread
 import math
 import time
+import types
 from collections.abc import Callable
 
 from . import _rukun
@@ -25,6 +27,14 @@ def start(launch: Callable[[Callable[[], None]], object], function: Callable[[],
     except RuntimeError:  # No thread has started.
         _rukun.background_begin(starter)
         raise
+
+
+def start_detached(function: Callable[[], None]) -> None:
+    """Runs `function` without the `threading` module, and does not wait for it to start."""
+    if isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
+        start(lambda target: _thread.start_new_thread(target, ()), function)
+    else:  # gevent makes a greenlet, which cannot start while its thread forks.
+        _thread.start_new_thread(function, ())
 
 
 def await_starts() -> None:

@@ -5,7 +5,6 @@ harmless in a program that closes its client or exits soon afterwards."""
 
 from __future__ import annotations
 
-import _thread
 import contextlib
 
 from . import _rukun, background, notices, process
@@ -33,7 +32,7 @@ def report(grant: Grant, name: str, has_lease: bool) -> None:
 
     pending.add(grant)
     with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
-        background.start(lambda target: _thread.start_new_thread(target, ()), warn_later)
+        background.start_detached(warn_later)
 
 
 def _warn(name: str, has_lease: bool) -> None:

@@ -60,7 +60,10 @@ def adapt() -> None:
         setattr(_rukun, name, greenlets.started(name))
     for name in _IN_THREAD:
         setattr(_rukun, name, greenlets.in_thread(getattr(_rukun, name)))
-    _rukun.losses_wait = greenlets.in_thread(_rukun.losses_wait, ref=False)
+    blocking, yielding = _rukun.losses_wait, greenlets.in_thread(_rukun.losses_wait, ref=False)
+    # After patch_all(thread=False), callbacks have a real thread, whose hub would exit.
+    _rukun.losses_wait = lambda seen: (
+        blocking if _rukun.background_is_native() else yielding)(seen)
     _rukun.cache_put_start = functools.partial(greenlets._under_deadline, _rukun.cache_put_start)
     _rukun.cache_get_start = functools.partial(greenlets._under_deadline, _rukun.cache_get_start)
     _rukun.deadline_use = greenlets.deadline_use

@@ -1,9 +1,10 @@
 /* forking_host.c - embeds Python and forks without Python's fork hooks, as uWSGI does.
  *
- * forking_host keep|release SCRIPT
+ * forking_host keep|release|hooks SCRIPT
  *
- * The script defines child(), which the forked process calls. With `release`, the host forks
- * without the GIL, like a uWSGI master with threads. With `keep`, it forks with the GIL. */
+ * The script defines child(), which the forked process calls. With `release`, the host
+ * forks without the GIL, like a uWSGI master with threads. With `keep`, it forks with the
+ * GIL. `hooks` is like `keep`, but does run Python's fork hooks. */
 #include <Python.h>
 #include <stdbool.h>
 #include <string.h>
@@ -42,10 +43,12 @@ int main(int argc, char **argv)
 {
     if (argc != 3) return 2;
     bool is_released = strcmp(argv[1], "release") == 0;
+    bool has_hooks = strcmp(argv[1], "hooks") == 0;
     Py_Initialize();
     if (PyRun_SimpleString(argv[2]) != 0) return 2;
 
     PyThreadState *state = NULL;
+    if (has_hooks) PyOS_BeforeFork();
     if (is_released)
         state = release_and_wait();
     else
@@ -53,6 +56,8 @@ int main(int argc, char **argv)
     pid_t pid = fork();
     if (pid == 0) alarm(CHILD_SECONDS_MAX);
     if (is_released) PyEval_RestoreThread(state);
+    if (has_hooks && pid == 0) PyOS_AfterFork_Child();
+    if (has_hooks && pid != 0) PyOS_AfterFork_Parent();
     if (pid == 0) _exit(PyRun_SimpleString("child()") != 0);
 
     int status = 1;

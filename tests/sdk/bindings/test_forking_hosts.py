@@ -87,6 +87,77 @@ def test_the_thread_of_on_lost_waits_for_the_gil(run):
     run("keep", "lock = client.lock(name, on_lost=print).acquire()")
 
 
+def test_no_callback_runs_between_the_fork_hooks(run):
+    """The hooks hold locks that a callback can need, which deadlocks Python 3.13."""
+    run("hooks", """
+        entered, gate, passed = threading.Event(), threading.Lock(), []
+        def on_state(_):
+            entered.set()
+            with gate:
+                passed.append(True)
+        gate.acquire()
+        other = rukun.Client(on_state=on_state)
+        entered.wait()
+        wake, use_child = gate.release, child
+        def child():
+            assert not passed
+            use_child()
+        """)
+
+
+TIMED_FORK = """
+import time
+def fork_seconds():
+    began = time.monotonic()
+    if (pid := ctypes.CDLL(None).fork()) == 0:
+        os._exit(0)
+    seconds = time.monotonic() - began
+    os.kill(pid, 9)
+    os.waitpid(pid, 0)
+    return seconds
+"""
+
+
+@pytest.mark.nightly
+def test_a_blocked_callback_delays_only_one_fork(environment):
+    subprocess.run([sys.executable, "-c", PRELUDE + TIMED_FORK + textwrap.dedent("""
+        entered, gate = queue.Queue(), queue.Queue()
+        def on_state(_):
+            entered.put(True)
+            gate.get()
+        other = rukun.Client(on_state=on_state)
+        entered.get()
+        assert fork_seconds() > 3 and fork_seconds() < 3
+        gate.put(True)
+        time.sleep(1)
+        other.close()
+        entered.get()
+        assert fork_seconds() > 3, "the next callback is awaited again"
+        """)], env=environment, timeout=100, check=True)
+
+
+@pytest.mark.nightly
+def test_a_greenlet_that_has_not_started_delays_no_fork(environment):
+    patch = "from gevent import monkey; monkey.patch_all()"
+    subprocess.run([sys.executable, "-c", patch + PRELUDE + TIMED_FORK + textwrap.dedent("""
+        import gc
+        client.lock(name).acquire()
+        gc.collect()
+        assert dropped._pending.get()
+        assert fork_seconds() < 3
+        """)], env=environment, timeout=100, check=True)
+
+
+def test_callbacks_run_if_gevent_leaves_threads_alone(environment):
+    patch = "from gevent import monkey; monkey.patch_all(thread=False)"
+    subprocess.run([sys.executable, "-c", patch + PRELUDE + textwrap.dedent("""
+        lost = threading.Event()
+        lock = client.lock(name, on_lost=lambda _: lost.set()).acquire()
+        client.call("lock.break", resource=name)
+        assert lost.wait(30)
+        """)], env=environment, timeout=100, check=True)
+
+
 def test_the_thread_of_on_lost_needs_no_gil_once_acquire_returns(environment):
     """This protects a fork that does not even run the C library's handlers."""
     subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent("""
