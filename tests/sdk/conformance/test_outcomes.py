@@ -100,7 +100,7 @@ def test_a_rejected_retry(sdk: Sdk, first: str, last: str, outcome: str) -> None
 
 def test_a_read_never_has_an_effect(sdk: Sdk) -> None:
     proxy = sdk.proxy()
-    proxy.script("cache.get", DropResponse(), Reject("forbidden"))
+    proxy.script("cache.get", DropResponse(), Reject("forbidden", times=float("inf")))
     assert sdk.connect(proxy).fails("cache.get", cache=sdk.name("cache"), key="k") == "forbidden"
 
 
@@ -137,7 +137,7 @@ def test_a_wait_is_not_limited_by_the_deadline(sdk: Sdk) -> None:
 
 def test_an_acquire_with_an_unknown_outcome_is_undone(sdk: Sdk) -> None:
     proxy, name = sdk.proxy(), sdk.name("lock")
-    proxy.script("lock.acquire", DropResponse(), Reject("full"))
+    proxy.script("lock.acquire", DropResponse(), Reject("full", times=float("inf")))
     error = sdk.connect(proxy).start("lock.acquire", name=name, lease_ms=LONG_MS).error()
     assert (error.code, error.outcome) == ("full", "unknown")
     sdk.wait(lambda: sdk.holders(name) == [], "the unreported grant is released")
