@@ -74,6 +74,9 @@ def _wraps(error: BaseException, inner: BaseException) -> bool:
 class BaseJob:
     """The state and decisions of a job. The blocking and the asyncio subclass add the I/O."""
 
+    # An exiting interpreter can clear the module before it closes an inherited loop.
+    _current_process = staticmethod(process.current)
+
     # Released as attributes of the class, where mocks look for them.
     headers: dict[str, str] = {}
     encoding = 0
@@ -194,7 +197,7 @@ class BaseJob:
     @property
     def _is_inherited(self) -> bool:
         """A child that leaves a loop or a `with` block of its parent settles nothing."""
-        return self._process != process.current()
+        return self._process != self._current_process()
 
     @property
     def _is_done_with(self) -> bool:

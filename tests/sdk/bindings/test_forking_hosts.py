@@ -158,6 +158,23 @@ def test_callbacks_run_if_gevent_leaves_threads_alone(environment):
         """)], env=environment, timeout=100, check=True)
 
 
+def test_a_child_exits_silently_with_an_inherited_loop(environment):
+    """The host references the modules, so Python clears them in reverse order at its exit."""
+    done = subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent("""
+        import sys, types
+        app = sys.modules["app"] = types.ModuleType("app")
+        process = sys.modules["rukun.process"] = sys.modules.pop("rukun.process")
+        for module in (app, process):
+            ctypes.pythonapi.Py_IncRef(ctypes.py_object(module))
+        client.queue(name).publish(1)
+        app.jobs = client.queue(name).consume(wait=30)
+        next(app.jobs)
+        if os.fork():
+            os._exit(os.wait()[1] != 0)
+        """)], env=environment, timeout=100, check=True, capture_output=True, text=True)
+    assert done.stderr == ""
+
+
 def test_the_thread_of_on_lost_needs_no_gil_once_acquire_returns(environment):
     """This protects a fork that does not even run the C library's handlers."""
     subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent("""
