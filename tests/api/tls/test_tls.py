@@ -371,12 +371,17 @@ def test_answers_take_no_detour(node, authority):
     answer = connection.getresponse()
     answer.read()
     position = {"Rukun-Position": answer.headers["Rukun-Position"]}
-    before = written()
-    for _ in range(count):
-        connection.request("GET", "/raw/cache/detour/key", headers=position)
-        assert connection.getresponse().read() == value
+
+    def writes_little():
+        before = written()
+        for _ in range(count):
+            connection.request("GET", "/raw/cache/detour/key", headers=position)
+            assert connection.getresponse().read() == value
+        return written() - before < count * len(value) / 2
+
+    # wchar also counts what the node writes to its disk in the background.
+    wait_until(writes_little, what="responses that bypass write()")
     connection.close()
-    assert written() - before < count * len(value) / 2
 
 
 def metric(node, context, name):
