@@ -477,11 +477,11 @@ def test_cache_named(call):
     ok(call("cache.put", cache=cache, key=key, value=1))
     assert ok(call("cache.get", key=key))["found"] is False
     assert ok(call("cache.get", cache=cache, key=key))["found"] is True
-    # A walk over a Redis Cluster misses what goes from one master to another under it.
-    tries = 5 if ENGINE == "redis-cluster" else 1
-    stats = [ok(call("cache.stats", cache=cache)) for _ in range(tries)]
-    assert 1 in (one["entries"] for one in stats)
-    assert all(one["durability"].startswith(DURABILITY) for one in stats)
+    if ENGINE == "embedded":
+        assert ok(call("cache.stats", cache=cache))["entries"] == 1
+    else:  # The Redis engine counts entries in the background.
+        wait_until(lambda: ok(call("cache.stats", cache=cache))["entries"] == 1, what="the count")
+    assert ok(call("cache.stats", cache=cache))["durability"].startswith(DURABILITY)
 
     assert ok(call("cache.invalidate", cache=cache))["ok"] is True
     assert ok(call("cache.get", cache=cache, key=key))["found"] is False
