@@ -21,6 +21,7 @@ enum rk_fs_flag {
     RK_FS_CREATE = 2,    /* make it if missing (mode 0640) */
     RK_FS_EXCLUSIVE = 4, /* with CREATE: RK_EEXIST if it is there */
     RK_FS_TRUNCATE = 8,  /* with WRITE: cut to 0 bytes */
+    RK_FS_NAMED = 16,    /* a sync fails with RK_ENOENT once the file has been deleted */
 };
 
 struct rk_fs;

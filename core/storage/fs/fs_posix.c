@@ -15,6 +15,7 @@
 struct posix_file {
     struct rk_file file;
     int descriptor;
+    bool needs_name; /* see RK_FS_NAMED */
 };
 
 static _Thread_local int last_errno;
@@ -48,6 +49,18 @@ static int descriptor_of(struct rk_file *file)
     return RK_CONTAINER(file, struct posix_file, file)->descriptor;
 }
 
+/* Asking for no timestamp keeps the kernel from updating them with each write. */
+static bool has_no_name(int descriptor)
+{
+#ifdef STATX_NLINK
+    struct statx links;
+    if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &links) == 0)
+        return (links.stx_mask & STATX_NLINK) != 0 && links.stx_nlink == 0;
+#endif
+    struct stat info;
+    return fstat(descriptor, &info) == 0 && info.st_nlink == 0;
+}
+
 static enum rk_status file_new(struct rk_fs *fs, struct rk_file **out, int descriptor)
 {
     struct posix_file *file = rk_malloc(sizeof(*file));
@@ -72,7 +85,11 @@ static enum rk_status os_open(struct rk_fs *fs, struct rk_file **out, const char
         descriptor = open(path, bits, 0640);
     while (descriptor < 0 && errno == EINTR);
     if (descriptor < 0) return status_of_errno(errno);
-    return file_new(fs, out, descriptor);
+    enum rk_status status = file_new(fs, out, descriptor);
+    /* Some FUSE and network file systems report no links for any file. */
+    if (status == RK_OK && (flags & RK_FS_NAMED) != 0)
+        RK_CONTAINER(*out, struct posix_file, file)->needs_name = !has_no_name(descriptor);
+    return status;
 }
 
 static void os_close(struct rk_file *file)
@@ -117,7 +134,9 @@ static enum rk_status os_pwrite(struct rk_file *file, uint64_t offset, const voi
 /* Not repeated, whatever the error: after a failed sync the page may be lost and clean. */
 static enum rk_status os_datasync(struct rk_file *file)
 {
-    return fdatasync(descriptor_of(file)) == 0 ? RK_OK : status_of_errno(errno);
+    const struct posix_file *self = RK_CONTAINER(file, struct posix_file, file);
+    if (fdatasync(self->descriptor) != 0) return status_of_errno(errno);
+    return self->needs_name && has_no_name(self->descriptor) ? RK_ENOENT : RK_OK;
 }
 
 /* An error of the device that it meets is told here and nowhere else. Whatever else goes

@@ -92,6 +92,11 @@ static enum rk_status put(struct rk_wal *wal, struct rk_buf *buf, uint32_t count
         wal->fs->pwrite(segment->file, wal->offset, buf->data, buf->size);
     if (status == RK_OK && !RK_MUTANT(log_not_synced))
         status = wal->fs->datasync(segment->file);
+    if (status == RK_ENOENT)
+        return rk_storage_fail(error, status,
+                               "%s was deleted while the node was running, so nothing can "
+                               "be stored any more; replace the node, or restore a backup",
+                               segment->path);
     if (status != RK_OK)
         return rk_storage_fail(error, status,
                                "cannot write batch %" PRIu64

@@ -106,7 +106,8 @@ static enum rk_status open_segment(struct recovery *recovery,
     memcpy(segment->path, file->path, sizeof(segment->path));
     segment->number = file->number;
     segment->size = file->size;
-    enum rk_status status = wal->fs->open(wal->fs, &segment->file, file->path, RK_FS_WRITE);
+    enum rk_status status =
+        wal->fs->open(wal->fs, &segment->file, file->path, RK_FS_WRITE | RK_FS_NAMED);
     if (status != RK_OK) {
         rk_free(segment);
         return rk_storage_fail(recovery->error, status, "%s: cannot be opened: %s",

@@ -94,7 +94,7 @@ static enum rk_status fill_begin(struct rk_wal *wal, uint64_t size,
     enum rk_status status = rk_fs_join(segment->path, wal->dir, fill_name);
     if (status == RK_OK)
         status = wal->fs->open(wal->fs, &segment->file, segment->path,
-                               RK_FS_WRITE | RK_FS_CREATE | RK_FS_TRUNCATE);
+                               RK_FS_WRITE | RK_FS_CREATE | RK_FS_TRUNCATE | RK_FS_NAMED);
     if (status != RK_OK) {
         rk_storage_fail(error, status, "cannot create %s: %s", segment->path,
                         rk_storage_reason(status));
