@@ -22,6 +22,15 @@ struct named {
     uint8_t name[];
 };
 
+/* A subscriber has resumed from a position that this node has not reached. Either the node
+ * lags, or the position dates from before a restore. The leaders' indexes decide. */
+struct rk_position_doubt {
+    struct rk_list link;
+    struct rk_subscriber *listener;
+    uint64_t rounds[RK_PART_COUNT];         /* 0: no group of that part is in doubt */
+    uint64_t index[RK_HOST_GROUPS_MAX + 1]; /* of the position; 0: not in doubt */
+};
+
 const char *rk_event_name(enum rk_event_kind kind)
 {
     static const char *const names[] = {
@@ -41,6 +50,7 @@ void rk_events_init(struct rk_events *events, const struct rk_services *services
     rk_list_init(&events->listeners);
     rk_list_init(&events->behind);
     rk_list_init(&events->asking);
+    rk_list_init(&events->doubts);
 }
 
 void rk_events_fini(struct rk_events *events)
@@ -223,8 +233,17 @@ const char *rk_events_refusal(enum rk_status status)
     return "this node is not a member of a running cluster; use another node";
 }
 
+static void doubt_end(struct rk_subscriber *listener)
+{
+    if (listener->doubt == NULL) return;
+    rk_list_remove(&listener->doubt->link);
+    rk_free(listener->doubt);
+    listener->doubt = NULL;
+}
+
 void rk_events_end(struct rk_events *events, struct rk_subscriber *listener)
 {
+    doubt_end(listener);
     for (uint32_t i = 0; i < listener->name_count; i++)
         unlisten(events, &listener->names[i]);
     rk_free(listener->names);
@@ -362,8 +381,7 @@ static void round_look(struct rk_events *events, int part)
 {
     struct rk_event_round *round = &events->rounds[part];
     uint32_t group, end = groups_of(events, part, &group);
-    bool is_complete = round->running != round->seen;
-    if (!is_complete) return;
+    bool is_complete = true;
     for (; group < end; group++)
         is_complete &= fresh_seen(events, group) >= round->numbers[group];
     if (!is_complete) return;
@@ -372,16 +390,50 @@ static void round_look(struct rk_events *events, int part)
     if (round->asked > round->seen) round_begin(events, part);
 }
 
+/* Returns the number of a round that begins now or later. */
+static uint64_t round_ask(struct rk_events *events, int part)
+{
+    struct rk_event_round *round = &events->rounds[part];
+    rk_reactor_touch(events->services->reactor);
+    if (round->asked == round->running) round->asked++;
+    uint64_t number = round->asked;
+    if (round->running == round->seen) round_begin(events, part);
+    return number;
+}
+
+/* False: out of memory. */
+static bool doubt_add(struct rk_events *events, struct rk_subscriber *listener,
+                      uint32_t group, uint64_t index)
+{
+    int part = group == 0 ? RK_PART_LOCKS : RK_PART_DATA;
+    if (listener->doubt == NULL) {
+        listener->doubt = rk_calloc(1, sizeof(*listener->doubt));
+        if (listener->doubt == NULL) return false;
+        listener->doubt->listener = listener;
+        rk_list_push_back(&events->doubts, &listener->doubt->link);
+    }
+    listener->doubt->index[group] = index;
+    if (listener->doubt->rounds[part] == 0)
+        listener->doubt->rounds[part] = round_ask(events, part);
+    return true;
+}
+
+static void doubt_check(struct rk_events *events, struct rk_position_doubt *doubt)
+{
+    bool is_foreign = false;
+    for (int part = 0; part < RK_PART_COUNT; part++)
+        if (events->rounds[part].seen < doubt->rounds[part]) return;
+    for (uint32_t group = 0; group <= RK_HOST_GROUPS_MAX; group++)
+        if (doubt->index[group] != 0 && doubt->index[group] > index_of(events, group))
+            is_foreign = true;
+    if (is_foreign) rk_events_interrupt(events, doubt->listener);
+    doubt_end(doubt->listener);
+}
+
 void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener)
 {
-    rk_reactor_touch(events->services->reactor);
-    for (int part = 0; part < RK_PART_COUNT; part++) {
-        struct rk_event_round *round = &events->rounds[part];
-        if (!listener->parts[part]) continue;
-        if (round->asked == round->running) round->asked++;
-        listener->asked[part] = round->asked;
-        if (round->running == round->seen) round_begin(events, part);
-    }
+    for (int part = 0; part < RK_PART_COUNT; part++)
+        if (listener->parts[part]) listener->asked[part] = round_ask(events, part);
     if (!rk_list_is_linked(&listener->asking))
         rk_list_push_back(&events->asking, &listener->asking);
 }
@@ -389,12 +441,10 @@ void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener)
 static void answer_complete(struct rk_events *events)
 {
     uint64_t now_us = rk_clock_us();
-    for (int part = 0; part < RK_PART_COUNT; part++)
-        round_look(events, part);
     rk_list_each_safe (link, &events->asking) {
         struct rk_subscriber *listener = RK_CONTAINER(link, struct rk_subscriber, asking);
         uint64_t since_us = now_us;
-        bool is_complete = true;
+        bool is_complete = listener->doubt == NULL;
         for (int part = 0; part < RK_PART_COUNT; part++) {
             const struct rk_event_round *round = &events->rounds[part];
             if (!listener->parts[part]) continue;
@@ -436,6 +486,11 @@ static void catch_up(struct rk_events *events)
         if (feed == NULL) break;
         run_group(events, group, feed);
     }
+    for (int part = 0; part < RK_PART_COUNT; part++)
+        if (events->rounds[part].running != events->rounds[part].seen)
+            round_look(events, part);
+    rk_list_each_safe (link, &events->doubts)
+        doubt_check(events, RK_CONTAINER(link, struct rk_position_doubt, link));
     if (!rk_list_is_empty(&events->behind)) run_behind(events);
     if (!rk_list_is_empty(&events->asking)) answer_complete(events);
     if (events->services->engine->ops->listen != NULL) await_topics(events);
@@ -449,7 +504,7 @@ void rk_events_run(struct rk_events *events)
 
 /* --- a new listener ------------------------------------------------------------------ */
 
-static bool resume_group(struct rk_events *events, const struct rk_subscriber *listener,
+static bool resume_group(struct rk_events *events, struct rk_subscriber *listener,
                          const struct rk_event_wish *wish, uint32_t group)
 {
     const struct rk_feed *feed = feed_of(events, group);
@@ -463,6 +518,8 @@ static bool resume_group(struct rk_events *events, const struct rk_subscriber *l
     if (is_heard(events, group)) {
         index = index > SLACK_US ? index - SLACK_US : 0;
         ordinal = UINT32_MAX;
+    } else if (index > index_of(events, group)) {
+        return doubt_add(events, listener, group, index);
     }
     if (!rk_feed_find(feed, index, ordinal, &number)) return false;
     struct rk_event event;
@@ -474,7 +531,7 @@ static bool resume_group(struct rk_events *events, const struct rk_subscriber *l
 }
 
 /* Whether the listener is told all that came behind the place which it names. */
-static bool resume(struct rk_events *events, const struct rk_subscriber *listener,
+static bool resume(struct rk_events *events, struct rk_subscriber *listener,
                    const struct rk_event_wish *wish, const struct rk_event_start *now)
 {
     bool is_all = wish->after.history == now->history;
@@ -502,5 +559,6 @@ enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *
     }
     rk_list_push_back(&events->listeners, &listener->link);
     out->is_gap = is_paused(events) || !resume(events, listener, wish, out);
+    if (out->is_gap) doubt_end(listener);
     return RK_OK;
 }

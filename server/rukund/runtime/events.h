@@ -12,6 +12,7 @@
 #include "host/host.h"
 #include "state/machine.h"
 
+struct rk_position_doubt;
 struct rk_login;
 struct rk_subscriber;
 struct rk_services;
@@ -34,6 +35,7 @@ struct rk_events {
     struct rk_list listeners; /* all of them */
     struct rk_list behind;    /* those that had no room */
     struct rk_list asking;    /* those that want to know whether they were told all */
+    struct rk_list doubts;    /* struct rk_position_doubt, see events.c */
     struct rk_event_round rounds[RK_PART_COUNT];
     uint64_t at[RK_HOST_GROUPS_MAX + 1];    /* numbers of each group's next event */
     uint64_t index[RK_HOST_GROUPS_MAX + 1]; /* all up to there were told */
@@ -63,7 +65,8 @@ struct rk_subscriber {
     void (*complete)(struct rk_subscriber *listener, uint64_t age_us);
     const struct rk_login *login; /* it hears only what that may see */
     struct rk_list link, behind, asking;
-    struct rk_listened *names; /* owned */
+    struct rk_position_doubt *doubt; /* owned; NULL: none */
+    struct rk_listened *names;       /* owned */
     uint32_t name_count;
     bool parts[RK_PART_COUNT]; /* whose events it may hear */
     bool gaps[RK_PART_COUNT];  /* it still has to be told of */

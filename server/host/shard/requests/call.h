@@ -66,7 +66,6 @@ struct rk_call {
     /* Reads: the answer needs this index applied. Membership commands: their probe entry.
      */
     uint64_t min_index;
-    uint64_t want_index; /* reads: of the caller's position; 0: none */
     uint64_t
         log_index;  /* writes: the end of the log when it was to be rejected; 0: not yet */
     uint64_t fence; /* that a write to a topic or cache shows; 0: none */

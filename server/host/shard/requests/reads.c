@@ -3,8 +3,6 @@
 #include "base/mutant.h"
 #include "host/backlog/backlog.h"
 
-#include <inttypes.h>
-
 /* Reads. With a position, from what is applied here; without, after ReadIndex: one round
  * for all reads of a group that came while the last one was under way. Keepalives and empty
  * consumes are confirmed by the same rounds. */
@@ -112,15 +110,17 @@ void rk_call_read_resume(struct rk_call *call)
 void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
-    call->want_index = position_index(group, request);
+    uint64_t index = position_index(group, request);
     /* An impaired replica may never reach the read index, so the leader serves the read. */
     if (group->loop->is_impaired && request->consistency != RK_CONSISTENCY_LOCAL) {
         rk_call_route(call);
         return;
     }
     rk_call_read(call);
+    /* The round covers every position of this history. One that is beyond its index dates
+     * from before a restore, and means nothing. */
     if (request->consistency != RK_CONSISTENCY_LOCAL &&
-        (call->want_index == 0 || call->want_index > rk_machine_index(group->machine)))
+        (index == 0 || index > rk_machine_index(group->machine)))
         return;
     call->min_index = 0;
     rk_call_read_resume(call);
@@ -282,13 +282,7 @@ static void take_confirmed(struct rk_call *call)
     const struct rk_group *group = call->group;
     call->min_index = group->confirmed_index;
     rk_list_remove(&call->link);
-    if (call->want_index > call->min_index)
-        rk_call_fail(call, RK_ERANGE,
-                     "position: group %u is at index %" PRIu64
-                     " and has not reached %" PRIu64
-                     "; pass a position that a response returned",
-                     group->id, call->min_index, call->want_index);
-    else if (is_applied(call))
+    if (is_applied(call))
         finish(call);
     else
         rk_call_read_resume(call);
