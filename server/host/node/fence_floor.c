@@ -1,7 +1,7 @@
 /* Keeps fencing tokens increasing when nodes start from older copies of their data.
  *
  * Such a copy can go unnoticed, so each new leader of the lock group raises the counter to
- * a value from its clock before it grants a lock. */
+ * a value from the members' clocks before it grants a lock. */
 #include "host/node/node_internal.h"
 
 #include "base/mutant.h"

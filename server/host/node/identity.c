@@ -1,5 +1,7 @@
 #include "host/node/node_internal.h"
 
+#include "base/mutant.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -156,7 +158,9 @@ struct rk_node_identity rk_node_identity(const struct rk_node *node)
 
 uint64_t rk_node_time_floor(const struct rk_node *node)
 {
-    uint64_t now_ms = node->loop->now.wall_ms;
+    int64_t lead = 0;
+    if (!RK_MUTANT(floor_by_own_clock)) (void)rk_node_median_lead(node, &lead);
+    uint64_t now_ms = node->loop->now.wall_ms + (uint64_t)lead;
     return now_ms > YEAR_2020 * 1000 ? ((now_ms - YEAR_2020 * 1000) << 20) / 1000 : 0;
 }
 

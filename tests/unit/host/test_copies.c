@@ -111,12 +111,40 @@ static void test_a_wrong_clock_does_not_use_up_the_tokens(void **state)
     cluster_free(cluster);
 }
 
+/* The fast node wins the election, because it alone has the last entry. */
+static void test_one_fast_clock_does_not_move_the_tokens(void **state)
+{
+    (void)state;
+    const uint64_t tokens_per_hour = UINT64_C(3600) << 20;
+    struct cluster *cluster =
+        cluster_new((struct cluster_options){.nodes = 3, .groups = 1});
+    cluster_settle(cluster, 5000);
+    cluster_run(cluster, 2000);
+    uint64_t before = next_token(cluster);
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 0);
+    uint32_t fast = leader == 2 ? 1 : 2, other = 3 - leader - fast;
+    cluster->nodes[fast].wall_lead_ms = 8 * 3600 * 1000;
+    cluster->nodes[fast].is_chatty = true;
+    cluster_kill(cluster, other, RK_MEMFS_CRASH_KEEP_ALL);
+    assert_true(cluster_ask(cluster, leader, RK_OP_LOCK_ACQUIRE,
+                            "{\"resource\":\"last\",\"owner\":\"o\"}")
+                    ->granted);
+    cluster_kill(cluster, leader, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_start(cluster, other);
+    cluster_settle(cluster, 20000);
+    cluster_start(cluster, leader);
+    cluster_settle(cluster, 20000);
+    assert_in_range(next_token(cluster), before + 1, before + tokens_per_hour);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_snapshot_replaces_no_entries_that_the_leader_lacks),
         cmocka_unit_test(test_tokens_rise_after_a_restore),
         cmocka_unit_test(test_a_wrong_clock_does_not_use_up_the_tokens),
+        cmocka_unit_test(test_one_fast_clock_does_not_move_the_tokens),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
