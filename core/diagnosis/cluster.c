@@ -213,6 +213,7 @@ static void check_versions(struct rk_diagnosis *diagnosis, const json_t *nodes)
 
 struct tally {
     size_t voters, voters_up, joining;
+    size_t outdated, corrupt; /* of the voters that are up */
 };
 
 static struct tally count_members(const json_t *cluster)
@@ -224,6 +225,8 @@ static struct tally count_members(const json_t *cluster)
         bool is_voter = document_is(node, "role", "voter");
         tally.voters += is_voter;
         tally.voters_up += is_voter && document_is_true(node, "up");
+        tally.outdated += is_voter && document_is(node, "health", "outdated");
+        tally.corrupt += is_voter && document_is(node, "health", "corrupt");
         tally.joining += document_is(node, "role", "joining");
     }
     return tally;
@@ -234,6 +237,12 @@ bool rk_diagnosis_has_majority(const json_t *cluster, const json_t *health)
 {
     const struct tally tally = count_members(cluster);
     return tally.voters_up > tally.voters / 2 || document_is_true(health, "quorum");
+}
+
+static bool can_elect(const struct tally *tally)
+{
+    size_t voting = tally->voters_up - tally->corrupt;
+    return voting == tally->voters || voting - tally->outdated > tally->voters / 2;
 }
 
 static void check_quorum(struct rk_diagnosis *diagnosis, const json_t *cluster,
@@ -254,6 +263,15 @@ static void check_quorum(struct rk_diagnosis *diagnosis, const json_t *cluster,
             "docs/operations/troubleshooting.md#no-majority.",
             "no quorum, only %zu of %zu voters are up: the cluster accepts no writes",
             tally.voters_up, tally.voters);
+    else if (leaderless > 0 && !can_elect(&tally))
+        rk_diagnosis_add(
+            diagnosis, "quorum", RK_FINDING_WRONG, NULL,
+            "Restart or reconnect the missing nodes: a corrupt node does not vote, and an "
+            "outdated one counts only if all voters do. If they have lost their data, see "
+            "docs/operations/troubleshooting.md#no-majority.",
+            "no quorum, only %zu of %zu voters are up with all their data: the cluster "
+            "accepts no writes",
+            tally.voters_up - tally.outdated - tally.corrupt, tally.voters);
     else if (leaderless > 0)
         rk_diagnosis_add(
             diagnosis, "quorum", RK_FINDING_WRONG, NULL,
