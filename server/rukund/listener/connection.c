@@ -306,7 +306,7 @@ static bool has_capacity(const struct rk_listener *listener, int fd)
 {
     uint64_t max = listener->connections_max;
     return (listener->protocol->defers_accept ||
-            (fd < listener->listeners->descriptor_max &&
+            (rk_listeners_admit_descriptor(listener->listeners, fd) &&
              rk_listeners_have_memory(listener->listeners))) &&
            (max == 0 || listener->metrics.connections < max);
 }

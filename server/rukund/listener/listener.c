@@ -197,13 +197,28 @@ struct rk_listener *rk_listeners_find(struct rk_listeners *listeners,
     return NULL;
 }
 
+bool rk_listeners_admit_descriptor(struct rk_listeners *listeners, int fd)
+{
+    struct rlimit limit = {0};
+    if (fd >= 0 && fd < listeners->descriptor_max) return true;
+    uint64_t now_us = rk_clock_us();
+    if (now_us < listeners->descriptors_quiet_until_us) return false;
+    listeners->descriptors_quiet_until_us = now_us + RK_LISTENER_QUIET_US;
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    rk_log_event(listeners->services->log, RK_LOG_WARN,
+                 "not accepting more client connections for lack of file descriptors; "
+                 "raise the limit of open files (ulimit -n, LimitNOFILE in systemd)",
+                 RK_LOG_NUMBER("connections", listeners->client_count),
+                 RK_LOG_NUMBER("limit", limit.rlim_cur));
+    return false;
+}
+
 static bool is_out_of_descriptors(const struct rk_listener *listener)
 {
     /* A new descriptor is always the lowest free one. */
     int lowest = fcntl(evconnlistener_get_fd(listener->socket), F_DUPFD_CLOEXEC, 0);
-    if (lowest < 0) return true;
-    (void)close(lowest);
-    return lowest >= listener->listeners->descriptor_max;
+    if (lowest >= 0) (void)close(lowest);
+    return !rk_listeners_admit_descriptor(listener->listeners, lowest);
 }
 
 bool rk_listeners_have_memory(struct rk_listeners *listeners)
@@ -281,7 +296,9 @@ static void on_accept(struct evconnlistener *socket, evutil_socket_t fd,
 /* Pauses until rk_listeners_resume instead of failing in every iteration. */
 static void on_accept_failed(struct evconnlistener *socket, void *context)
 {
-    (void)context;
+    const struct rk_listener *listener = context;
+    if (errno == EMFILE || errno == ENFILE)
+        (void)rk_listeners_admit_descriptor(listener->listeners, -1);
     (void)evconnlistener_disable(socket);
 }
 
@@ -299,6 +316,7 @@ enum rk_status rk_listeners_open(struct rk_listeners *listeners)
         if (listener->state == NULL) return RK_ENOMEM;
         enum rk_status status = listener->protocol->open(listener);
         if (status != RK_OK) return status;
+        (void)is_out_of_descriptors(listener); /* warns before the first client */
     }
     return RK_OK;
 }

@@ -113,7 +113,8 @@ struct rk_listeners {
     uint64_t quiet_until_us; /* log rate limit for those */
     uint32_t client_count;   /* connections of all client protocols */
     uint32_t unread_count;   /* those without input so far, or in their TLS handshake */
-    uint64_t memory_quiet_until_us; /* log rate limit for lack of memory */
+    uint64_t memory_quiet_until_us;      /* log rate limit for lack of memory */
+    uint64_t descriptors_quiet_until_us; /* and for lack of descriptors */
     int descriptor_max; /* for clients; higher ones are reserved for files and peers */
     bool is_throttled;  /* this iteration has no time left to accept */
 };

@@ -8,6 +8,8 @@ enum { RK_LISTENER_QUIET_US = 10000000 }; /* between two log lines about rejecte
 
 /* Whether there is memory for another client connection. Logs if not. */
 bool rk_listeners_have_memory(struct rk_listeners *listeners);
+/* Whether a client may use this descriptor; -1: none is free. Logs if not. */
+bool rk_listeners_admit_descriptor(struct rk_listeners *listeners, int fd);
 /* Takes ownership of fd. */
 void rk_connection_accept(struct rk_listener *listener, int fd);
 void rk_connection_close(struct rk_connection *connection, bool is_lost);
