@@ -90,6 +90,12 @@ static void check_state(struct rk_diagnosis *diagnosis, const json_t *cluster,
                          "directory and rukun cluster replace, or change its addresses.",
                          "node %s rejects all requests, because its state is: %s", name,
                          state);
+    else if (strncmp(state, "duplicate", 9) == 0)
+        rk_diagnosis_add(diagnosis, "state", RK_FINDING_WRONG, name,
+                         "Stop the copy, and the original returns by itself. See "
+                         "docs/operations/volume-snapshots.md#a-copy-beside-its-original.",
+                         "node %s rejects all requests, because its state is: %s", name,
+                         state);
     else if (!is_usual)
         rk_diagnosis_add(diagnosis, "state", RK_FINDING_WRONG, name,
                          "Check its log, and see docs/operations/membership.md.",

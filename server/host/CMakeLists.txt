@@ -1,6 +1,6 @@
 rk_library(rk_host
     SOURCES
-        driver/asked.c driver/claims.c driver/host.c driver/outside.c driver/status.c
+        driver/asked.c driver/claims.c driver/hello.c driver/host.c driver/outside.c driver/status.c
         loop/loop.c
         backlog/backlog.c backlog/jobs.c backlog/pages.c backlog/segments.c backlog/space.c
         shard/apply.c shard/clock.c shard/continuity.c shard/groups.c shard/lookahead.c shard/machine.c shard/shard.c
@@ -21,6 +21,7 @@ rk_library(rk_host
         node/changes.c node/health.c node/latency.c node/majority.c
         node/readiness.c node/review.c node/containment.c node/sighting.c node/version.c
         node/misplaced.c node/permissions.c node/snapshot_demand.c node/witness.c
+        node/duplicate.c node/incumbent.c node/offers.c
         files/backup.c files/backup_capture.c files/damage.c files/files.c files/loading.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
         files/fetching.c files/repair.c files/salvage.c files/serving.c

@@ -31,6 +31,7 @@ void rk_host_claim_frame(struct rk_host *host, struct rk_host_dialer from,
 void rk_host_claim_encode(const struct rk_host *host, const char *to, struct rk_buf *out);
 
 /* Why this node serves no client, as words that follow its name: it was removed, or it is
- * misplaced. NULL: it serves. The text is valid until the next call of the host. */
+ * misplaced or a duplicate. NULL: it serves. The text is valid until the next call of the
+ * host. */
 const char *rk_host_out_of_service(const struct rk_host *host);
 #endif

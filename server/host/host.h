@@ -356,7 +356,7 @@ struct rk_host_status {
     uint32_t node_count;
     const uint16_t *slots; /* 4096: slot -> group */
     /* "joining", "running", "stopping", "removed", "refused: ...", "damaged: ...",
-     * "misplaced: ..." */
+     * "misplaced: ...", "duplicate: ..." */
     const char *state;
     bool is_damaged;
     uint64_t members_version; /* of the member table */

@@ -85,7 +85,7 @@ rukund_library(rk_rukund_listener
     SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c
     DEPENDS rk_rukund_runtime)
 rukund_library(rk_rukund_peer
-    SOURCES peer/claims.c peer/peers.c peer/peers_in.c peer/source.c
+    SOURCES peer/claims.c peer/handshake.c peer/peers.c peer/peers_in.c peer/source.c
     DEPENDS rk_rukund_listener)
 rukund_library(rk_rukund_rpc
     SOURCES rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_message.c

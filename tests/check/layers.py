@@ -36,10 +36,11 @@ CORE = {"core/base", "core/api", "core/policy", "core/cron", "core/ring", "core/
 # neither nodes nor files, the node no files, and nobody the inside of another room.
 HOST = {f"server/host/{name}" for name in ("host.h", "host_metrics.def", "feed.h", "restore.h",
                                            "replay.h", "store.h", "consumers.h",
-                                           "permissions.h", "claims.h")}
+                                           "permissions.h", "claims.h", "hello.h")}
 SHARD_DOOR = {"server/host/shard/shard.h", "server/host/shard/requests/call.h"}
 NODE_DOOR = {"server/host/node/node.h", "server/host/node/member.h",
-             "server/host/node/permissions.h", "server/host/node/misplaced.h"}
+             "server/host/node/permissions.h", "server/host/node/misplaced.h",
+             "server/host/node/duplicate.h", "server/host/node/incumbent.h"}
 FILES_DOOR = {"server/host/files/files.h"}
 ROOM = HOST | {"server/host/loop/loop.h", "server/host/backlog/backlog.h"}
 

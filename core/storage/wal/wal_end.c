@@ -21,14 +21,31 @@ enum rk_status rk_wal_end_sync(struct rk_fs *fs, const char *dir, bool has_new_n
 }
 
 /* The file is empty, so that a full disk can still take it. */
-enum rk_status rk_wal_mark_outdated(struct rk_fs *fs, const char *dir)
+static enum rk_status mark(struct rk_fs *fs, const char *dir, const char *name)
 {
     struct rk_file *file = NULL;
-    enum rk_status status =
-        open_in(&file, fs, dir, RK_WAL_OUTDATED, RK_FS_WRITE | RK_FS_CREATE);
+    enum rk_status status = open_in(&file, fs, dir, name, RK_FS_WRITE | RK_FS_CREATE);
     if (status != RK_OK) return status;
     fs->close(file);
     return fs->sync_dir(fs, dir);
+}
+
+enum rk_status rk_wal_mark_duplicate(struct rk_fs *fs, const char *dir)
+{
+    return mark(fs, dir, RK_WAL_DUPLICATE);
+}
+
+bool rk_wal_is_marked_duplicate(struct rk_fs *fs, const char *dir)
+{
+    struct rk_file *file = NULL;
+    if (open_in(&file, fs, dir, RK_WAL_DUPLICATE, 0) != RK_OK) return false;
+    fs->close(file);
+    return true;
+}
+
+enum rk_status rk_wal_mark_outdated(struct rk_fs *fs, const char *dir)
+{
+    return mark(fs, dir, RK_WAL_OUTDATED);
 }
 
 enum rk_status rk_wal_unmark_outdated(struct rk_fs *fs, const char *dir)

@@ -17,6 +17,10 @@ RK_MUST_CHECK enum rk_status rk_wal_end_sync(struct rk_fs *fs, const char *dir,
 RK_MUST_CHECK enum rk_status rk_wal_mark_outdated(struct rk_fs *fs, const char *dir);
 /* The removal is not synced, because a node with the mark only catches up again. */
 RK_MUST_CHECK enum rk_status rk_wal_unmark_outdated(struct rk_fs *fs, const char *dir);
+/* Durably marks the log as a copy whose original is in use. Only an operator removes the
+ * mark, and rk_wal_open ignores it. */
+RK_MUST_CHECK enum rk_status rk_wal_mark_duplicate(struct rk_fs *fs, const char *dir);
+bool rk_wal_is_marked_duplicate(struct rk_fs *fs, const char *dir);
 /* Whether "newest", from which `end` was read, is a copy of the file that the node wrote.
  */
 bool rk_wal_end_is_copy(struct rk_fs *fs, const char *dir, const struct rk_wal_end *end);

@@ -57,6 +57,8 @@ struct rk_wal_segment_head {
 #define RK_WAL_NEWEST "newest"
 /* An empty file: the log has been longer, and the node has not caught up since. */
 #define RK_WAL_OUTDATED "outdated"
+/* An empty file: the log is an outdated copy, and its original is in use. */
+#define RK_WAL_DUPLICATE "duplicate"
 
 /* The content of "newest": the numbers of a segment, and of a durable batch in it. */
 struct rk_wal_end {

@@ -1,6 +1,7 @@
 #include "host/claims.h"
 
 #include "host/driver/host_internal.h"
+#include "host/node/duplicate.h"
 #include "host/node/misplaced.h"
 
 void rk_host_claim_dial(struct rk_host *host, struct rk_host_dialer from, const char *to,
@@ -28,6 +29,8 @@ void rk_host_claim_encode(const struct rk_host *host, const char *to, struct rk_
 
 const char *rk_host_out_of_service(const struct rk_host *host)
 {
-    return rk_node_is_removed(host->node) ? "was removed from the cluster; use another node"
-                                          : rk_node_misplaced(host->node);
+    const char *duplicate = rk_duplicate_reason(host->node);
+    if (rk_node_is_removed(host->node))
+        return "was removed from the cluster; use another node";
+    return duplicate != NULL ? duplicate : rk_node_misplaced(host->node);
 }

@@ -1,6 +1,7 @@
 #include "host/driver/host_internal.h"
 
 #include "base/mutant.h"
+#include "host/node/duplicate.h"
 #include "storage/wal/wal_release.h"
 
 #include <inttypes.h>
@@ -254,7 +255,9 @@ enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *
         status = rk_files_new(&host->files, &host->loop, host->shard, host->node, options,
                               host->snapshot_dir);
     if (status == RK_OK) {
-        status = rk_backlog_new(&host->loop.backlog, &host->loop, options, &why);
+        status = rk_duplicate_check_start(&host->loop, &why);
+        if (status == RK_OK)
+            status = rk_backlog_new(&host->loop.backlog, &host->loop, options, &why);
         if (status == RK_OK) status = recover(host, options, &why);
         if (status != RK_OK) fail(error, status, why.message);
     }

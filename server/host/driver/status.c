@@ -1,6 +1,7 @@
 #include "host/driver/host_internal.h"
 
 #include "host/claims.h"
+#include "host/node/duplicate.h"
 #include "host/node/misplaced.h"
 
 #include <inttypes.h>
@@ -103,7 +104,10 @@ static const char *state_text(struct rk_host *host)
     if (damage[0] != '\0') rk_files_damage_remedy(remedy, host->files);
     if (rk_node_is_stopping(host->node)) return "stopping";
     if (rk_node_is_removed(host->node)) return "removed";
-    if (rk_node_misplaced(host->node) != NULL)
+    if (rk_duplicate_reason(host->node) != NULL)
+        snprintf(host->state_text, sizeof(host->state_text), "duplicate: the node %s",
+                 rk_duplicate_reason(host->node));
+    else if (rk_node_misplaced(host->node) != NULL)
         snprintf(host->state_text, sizeof(host->state_text), "misplaced: the node %s",
                  rk_node_misplaced(host->node));
     else if (damage[0] != '\0')

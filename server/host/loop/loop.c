@@ -65,6 +65,16 @@ enum rk_status rk_loop_mark_outdated(const struct rk_loop *loop, bool is_outdate
                        : rk_wal_unmark_outdated(loop->fs, loop->wal_dir);
 }
 
+enum rk_status rk_loop_mark_duplicate(const struct rk_loop *loop)
+{
+    return rk_wal_mark_duplicate(loop->fs, loop->wal_dir);
+}
+
+bool rk_loop_is_marked_duplicate(const struct rk_loop *loop)
+{
+    return rk_wal_is_marked_duplicate(loop->fs, loop->wal_dir);
+}
+
 void rk_loop_diverged(struct rk_loop *loop, const char *format, ...)
 {
     char evidence[192];

@@ -103,6 +103,9 @@ rk_loop_fatal(struct rk_loop *loop, enum rk_status status, const char *format, .
 /* Sets or removes the mark of storage/wal/wal_end.h. It waits for the disk. */
 RK_MUST_CHECK enum rk_status rk_loop_mark_outdated(const struct rk_loop *loop,
                                                    bool is_outdated);
+/* Likewise for the mark of a duplicate; see node/duplicate.h. */
+RK_MUST_CHECK enum rk_status rk_loop_mark_duplicate(const struct rk_loop *loop);
+bool rk_loop_is_marked_duplicate(const struct rk_loop *loop);
 /* Other nodes have continued from older copies of their data, as the text says. This is
  * fatal, because following them would overwrite this node's data. */
 __attribute__((format(printf, 2, 3))) void rk_loop_diverged(struct rk_loop *loop,

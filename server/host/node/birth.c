@@ -441,7 +441,7 @@ void rk_node_birth_receive(struct rk_node *node, struct rk_member *from, uint64_
     else if (kind == RK_SECTION_BIRTH_REFUSED && is_born)
         refused_receive(node, body);
     else if (kind == RK_SECTION_TABLE && is_born)
-        rk_node_table_receive(node, cluster, body);
+        rk_node_table_receive(node, disk == from->disk ? from : NULL, cluster, body);
     else
         loop->metrics.frames_dropped++;
 }

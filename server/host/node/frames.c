@@ -27,7 +27,7 @@ static void link_send(struct rk_node *node, struct rk_member *member, int link)
     struct rk_loop *loop = node->loop;
     struct rk_buf *out = &member->links[link].out;
     if (out->size == 0) return;
-    if (!out->is_failed)
+    if (!out->is_failed && !rk_duplicate_is_silent(node))
         loop->io.send(loop->io.context, member->name, (enum rk_host_link)link, out);
     rk_buf_reset(out);
     if (out->capacity > RK_HOST_FRAME_SPARE) {
@@ -148,6 +148,8 @@ void rk_node_link_up(struct rk_node *node, const char *name, enum rk_host_link l
     if (member == NULL || node->loop->is_dead) return;
     member->links[link].is_up = true;
     if (link != RK_LINK_SNAPSHOT) member->was_reached = true;
+    rk_duplicate_accepted(node, member);
+    if (link == RK_LINK_CONTROL) member->incumbent.is_unreachable = false;
     if (link == RK_LINK_CONTROL && member != node->self) rk_node_greet(node, member);
     if (link != RK_LINK_BULK) return;
     member->down_ms = 0;
@@ -166,6 +168,7 @@ void rk_node_link_down(struct rk_node *node, const char *name, enum rk_host_link
     member->links[link].has_section = false;
     /* It may come back as another program. */
     if (link == RK_LINK_CONTROL) member->machine_version = 0;
+    if (link == RK_LINK_CONTROL && !was_up) member->incumbent.is_unreachable = true;
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
         struct rk_group *group = node->groups[id].of;
         if (is_refused && is_lost(member) &&
@@ -244,6 +247,11 @@ static void section(struct rk_node *node, struct rk_member *from, uint16_t kind,
                     struct rk_slice body)
 {
     struct rk_loop *loop = node->loop;
+    /* The other process may be voting under this node's number. */
+    if (rk_duplicate_reason(node) != NULL && kind != RK_SECTION_CHALLENGE) {
+        loop->metrics.frames_dropped++;
+        return;
+    }
     switch (kind) {
     case RK_SECTION_RAFT: raft_section(node, from, body); break;
     case RK_SECTION_FORWARD: rk_node_forward_receive(node, from, body, false); break;
@@ -264,6 +272,8 @@ static void section(struct rk_node *node, struct rk_member *from, uint16_t kind,
     case RK_SECTION_HOLD: rk_node_hold_receive(node, body); break;
     case RK_SECTION_TIMERS: rk_node_timers_receive(node, body); break;
     case RK_SECTION_RECENCY: rk_node_recency_receive(node, body); break;
+    case RK_SECTION_CHALLENGE: rk_incumbent_challenge_receive(node, from, body); break;
+    case RK_SECTION_CHALLENGE_RESPONSE: rk_incumbent_response_receive(from, body); break;
     default: loop->metrics.frames_dropped++; break; /* of a newer version */
     }
 }
@@ -304,7 +314,7 @@ static void stranger_receive(struct rk_node *node, const char *from, struct rk_s
         struct rk_slice body = rk_read_bytes(&in, size);
         if (in.is_failed) break;
         if (kind != RK_SECTION_TABLE) continue;
-        rk_node_table_receive(node, &header.cluster, body);
+        rk_node_table_receive(node, NULL, &header.cluster, body);
         return;
     }
     loop->metrics.frames_dropped++;
@@ -334,6 +344,7 @@ void rk_node_receive(struct rk_node *node, const char *from, struct rk_slice fra
         if (member->heard_ms == 0) rk_node_greet(node, member);
         member->heard_ms = rk_loop_now(loop);
         member->silent_checks = 0;
+        rk_incumbent_heard(member);
         member->wall_lead_ms = (int64_t)(header.wall_ms - loop->now.wall_ms);
     } else if (loop->is_running && header.cluster.high == node->cluster.high &&
                header.cluster.low == node->cluster.low) {

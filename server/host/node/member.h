@@ -7,6 +7,7 @@
 #include "base/containers/list.h"
 #include "host/loop/loop.h"
 #include "host/node/health.h"
+#include "host/node/incumbent.h"
 #include "host/node/latency.h"
 #include "host/node/placement.h"
 #include "host/node/witness.h"
@@ -38,6 +39,8 @@ enum rk_section {
     RK_SECTION_TABLE = 19,         /* the sender's member table */
     RK_SECTION_BIRTH_VERSION = 20, /* newest machine version of an empty node */
     RK_SECTION_RECENCY = 21,       /* cache keys that were read on a follower */
+    RK_SECTION_CHALLENGE = 22,     /* see incumbent.h */
+    RK_SECTION_CHALLENGE_RESPONSE = 23,
 };
 
 /* When a section has to leave; see pace.c. */
@@ -109,6 +112,8 @@ struct rk_member {
     struct rk_member_health health;
     struct rk_member_latency latency;
     struct rk_member_witness witness;
+    struct rk_incumbent incumbent;
+    uint64_t rejects_until_ms; /* boot time until which it counts as rejecting this node */
     uint64_t
         stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */

@@ -290,14 +290,18 @@ enum rk_status rk_node_table_take(struct rk_node *node, struct rk_slice bytes)
     return rk_buf_check(&node->table);
 }
 
+static bool is_newer(const struct rk_node *node, struct rk_slice bytes)
+{
+    struct rk_member_table table;
+    return bytes.size != 0 && rk_member_table_decode(&table, bytes) == RK_OK &&
+           table.version > node->table_version;
+}
+
 /* A newer table: known here from now on, also after a restart. */
 static void table_follow(struct rk_node *node, struct rk_slice bytes)
 {
     struct rk_loop *loop = node->loop;
-    struct rk_member_table table;
-    if (bytes.size == 0 || rk_member_table_decode(&table, bytes) != RK_OK ||
-        table.version <= node->table_version)
-        return;
+    if (!is_newer(node, bytes)) return;
     enum rk_status status = rk_node_table_take(node, bytes);
     if (status == RK_OK) status = rk_node_identity_write(node);
     if (status != RK_OK) rk_loop_fatal(loop, status, "cannot save the member table");
@@ -339,8 +343,8 @@ static void peers_learn(struct rk_node *node, struct rk_slice bytes)
     }
 }
 
-void rk_node_table_receive(struct rk_node *node, const struct rk_cluster_id *cluster,
-                           struct rk_slice body)
+void rk_node_table_receive(struct rk_node *node, const struct rk_member *from,
+                           const struct rk_cluster_id *cluster, struct rk_slice body)
 {
     struct rk_loop *loop = node->loop;
     struct rk_reader in;
@@ -355,7 +359,8 @@ void rk_node_table_receive(struct rk_node *node, const struct rk_cluster_id *clu
         loop->metrics.frames_dropped++;
         return;
     }
-    table_follow(node, table);
+    if (is_newer(node, table) && rk_offers_accept(node, from, table))
+        table_follow(node, table);
 }
 
 /* Those who are in the table no more are told so for a while, then forgotten. */

@@ -71,8 +71,11 @@ void rk_node_beat(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
     rk_node_claims_check(node);
+    rk_incumbent_beat(node);
+    rk_duplicate_beat(node);
     rk_node_birth_beat(node);
     if (!loop->is_running) return;
+    rk_offers_beat(node);
     rk_node_relay_tick(node);
     if (node->is_removed) return;
     rk_witness_beat(node);

@@ -14,8 +14,10 @@
 #ifndef RK_HOST_NODE_INTERNAL_H
 #define RK_HOST_NODE_INTERNAL_H
 
+#include "host/node/duplicate.h"
 #include "host/node/misplaced.h"
 #include "host/node/node.h"
+#include "host/node/offers.h"
 #include "host/node/permissions.h"
 #include "host/node/snapshot_demand.h"
 #include "state/members.h"
@@ -109,6 +111,8 @@ struct rk_node {
     struct rk_pace pace;
     struct rk_witness witness;
     struct rk_claims claims;
+    struct rk_duplicate duplicate;
+    struct rk_offers offers;
     struct rk_placement placement;
     struct rk_permissions permissions;
 
@@ -136,7 +140,8 @@ bool rk_node_frame_is_for_member(struct rk_cluster_id *out, struct rk_slice fram
 
 /* identity.c */
 enum rk_status rk_node_identity_write(struct rk_node *node); /* into the next batch */
-/* 2^20 per second since 2020: above the fencing tokens of any earlier history. */
+/* 2^20 per second since 2020: above the fencing tokens of any earlier history. It follows
+ * the median of the clocks, or this node's clock if it hears no majority. */
 uint64_t rk_node_time_floor(const struct rk_node *node);
 /* Microseconds since 1970, the scale of cache versions in Redis; 0 before 2020. */
 uint64_t rk_node_index_floor(const struct rk_node *node);
@@ -168,8 +173,9 @@ bool rk_member_addresses_take(struct rk_member *member, struct rk_slice peer,
 bool rk_node_text_take(char *out, size_t size, struct rk_slice text);
 enum rk_status rk_node_table_take(struct rk_node *node, struct rk_slice table);
 void rk_node_table_send(struct rk_node *node, struct rk_member *to);
-void rk_node_table_receive(struct rk_node *node, const struct rk_cluster_id *cluster,
-                           struct rk_slice body);
+/* from: NULL unless the frame has the number and disk of a member. */
+void rk_node_table_receive(struct rk_node *node, const struct rk_member *from,
+                           const struct rk_cluster_id *cluster, struct rk_slice body);
 void rk_node_ghosts_check(struct rk_node *node);
 
 /* pace.c */

@@ -187,6 +187,21 @@ static bool could_elect(const struct rk_node *node)
     return false;
 }
 
+/* A peer that is up may challenge this node's former process for an election timeout before
+ * it accepts this one and reports. */
+static uint64_t wait_ms(const struct rk_node *node)
+{
+    enum { HANDSHAKE_TIMEOUTS = 3 };
+    uint64_t timeout_ms = node->loop->election_timeout_ms;
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (is_peer(node, member) && member->witness.has_greeted &&
+            !member->witness.has_reported)
+            return HANDSHAKE_TIMEOUTS * timeout_ms;
+    }
+    return timeout_ms;
+}
+
 /* A majority must be able to elect a leader while the other members are down. */
 void rk_witness_beat(struct rk_node *node)
 {
@@ -196,8 +211,7 @@ void rk_witness_beat(struct rk_node *node)
     if (own->gap_to != 0 && has_all_reports(node)) forget_gap(node);
     if (!own->is_waiting) return;
     if (own->wait_from_ms == 0 && could_elect(node)) own->wait_from_ms = now;
-    if (own->wait_from_ms != 0 &&
-        now - own->wait_from_ms >= node->loop->election_timeout_ms)
+    if (own->wait_from_ms != 0 && now - own->wait_from_ms >= wait_ms(node))
         stop_waiting(node);
 }
 

@@ -38,6 +38,7 @@ struct rk_member_witness {
     uint64_t position;      /* the highest one that it has reported for its log */
     uint64_t sent_position; /* the last position of this node that it was sent */
     bool has_reported;      /* since the start, what it knows of this node's log */
+    bool has_greeted;       /* since the start, so it is up and its report is due */
     bool is_left_behind;    /* its report came too late */
 };
 

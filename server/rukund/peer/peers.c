@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/crc32c.h"
-#include "host/claims.h"
 #include "state/members.h"
 
 #include <errno.h>
@@ -16,7 +15,10 @@
 enum {
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 1000,
-    ATTEMPT_MS = 2000, /* for resolving, connecting and greeting together */
+    ATTEMPT_MS = 2000, /* for connecting and greeting together */
+    /* A lookup first gets ATTEMPT_MS, so that a dead name server does not delay the other
+     * addresses. Each timeout doubles that, so that a slow one is waited for. */
+    LOOKUP_MAX_MS = 16000,
     /* A peer's machine is up and its port is closed. If the peer starts with an empty
      * directory, it must hear from this node before it bootstraps. */
     BACKOFF_CLOSED_PORT_MS = 150,
@@ -158,28 +160,32 @@ static void fail_connect(struct peer_out *out, int error_number)
     fail(out, "%s", strerror(error_number));
 }
 
-static void fail_here(struct peer_out *out, const char *reason)
+void rk_peer_out_end(struct peer_out *out, const char *reason)
 {
     (void)snprintf(out->reason, sizeof(out->reason), "%s", reason);
     end(out, true);
 }
 
-static void send_hello(struct peer_out *out)
+/* False: the attempt has ended, or it waits for a second response. */
+static bool is_accepted(struct peer_out *out, const struct peer_response *response)
 {
-    const struct rk_config *config = out->peers->services->config;
-    struct rk_buf hello;
-    rk_buf_init(&hello);
-    rk_buf_u32(&hello, PEER_MAGIC);
-    rk_buf_u8(&hello, PEER_VERSION);
-    rk_buf_u8(&hello, (uint8_t)out->link);
-    rk_buf_blob(&hello, rk_slice_of_string(config->cluster));
-    rk_buf_blob(&hello, rk_slice_of_string(config->name));
-    rk_buf_blob(&hello, rk_slice_of_string(out->node.name));
-    rk_buf_blob(&hello, rk_slice_of_string(config->engine));
-    rk_host_claim_encode(out->peers->services->host, out->node.name, &hello);
-    rk_peer_frame(&out->stream.out, rk_buf_slice(&hello));
-    rk_buf_fini(&hello);
-    rk_stream_touch(&out->stream);
+    out->hello.process = response->process;
+    if (response->code != PEER_ACCEPTED && response->code != PEER_PENDING) {
+        struct rk_slice text = response->text;
+        rk_reactor_touch(out->peers->services->reactor);
+        if (response->code == PEER_DUPLICATE)
+            rk_host_duplicate_receive(out->peers->services->host, &out->hello,
+                                      response->evidence);
+        fail(out, "rejected by the peer: %.*s", (int)(text.size < 128 ? text.size : 128),
+             (const char *)text.data);
+        return false;
+    }
+    /* The peer may be waiting for this node's verdict on its own hello. */
+    bool is_incumbent = rk_peer_judge(out->peers, &out->hello) == RK_HELLO_ACCEPTED;
+    if (response->code == PEER_PENDING) return false;
+    if (!is_incumbent)
+        rk_peer_out_end(out, "a second process with the peer's name is at this address");
+    return is_incumbent;
 }
 
 /* The only thing that is ever received here: the answer to the hello. */
@@ -187,6 +193,7 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
 {
     struct peer_out *out = RK_CONTAINER(stream, struct peer_out, stream);
     const struct rk_services *services = out->peers->services;
+    struct peer_response response;
     struct rk_slice payload;
     size_t used = 0;
     if (out->state != OUT_GREETING) {
@@ -195,23 +202,20 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     }
     enum rk_status status = rk_peer_unframe(&payload, &used, in, RK_PEERS_HELLO_MAX);
     if (status == RK_EBUSY) return 0;
-    struct rk_reader reader;
-    rk_reader_init(&reader, payload);
-    uint8_t code = status == RK_OK ? rk_read_u8(&reader) : 1;
-    struct rk_slice text = status == RK_OK ? rk_read_blob(&reader) : RK_SLICE_EMPTY;
-    if (status != RK_OK || reader.is_failed) {
+    if (status != RK_OK || !rk_peer_response_decode(&response, payload)) {
         fail(out, "the address does not belong to a Rukun peer port");
         return 0;
     }
-    if (code != 0) {
-        fail(out, "rejected by the peer: %.*s", (int)(text.size < 128 ? text.size : 128),
-             (const char *)text.data);
-        return 0;
+    if (!is_accepted(out, &response)) {
+        if (out->state != OUT_GREETING) return 0;
+        if (used < in.size) rk_stream_again(stream);
+        return used;
     }
     (void)event_del(out->timer);
     out->state = OUT_UP;
     out->attempts = 0;
     out->backoff_ms = 0;
+    out->lookup_ms = ATTEMPT_MS;
     out->logged[0] = '\0';
     rk_peer_source_connected(&out->source);
     services->metrics->peer_links_up++;
@@ -291,14 +295,14 @@ static void on_connected(evutil_socket_t fd, short what, void *context)
     gate.node = out->node.name;
     if (out->is_plain && gate.allows_plaintext) gate.tls = NULL;
     if (rk_stream_open(&out->stream, services->streams, fd, &gate, &out_handler) != RK_OK) {
-        fail_here(out, "out of memory");
+        rk_peer_out_end(out, "out of memory");
         return;
     }
     out->fd = -1; /* the stream's now */
     event_free(out->connect);
     out->connect = NULL;
     out->state = OUT_GREETING;
-    send_hello(out);
+    rk_peer_hello_send(out);
 }
 
 static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addresses)
@@ -314,9 +318,10 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
         return;
     }
     out->state = OUT_CONNECTING;
+    set_timer(out, ATTEMPT_MS);
     out->fd = socket(addresses->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (out->fd < 0) {
-        fail_here(out, strerror(errno));
+        rk_peer_out_end(out, strerror(errno));
         return;
     }
     if (connect(out->fd, addresses->ai_addr, (socklen_t)addresses->ai_addrlen) != 0 &&
@@ -327,7 +332,7 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
     out->connect = event_new(out->peers->services->reactor->base, out->fd, EV_WRITE,
                              on_connected, out);
     if (out->connect == NULL || event_add(out->connect, NULL) != 0)
-        fail_here(out, "out of memory");
+        rk_peer_out_end(out, "out of memory");
 }
 
 static void on_resolved(int result, struct evutil_addrinfo *addresses, void *context)
@@ -352,7 +357,7 @@ static void start(struct peer_out *out)
      * were told of by --peers is where that says. */
     bool is_other = out->configured[0] != '\0' && (out->attempts & 1) != 0;
     if (rk_address_parse(&address, is_other ? out->configured : out->node.peer) != RK_OK) {
-        fail_here(out, "the peer's address is unknown");
+        rk_peer_out_end(out, "the peer's address is unknown");
         return;
     }
     (void)snprintf(port, sizeof(port), "%u", (unsigned)address.port);
@@ -360,7 +365,6 @@ static void start(struct peer_out *out)
     hints.ai_socktype = SOCK_STREAM;
     hints.ai_protocol = IPPROTO_TCP;
     hints.ai_flags = EVUTIL_AI_NUMERICHOST;
-    set_timer(out, ATTEMPT_MS);
     int result = evutil_getaddrinfo(address.host, port, &hints, &found);
     const char *source = result != 0 ? rk_peer_source_take(&out->source) : NULL;
     if (source != NULL) result = evutil_getaddrinfo(source, port, &hints, &found);
@@ -371,8 +375,9 @@ static void start(struct peer_out *out)
     }
     hints.ai_flags = 0;
     out->state = OUT_RESOLVING;
+    set_timer(out, out->lookup_ms);
     if (services->reactor->dns == NULL) {
-        fail_here(out, "cannot start the DNS lookup");
+        rk_peer_out_end(out, "cannot start the DNS lookup");
         return;
     }
     /* Names are looked up at each attempt, the hosts file too: containers move. */
@@ -391,7 +396,10 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
     (void)what;
     if (out->state == OUT_WAITING)
         start(out);
-    else if (out->state != OUT_UP)
+    else if (out->state == OUT_RESOLVING) {
+        if (out->lookup_ms < LOOKUP_MAX_MS) out->lookup_ms *= 2;
+        fail(out, "the DNS lookup has timed out");
+    } else if (out->state != OUT_UP)
         fail(out, "no response within %d ms", (int)ATTEMPT_MS);
 }
 
@@ -436,6 +444,7 @@ static enum rk_status out_new(struct rk_peers *peers, const char *name,
     out->peers = peers;
     out->link = link;
     out->fd = -1;
+    out->lookup_ms = ATTEMPT_MS;
     (void)snprintf(out->node.name, sizeof(out->node.name), "%s", name);
     for (uint32_t i = 0; i < config->node_count; i++)
         if (strcmp(config->nodes[i].name, name) == 0)
@@ -511,6 +520,7 @@ static enum rk_status sync_members(struct rk_peers *peers)
 static void prepare(struct rk_listener *listener)
 {
     (void)sync_members(listener->state);
+    rk_peers_settle(listener->state);
 }
 
 static enum rk_status open_peers(struct rk_listener *listener)

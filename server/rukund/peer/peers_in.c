@@ -16,17 +16,13 @@ void rk_peer_in_close(struct peer_in *in)
     rk_free(in);
 }
 
-static void answer(struct peer_in *in, const char *refusal)
+static void reject(struct peer_in *in, enum peer_code code, const char *text)
 {
-    struct rk_buf payload;
-    rk_buf_init(&payload);
-    rk_buf_u8(&payload, refusal[0] != '\0');
-    rk_buf_blob(&payload, rk_slice_of_string(refusal));
-    rk_peer_frame(&in->stream.out, rk_buf_slice(&payload));
-    rk_buf_fini(&payload);
-    rk_stream_touch(&in->stream);
-    in->is_refused = refusal[0] != '\0';
-    in->is_greeted = !in->is_refused;
+    rk_peer_response_send(in, code, text);
+    in->state = IN_REJECTED;
+    in->peers->services->metrics->peers_refused++;
+    rk_log_event(in->peers->services->log, RK_LOG_WARN, "peer connection rejected",
+                 RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
 }
 
 /* A link has one connection: a new one takes the place of one that the peer gave up. */
@@ -34,10 +30,43 @@ static void close_older(struct peer_in *in)
 {
     rk_list_each_safe (link, &in->peers->incoming) {
         struct peer_in *other = RK_CONTAINER(link, struct peer_in, link_in);
-        if (other != in && other->is_greeted && other->link == in->link &&
+        if (other != in && other->state == IN_ACCEPTED && other->link == in->link &&
             strcmp(other->name, in->name) == 0)
             rk_peer_in_close(other);
     }
+}
+
+/* Returns whether there is a verdict, which can close any other connection. */
+static bool settle(struct peer_in *in)
+{
+    enum rk_hello_verdict verdict = rk_peer_judge(in->peers, &in->hello);
+    if (verdict == RK_HELLO_DUPLICATE) {
+        char text[RK_NODE_NAME_MAX + 64];
+        (void)snprintf(text, sizeof(text),
+                       "node %s is already running; stop one of the two", in->name);
+        reject(in, PEER_DUPLICATE, text);
+    } else if (verdict == RK_HELLO_ACCEPTED) {
+        rk_peer_response_send(in, PEER_ACCEPTED, "");
+        in->state = IN_ACCEPTED;
+        close_older(in);
+        rk_peers_wake(in);
+    }
+    return verdict != RK_HELLO_PENDING;
+}
+
+static bool settle_one(struct rk_peers *peers)
+{
+    rk_list_each (link, &peers->incoming) {
+        struct peer_in *in = RK_CONTAINER(link, struct peer_in, link_in);
+        if (in->state == IN_PENDING && settle(in)) return true;
+    }
+    return false;
+}
+
+void rk_peers_settle(struct rk_peers *peers)
+{
+    while (settle_one(peers))
+        continue;
 }
 
 static void greet(struct peer_in *in, struct rk_slice payload)
@@ -91,17 +120,17 @@ static void greet(struct peer_in *in, struct rk_slice payload)
                        "node %s uses the %s engine; all nodes need the same --engine",
                        config->name, config->engine);
     in->link = (enum rk_host_link)(link < RK_LINK_COUNT ? link : 0);
-    answer(in, text);
-    if (in->is_greeted) {
-        close_older(in);
-        rk_peers_wake(in);
+    struct rk_slice tail = rk_slice_of(reader.at, rk_reader_left(&reader));
+    if (text[0] != '\0') {
+        if (magic == PEER_MAGIC && version == PEER_VERSION && !reader.is_failed)
+            rk_peer_claim_dial(in, to, tail);
+        reject(in, PEER_REJECTED, text);
         return;
     }
-    if (magic == PEER_MAGIC && version == PEER_VERSION && !reader.is_failed)
-        rk_peer_claim_dial(in, to, rk_slice_of(reader.at, rk_reader_left(&reader)));
-    in->peers->services->metrics->peers_refused++;
-    rk_log_event(in->peers->services->log, RK_LOG_WARN, "peer connection rejected",
-                 RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
+    in->hello =
+        (struct rk_host_hello){.name = in->name, .process = rk_peer_hello_process(tail)};
+    in->state = IN_PENDING;
+    if (!settle(in) && in->hello.process != 0) rk_peer_response_send(in, PEER_PENDING, "");
 }
 
 /* Of a frame that is whole, before its checksum is looked at. */
@@ -118,7 +147,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
     struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
     const struct rk_services *services = in->peers->services;
     size_t at = 0;
-    while (at < input.size && !in->is_refused) {
+    while (at < input.size && in->state != IN_REJECTED) {
         if (at > 0 && services->reactor->is_late) {
             rk_stream_again(stream);
             break;
@@ -126,30 +155,30 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
         if (!has_memory_for(in, rk_slice_of(input.data + at, input.size - at))) break;
         struct rk_slice payload;
         size_t used = 0;
-        enum rk_status status =
-            rk_peer_unframe(&payload, &used, rk_slice_of(input.data + at, input.size - at),
-                            in->is_greeted ? RK_HOST_FRAME_MAX : RK_PEERS_HELLO_MAX);
+        enum rk_status status = rk_peer_unframe(
+            &payload, &used, rk_slice_of(input.data + at, input.size - at),
+            in->state == IN_ACCEPTED ? RK_HOST_FRAME_MAX : RK_PEERS_HELLO_MAX);
         if (status == RK_EBUSY) {
             stream->in_wanted = used;
             rk_reactor_count(services->reactor);
             break;
         }
-        if (status != RK_OK) {
+        if (status != RK_OK || in->state == IN_PENDING) {
             rk_log_event(
                 services->log, RK_LOG_WARN, "peer sent an invalid frame",
                 RK_LOG_TEXT("peer", in->name),
                 RK_LOG_TEXT(
                     "reason",
-                    in->is_greeted
+                    in->state == IN_ACCEPTED
                         ? rk_status_text(status)
                         : "not the peer protocol; clients must use the RPC or HTTP port"));
             /* on_gone closes it: the stream is looked at after this. */
-            in->is_refused = true;
+            in->state = IN_REJECTED;
             (void)shutdown(stream->fd, SHUT_RDWR);
             break;
         }
         at += used;
-        if (!in->is_greeted) {
+        if (in->state == IN_GREETING) {
             greet(in, payload);
             continue;
         }
@@ -159,7 +188,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
         rk_peer_claim_frame(in, payload);
         rk_reactor_pace(services->reactor, rk_clock_us());
     }
-    return in->is_refused ? input.size : at;
+    return in->state == IN_REJECTED ? input.size : at;
 }
 
 static rk_stream_reader *on_admitted(struct rk_stream *stream, struct rk_identity identity)
@@ -179,7 +208,7 @@ static void on_gone(struct rk_stream *stream, int error_number)
 static void on_drained(struct rk_stream *stream)
 {
     struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
-    if (in->is_refused) rk_peer_in_close(in);
+    if (in->state == IN_REJECTED) rk_peer_in_close(in);
 }
 
 static const struct rk_stream_handler in_handler = {on_admitted, NULL, on_gone, on_drained};
@@ -190,7 +219,7 @@ static void make_room(struct rk_peers *peers)
     if (peers->incoming_count < RK_PEERS_INCOMING_MAX) return;
     rk_list_each_safe (link, &peers->incoming) {
         struct peer_in *in = RK_CONTAINER(link, struct peer_in, link_in);
-        if (in->is_greeted) continue;
+        if (in->state == IN_ACCEPTED) continue;
         rk_peer_in_close(in);
         return;
     }

@@ -2,6 +2,7 @@
 #ifndef RK_RUKUND_PEERS_INTERNAL_H
 #define RK_RUKUND_PEERS_INTERNAL_H
 
+#include "host/hello.h"
 #include "rukund/peer/peers.h"
 #include "rukund/runtime/services.h"
 
@@ -17,6 +18,27 @@ enum {
 };
 
 enum out_state { OUT_WAITING, OUT_RESOLVING, OUT_CONNECTING, OUT_GREETING, OUT_UP };
+enum in_state {
+    IN_GREETING,
+    IN_PENDING, /* its hello waits for the host's verdict */
+    IN_ACCEPTED,
+    IN_REJECTED, /* it closes once the response has left */
+};
+
+/* The first byte of the response to a hello. */
+enum peer_code {
+    PEER_ACCEPTED,
+    PEER_REJECTED,
+    PEER_PENDING, /* another response follows; only for hellos with a process ID */
+    PEER_DUPLICATE,
+};
+
+/* The slices point into the decoded frame. */
+struct peer_response {
+    uint8_t code; /* an unknown one is a rejection */
+    uint64_t process;
+    struct rk_slice text, evidence;
+};
 
 /* The address from which a peer last connected to this node. See source.c. */
 struct peer_source {
@@ -45,6 +67,8 @@ struct peer_out {
     bool is_plain;    /* this attempt: TLS has just failed, and is only preferred */
     char tls_reason[160];
     struct peer_source source;
+    struct rk_host_hello hello; /* from the first response on */
+    uint32_t lookup_ms;         /* the time limit of the next DNS lookup */
 };
 
 /* A connection that a peer made; receives only. */
@@ -53,8 +77,8 @@ struct peer_in {
     struct rk_peers *peers;
     struct rk_list link_in;      /* in peers->incoming */
     struct rk_identity identity; /* from the gate */
-    bool is_greeted;
-    bool is_refused;             /* closes once the refusal has left */
+    enum in_state state;
+    struct rk_host_hello hello;
     bool has_other_cluster_name; /* see struct rk_host_dialer */
     enum rk_host_link link;
     char name[RK_NODE_NAME_MAX + 1];
@@ -82,6 +106,20 @@ void rk_peer_in_close(struct peer_in *in);
 /* A peer has connected and was accepted, so it is up. Links to it that wait for their next
  * attempt make it now. */
 void rk_peers_wake(const struct peer_in *in);
+/* Responds to the pending hellos that now have a verdict. */
+void rk_peers_settle(struct rk_peers *peers);
+/* Ends the attempt or connection, for a reason that does not show the peer to be down. */
+void rk_peer_out_end(struct peer_out *out, const char *reason);
+
+/* handshake.c */
+void rk_peer_hello_send(struct peer_out *out);
+/* `tail` is what follows the engine in a hello. 0: it has no process ID. */
+uint64_t rk_peer_hello_process(struct rk_slice tail);
+void rk_peer_response_send(struct peer_in *in, enum peer_code code, const char *text);
+/* False: it is malformed. */
+bool rk_peer_response_decode(struct peer_response *out, struct rk_slice payload);
+/* Asks the host. If it accepts, closes the connections with other processes of the name. */
+enum rk_hello_verdict rk_peer_judge(struct rk_peers *peers, struct rk_host_hello *hello);
 
 /* source.c */
 /* Records the source of the socket. Returns whether the peer has moved. */

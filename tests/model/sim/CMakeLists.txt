@@ -1,7 +1,7 @@
 # The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
-add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
+add_executable(sim main.c run.c world.c net.c handshake.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c mistakes.c lost_end.c client.c locks.c queues.c caches.c probes.c soak.c
-    permissions.c programs.c restores.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
+    permissions.c programs.c restores.c copies.c copies_clients.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
     segments.c segment_faults.c situations.c scripts.c jobsets.c stalls/run.c stalls/holders.c
     overload/admin.c overload/checks.c overload/client.c overload/jobsets.c
     overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
@@ -63,6 +63,9 @@ if(RK_TESTS)
     add_test(NAME sim_restores COMMAND sim --restores --seeds 1-${restore_seeds})
     rk_long_seeds(sim_restores_long sim 1001 30 --restores)
     set_tests_properties(sim_restores PROPERTIES LABELS sim TIMEOUT 900)
+    add_test(NAME sim_copies COMMAND sim --copies --seeds 1-${restore_seeds})
+    rk_long_seeds(sim_copies_long sim 1001 30 --copies)
+    set_tests_properties(sim_copies PROPERTIES LABELS sim TIMEOUT 900)
     add_test(NAME sim_stalls COMMAND sim --stalls --seeds 1-16)
     rk_long_seeds(sim_stalls_long sim 17 30 --stalls)
     set_tests_properties(sim_stalls PROPERTIES LABELS sim TIMEOUT 900)

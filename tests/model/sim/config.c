@@ -1,4 +1,5 @@
 /* The cluster size, speeds, limits and faults that a seed picks. */
+#include "copies.h"
 #include "permissions.h"
 #include "restores.h"
 #include "sim.h"
@@ -77,6 +78,10 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
     }
     if (fixed->is_restores) {
         sim_restores_config(sim);
+        return;
+    }
+    if (fixed->is_copies) {
+        sim_copies_config(sim);
         return;
     }
     if (fixed->is_stalls) {

@@ -1,3 +1,4 @@
+#include "copies.h"
 #include "restores.h"
 #include "sim.h"
 #include "stalls/stalls.h"
@@ -45,6 +46,7 @@ static void place_print(const struct sim *sim)
     if (given.is_members) fprintf(stderr, " --members");
     if (given.is_permissions) fprintf(stderr, " --permissions");
     if (given.is_restores) fprintf(stderr, " --restores");
+    if (given.is_copies) fprintf(stderr, " --copies");
     if (given.is_stalls) fprintf(stderr, " --stalls");
     if (given.is_overload)
         fprintf(stderr, given.is_impaired ? " --impaired" : " --overload");
@@ -152,6 +154,8 @@ static uint64_t seed_run(uint64_t seed, const struct options *options,
         sim_stalls_run(sim);
     else if (sim->config.is_restores)
         sim_restores_run(sim);
+    else if (sim->config.is_copies)
+        sim_copies_run(sim);
     else
         (sim->overload != NULL ? overload_run : sim_run)(sim);
     running = NULL;
@@ -193,7 +197,7 @@ __attribute__((noreturn)) static void usage(void)
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--seconds N] [--keep-going] [--expect SITUATION] "
                     "[--without RULE] [--members] [--permissions] [--restores] [--stalls] "
-                    "[--overload | --impaired] [--memory MIB]\nrules:");
+                    "[--copies] [--overload | --impaired] [--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -245,6 +249,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--members") == 0) return &options->fixed.is_members;
     if (strcmp(name, "--permissions") == 0) return &options->fixed.is_permissions;
     if (strcmp(name, "--restores") == 0) return &options->fixed.is_restores;
+    if (strcmp(name, "--copies") == 0) return &options->fixed.is_copies;
     if (strcmp(name, "--stalls") == 0) return &options->fixed.is_stalls;
     if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;

@@ -24,6 +24,25 @@ static struct sim_node *receiver(struct sim *sim, const struct sim_conn *conn)
     return &sim->nodes[conn->to];
 }
 
+static const char *member_name(const struct sim *sim, const struct sim_conn *conn)
+{
+    return sim->nodes[conn->member].name;
+}
+
+static uint32_t slot_at(const struct sim *sim, const char *address, uint32_t otherwise)
+{
+    for (uint32_t i = 0; i < sim->config.slots; i++)
+        if (strcmp(sim->nodes[i].address, address) == 0) return i;
+    return otherwise;
+}
+
+/* The sender's connection of this link, if it leads to that slot. */
+static struct sim_conn *conn_to(struct sim *sim, uint32_t from, uint32_t to, uint32_t link)
+{
+    struct sim_conn *conn = &sim->conns[from][sim->nodes[to].member][link];
+    return conn->to == to ? conn : NULL;
+}
+
 static uint64_t delay_us(struct sim *sim)
 {
     uint64_t delay = sim_between(sim, sim->config.net_min_us, sim->config.net_max_us);
@@ -101,12 +120,12 @@ void sim_net_send(struct sim_node *from, const char *name, enum rk_host_link lin
 {
     struct sim *sim = from->sim;
     uint32_t to = (uint32_t)(name[1] - '1');
-    RK_ASSERT(to < sim->config.slots && to != from->at);
+    RK_ASSERT(to < sim->config.slots && to != from->member);
     struct sim_conn *conn = &sim->conns[from->at][to][link];
     sim_check_frame(from, frame);
     sim_trace(sim, rk_hash_mix(rk_hash(frame), from->at * 64 + to * 8 + (uint32_t)link));
     if (conn->state != CONN_UP) return;
-    if (!sim_node_is_up(&sim->nodes[to])) return;
+    if (!sim_node_is_up(receiver(sim, conn))) return;
     struct packet *packet = sim_alloc(1, sizeof(*packet) + frame.size);
     rk_list_init(&packet->link);
     packet->conn = conn;
@@ -131,7 +150,8 @@ static void stalled_drop(struct sim *sim, struct sim_conn *conn)
 static void connect_begin(struct sim *sim, struct sim_node *node, void *context,
                           uint64_t number);
 
-static void conn_down(struct sim *sim, struct sim_conn *conn)
+/* is_evidence: a failed attempt shows that the peer is down. */
+static void conn_down(struct sim *sim, struct sim_conn *conn, bool is_evidence)
 {
     struct sim_node *node = sender(sim, conn);
     bool was_up = conn->state == CONN_UP;
@@ -142,15 +162,21 @@ static void conn_down(struct sim *sim, struct sim_conn *conn)
     if (!sim_node_is_up(node)) return;
     if (was_up) conn->backoff_us = 0;
     sim_node_touch(node);
-    if (!was_up) sim_ballots_evidence(node, receiver(sim, conn)->name);
-    rk_host_link_down(node->host, receiver(sim, conn)->name, (enum rk_host_link)conn->link,
-                      !was_up);
+    conn->failures = was_up ? 0 : conn->failures + 1;
+    if (!was_up && is_evidence) sim_ballots_evidence(node, member_name(sim, conn));
+    rk_host_link_down(node->host, member_name(sim, conn), (enum rk_host_link)conn->link,
+                      !was_up && is_evidence);
     uint64_t pause = conn->backoff_us;
     if (pause > 1) pause = pause / 2 + sim_below(sim, pause);
     uint64_t most = 1000 * (uint64_t)sim->config.election_ms;
     conn->backoff_us = conn->backoff_us == 0 ? most / 20 : conn->backoff_us * 2;
     if (conn->backoff_us > most) conn->backoff_us = most;
     if (conn->is_wanted) sim_after(sim, pause, node, connect_begin, conn, conn->attempt);
+}
+
+void sim_net_close(struct sim *sim, struct sim_conn *conn)
+{
+    conn_down(sim, conn, false);
 }
 
 static void connect_end(struct sim *sim, struct sim_node *node, void *context,
@@ -166,10 +192,20 @@ static void connect_end(struct sim *sim, struct sim_node *node, void *context,
         sim_after(sim, 20000, node, connect_end, conn, number);
         return;
     }
-    if (is_mute || !sim_node_is_up(to)) {
-        conn_down(sim, conn);
+    if (is_mute || !sim_node_is_up(to) || to->member != conn->member) {
+        conn_down(sim, conn, true);
         return;
     }
+    enum sim_handshake result = sim_handshake(sim, conn);
+    if (result == SIM_WAITING && !is_late) {
+        sim_after(sim, 2000, node, connect_end, conn, number);
+        return;
+    }
+    if (result != SIM_CONNECTED) {
+        conn_down(sim, conn, result != SIM_GIVEN_UP);
+        return;
+    }
+    conn->failures = 0;
     stalled_drop(sim, conn);
     conn->state = CONN_UP;
     conn->epoch++;
@@ -187,6 +223,12 @@ static void connect_begin(struct sim *sim, struct sim_node *node, void *context,
     struct sim_conn *conn = context;
     if (number != conn->attempt || conn->state != CONN_DOWN) return;
     conn->state = CONN_CONNECTING;
+    conn->hello = conn->response = (struct rk_host_hello){0};
+    /* Like rukund, the node alternates between the known address and that of --peers. */
+    conn->to = conn->known_to;
+    for (uint32_t i = 0; conn->failures % 2 == 1 && i < node->listed_count; i++)
+        if (strcmp(node->listed[i].name, member_name(sim, conn)) == 0)
+            conn->to = slot_at(sim, node->listed[i].peer, conn->to);
     conn->stall_us = sim->now_us; /* when the attempt began */
     sim_after(sim, 2 * delay_us(sim), node, connect_end, conn, conn->attempt);
 }
@@ -201,7 +243,7 @@ static void stall_check(struct sim *sim, struct sim_node *node, void *context,
         return;
     if (conn->stall_us == 0 || sim->now_us - conn->stall_us < stall_limit_us(sim)) return;
     conn->receiver_from = conn->epoch + 1;
-    conn_down(sim, conn);
+    conn_down(sim, conn, true);
 }
 
 void sim_net_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_on)
@@ -216,9 +258,9 @@ void sim_net_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_on)
     }
     for (uint32_t i = 0; i < 2 * RK_LINK_COUNT; i++) {
         struct sim_conn *conn = i < RK_LINK_COUNT
-                                    ? &sim->conns[from][to][i]
-                                    : &sim->conns[to][from][i - RK_LINK_COUNT];
-        if (conn->state != CONN_UP) continue;
+                                    ? conn_to(sim, from, to, i)
+                                    : conn_to(sim, to, from, i - RK_LINK_COUNT);
+        if (conn == NULL || conn->state != CONN_UP) continue;
         if (is_cut_at_all(sim, conn)) {
             if (conn->stall_us != 0) continue;
             conn->stall_us = sim->now_us;
@@ -249,7 +291,7 @@ static void reset_noticed(struct sim *sim, struct sim_node *node, void *context,
 {
     struct sim_conn *conn = context;
     (void)node;
-    if (conn->state == CONN_UP && conn->epoch == number) conn_down(sim, conn);
+    if (conn->state == CONN_UP && conn->epoch == number) conn_down(sim, conn, true);
 }
 
 void sim_net_reset(struct sim *sim, struct sim_conn *conn, uint64_t after_us)
@@ -268,17 +310,16 @@ void sim_net_started(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     for (uint32_t i = 0; i < sim->config.slots; i++) {
-        if (i == node->at) continue;
         for (uint32_t link = 0; link < RK_LINK_COUNT; link++) {
             struct sim_conn *out = &sim->conns[node->at][i][link];
-            struct sim_conn *in = &sim->conns[i][node->at][link];
+            struct sim_conn *in = conn_to(sim, i, node->at, link);
             out->state = CONN_DOWN;
             out->attempt++;
             out->is_wanted = false;
-            out->backoff_us = 0;
+            out->backoff_us = out->failures = 0;
             stalled_drop(sim, out);
             /* The peer spoke to a machine that is gone: the new one says so. */
-            sim_net_reset(sim, in, delay_us(sim));
+            if (in != NULL) sim_net_reset(sim, in, delay_us(sim));
         }
     }
 }
@@ -287,8 +328,7 @@ static void follow(struct sim_node *node, struct sim_conn *conn, bool is_known)
 {
     struct sim *sim = node->sim;
     if (is_known && conn->state == CONN_UP)
-        rk_host_link_up(node->host, receiver(sim, conn)->name,
-                        (enum rk_host_link)conn->link);
+        rk_host_link_up(node->host, member_name(sim, conn), (enum rk_host_link)conn->link);
     if (is_known == conn->is_wanted) return;
     conn->is_wanted = is_known;
     conn->state = CONN_DOWN;
@@ -308,12 +348,16 @@ void sim_net_follow(struct sim_node *node)
     node->members_seen = version;
     rk_host_status(node->host, &status);
     for (uint32_t i = 0; i < sim->config.slots; i++) {
-        bool is_known = false;
-        if (i == node->at) continue;
+        const char *address = NULL;
+        if (i == node->member || sim->nodes[i].member != i) continue;
         for (uint32_t k = 0; k < status.node_count; k++)
-            is_known |= strcmp(status.nodes[k].name, sim->nodes[i].name) == 0;
-        for (uint32_t link = 0; link < RK_LINK_COUNT; link++)
-            follow(node, &sim->conns[node->at][i][link], is_known);
+            if (strcmp(status.nodes[k].name, sim->nodes[i].name) == 0)
+                address = status.nodes[k].peer;
+        for (uint32_t link = 0; link < RK_LINK_COUNT; link++) {
+            struct sim_conn *conn = &sim->conns[node->at][i][link];
+            conn->known_to = address != NULL ? slot_at(sim, address, i) : i;
+            follow(node, conn, address != NULL);
+        }
     }
     sim_node_touch(node);
 }
@@ -322,18 +366,21 @@ void sim_net_ended(struct sim_node *node, bool is_silent)
 {
     struct sim *sim = node->sim;
     for (uint32_t i = 0; i < sim->config.slots; i++) {
-        if (i == node->at) continue;
         /* What a killed process had sent may still arrive. */
         bool is_lost = is_silent || sim_chance(sim, 50);
         for (uint32_t link = 0; link < RK_LINK_COUNT; link++) {
             struct sim_conn *out = &sim->conns[node->at][i][link];
-            struct sim_conn *in = &sim->conns[i][node->at][link];
+            struct sim_conn *in = conn_to(sim, i, node->at, link);
+            if (is_silent && out->state == CONN_UP)
+                receiver(sim, out)->lingers_us[node->member] =
+                    sim->now_us + stall_limit_us(sim);
             if (is_lost) out->receiver_from = out->epoch + 1;
             out->state = CONN_DOWN;
             out->attempt++;
             out->stall_us = 0;
             stalled_drop(sim, out);
-            sim_net_reset(sim, in, is_silent ? stall_limit_us(sim) : delay_us(sim));
+            if (in != NULL)
+                sim_net_reset(sim, in, is_silent ? stall_limit_us(sim) : delay_us(sim));
         }
     }
 }
@@ -344,7 +391,8 @@ void sim_net_init(struct sim *sim)
         for (uint32_t to = 0; to < SIM_NODES_MAX; to++)
             for (uint32_t link = 0; link < RK_LINK_COUNT; link++) {
                 struct sim_conn *conn = &sim->conns[from][to][link];
-                *conn = (struct sim_conn){.from = from, .to = to, .link = link};
+                *conn =
+                    (struct sim_conn){.from = from, .member = to, .to = to, .link = link};
                 rk_list_init(&conn->stalled);
             }
 }

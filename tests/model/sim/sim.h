@@ -19,6 +19,7 @@
 #include "base/containers/map.h"
 #include "base/random.h"
 #include "broker/broker.h"
+#include "host/hello.h"
 #include "overload/mode.h"
 #include "segments.h"
 #include "support/memfs.h"
@@ -95,6 +96,7 @@ struct sim_config {
     bool is_members;     /* on the command line; see mistakes.c */
     bool is_permissions; /* on the command line; see permissions.c */
     bool is_restores;    /* on the command line; see restores.c */
+    bool is_copies;      /* on the command line; see copies.c */
     bool is_stalls;      /* on the command line; see stalls/stalls.h */
     bool is_overload;    /* on the command line; see overload/overload.h */
     bool is_impaired;    /* likewise */
@@ -168,7 +170,10 @@ enum sim_armed {
 struct sim_node {
     struct sim *sim;
     uint32_t at;
-    char name[16];
+    char name[16], address[16];
+    uint32_t member; /* the slot whose name it has; differs from `at` for a copy */
+    struct rk_host_peer listed[SIM_NODES_MAX]; /* its --peers, if a script sets them */
+    uint32_t listed_count;
     uint64_t number;                      /* under which it takes part; 0: not yet */
     uint64_t table_version, members_seen; /* of the host's, when last looked at */
     struct rk_memfs *disk;
@@ -212,6 +217,8 @@ struct sim_node {
     bool is_space_unknown;  /* its disk was stuck at the last check of free space */
     uint64_t capacity;      /* then, in all */
     uint64_t heard_us[SIM_NODES_MAX];
+    /* By member: until when the connections of its vanished machine seem to be open. */
+    uint64_t lingers_us[SIM_NODES_MAX];
     uint64_t unpaused_us;
     uint64_t caught_up_us; /* when the last event from its pause runs */
     enum sim_armed armed;
@@ -223,11 +230,15 @@ struct sim_node {
 
 enum conn_state { CONN_DOWN, CONN_CONNECTING, CONN_UP };
 
-struct sim_conn { /* what `from` sends to `to` over one link */
+struct sim_conn { /* what `from` sends to `member` over one link */
     enum conn_state state;
     bool is_wanted; /* its sender knows such a peer */
-    uint32_t from, to, link;
-    uint64_t epoch;         /* of the connection; packets carry it */
+    uint32_t from, member, link;
+    uint32_t to;       /* the slot that the current or last attempt has dialed */
+    uint32_t known_to; /* the slot at the address that the sender's host knows */
+    uint32_t failures; /* attempts since the last success */
+    struct rk_host_hello hello, response; /* as the receiver and the sender judge them */
+    uint64_t epoch;                       /* of the connection; packets carry it */
     uint64_t receiver_from; /* the receiver takes packets of this epoch and later */
     uint64_t attempt;       /* number of what was scheduled last */
     uint64_t arrival_us;    /* of the last packet */
@@ -350,6 +361,7 @@ struct sim {
     struct sim_soak *soak;         /* NULL: none */
     struct sim_overload *overload; /* likewise */
     struct sim_restores *restores; /* likewise */
+    struct sim_copies *copies;     /* likewise */
     bool is_control; /* this run measures `control`; see overload/impaired.c */
     struct harm control;
     struct sim_counts counts;
@@ -379,7 +391,7 @@ static inline bool sim_chance(struct sim *sim, uint64_t percent)
 /* Whether the checks of raft_check.c and ballots.c run. */
 static inline bool sim_checks_raft(const struct sim *sim)
 {
-    return sim->overload == NULL && !sim->config.is_restores;
+    return sim->overload == NULL && !sim->config.is_restores && !sim->config.is_copies;
 }
 void *sim_alloc(size_t count, size_t size); /* zeroed, never NULL */
 void sim_trace(struct sim *sim, uint64_t value);
@@ -441,8 +453,15 @@ void sim_net_started(struct sim_node *node);
 void sim_net_follow(struct sim_node *node);
 void sim_net_ended(struct sim_node *node, bool is_silent);
 void sim_net_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut);
+/* The sender closes its connection. */
+void sim_net_close(struct sim *sim, struct sim_conn *conn);
 /* Breaks a connection; the sender notices after a while. */
 void sim_net_reset(struct sim *sim, struct sim_conn *conn, uint64_t after_us);
+
+/* handshake.c */
+/* Lets both hosts judge the attempt, as the peer connections of rukund do. */
+enum sim_handshake { SIM_CONNECTED, SIM_WAITING, SIM_REJECTED, SIM_GIVEN_UP };
+enum sim_handshake sim_handshake(struct sim *sim, struct sim_conn *conn);
 
 /* messages.c */
 bool sim_frame_open(struct rk_reader *in, struct rk_slice frame, struct rk_slice *header);

@@ -1,3 +1,4 @@
+#include "copies.h"
 #include "restores.h"
 #include "sim.h"
 
@@ -196,6 +197,7 @@ static void on_fatal(void *context, enum rk_status status, const char *text)
     struct sim_node *node = context;
     if (node->sim->restores != NULL && status == RK_ELOST)
         sim_restores_diverged(node, text);
+    if (node->sim->copies != NULL) sim_copies_fatal(node, text);
     sim_node_fall(node, status, text);
 }
 
@@ -320,6 +322,8 @@ static uint32_t peers_fill(const struct sim_node *node, struct rk_host_peer *pee
 {
     const struct sim *sim = node->sim;
     uint32_t count = 0;
+    memcpy(peers, node->listed, sizeof(node->listed));
+    if (node->listed_count != 0) return node->listed_count;
     for (uint32_t i = 0; i < sim->config.slots; i++)
         if (i == node->at ||
             (node->is_joiner ? sim_members_row(sim, i) != NULL : i < sim->config.nodes))
@@ -407,6 +411,7 @@ static void start(struct sim_node *node)
     node->batch = NULL;
     memset(node->work, 0, sizeof(node->work));
     memset(node->heard_us, 0, sizeof(node->heard_us));
+    memset(node->lingers_us, 0, sizeof(node->lingers_us));
     node->unpaused_us = sim->now_us;
     clock_begin(node, node->is_silent);
     node->is_silent = false;
@@ -549,7 +554,8 @@ struct sim *sim_new(uint64_t seed, const struct sim_config *fixed)
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         struct sim_node *node = &sim->nodes[i];
         node->sim = sim;
-        node->at = i;
+        node->at = node->member = i;
+        (void)snprintf(node->address, sizeof(node->address), "127.0.0.%u:7600", i + 1);
         (void)snprintf(node->name, sizeof(node->name), "n%u", i + 1);
         node->disk = rk_memfs_new(rk_random_next(&sim->random));
         RK_ASSERT(node->disk != NULL);
@@ -561,8 +567,8 @@ struct sim *sim_new(uint64_t seed, const struct sim_config *fixed)
         node->wall_lead_ms = (int64_t)sim_below(sim, 600) - 300;
         rk_list_init(&node->backlog);
         node->is_absent = i >= sim->config.nodes;
-        sim->peers[i] = (struct rk_host_peer){node->name, "127.0.0.1:7600",
-                                              "127.0.0.1:7400", "127.0.0.1:7500"};
+        sim->peers[i] = (struct rk_host_peer){node->name, node->address, "127.0.0.1:7400",
+                                              "127.0.0.1:7500"};
     }
     sim_net_init(sim);
     return sim;

@@ -1,0 +1,104 @@
+#include "host/node/incumbent.h"
+
+#include "base/mutant.h"
+#include "host/node/node_internal.h"
+
+static void number_send(struct rk_node *node, struct rk_member *to, enum rk_section kind,
+                        uint64_t number)
+{
+    rk_buf_varint(rk_node_section(node, to, RK_LINK_CONTROL, kind), number);
+    rk_node_section_end(node, to, RK_LINK_CONTROL);
+}
+
+static void challenge_send(struct rk_node *node, struct rk_member *to)
+{
+    if (node->loop->is_running && to->incumbent.process != 0 &&
+        to->links[RK_LINK_CONTROL].is_up)
+        number_send(node, to, RK_SECTION_CHALLENGE, to->incumbent.challenge);
+}
+
+static bool has_link(const struct rk_member *member)
+{
+    for (int link = 0; link < RK_LINK_COUNT; link++)
+        if (member->links[link].is_up) return true;
+    return false;
+}
+
+static bool may_be_running(const struct rk_node *node, const struct rk_member *member,
+                           const struct rk_host_hello *hello)
+{
+    const struct rk_incumbent *incumbent = &member->incumbent;
+    const struct rk_loop *loop = node->loop;
+    /* An older release cannot answer a challenge. */
+    if ((incumbent->is_known && incumbent->process == 0) || RK_MUTANT(copies_displace))
+        return false;
+    if (incumbent->silent_beats > loop->election_timeout_ms / loop->heartbeat_ms)
+        return false;
+    if (hello->has_rival || has_link(member)) return true;
+    if (RK_MUTANT(address_not_asked)) return false;
+    return !hello->is_dialed && !incumbent->is_unreachable;
+}
+
+enum rk_hello_verdict rk_incumbent_judge(struct rk_node *node, struct rk_host_hello *hello)
+{
+    struct rk_member *member =
+        rk_node_member_by_name(node, rk_slice_of_string(hello->name));
+    /* The frames of an unknown name count for nothing, so there is nothing to protect. */
+    if (member == NULL || member == node->self) return RK_HELLO_ACCEPTED;
+    struct rk_incumbent *incumbent = &member->incumbent;
+    member->witness.has_greeted = true;
+    if (incumbent->is_known && incumbent->process == hello->process)
+        return RK_HELLO_ACCEPTED;
+    /* Copies must not form a quorum while their originals reject them. */
+    if (rk_duplicate_reason(node) != NULL) return RK_HELLO_PENDING;
+    if (!may_be_running(node, member, hello)) {
+        /* The numbers continue, because other connections may still hold one. */
+        *incumbent = (struct rk_incumbent){.process = hello->process,
+                                           .is_known = true,
+                                           .challenge = incumbent->challenge,
+                                           .response = incumbent->response};
+        return RK_HELLO_ACCEPTED;
+    }
+    if (hello->challenge == 0) {
+        hello->challenge = ++incumbent->challenge;
+        challenge_send(node, member);
+    }
+    return incumbent->response >= hello->challenge ? RK_HELLO_DUPLICATE : RK_HELLO_PENDING;
+}
+
+void rk_incumbent_beat(struct rk_node *node)
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        struct rk_member *member = node->members[i];
+        struct rk_incumbent *incumbent = &member->incumbent;
+        RK_ASSERT(incumbent->response <= incumbent->challenge);
+        if (incumbent->response == incumbent->challenge) continue;
+        if (incumbent->silent_beats < UINT32_MAX) incumbent->silent_beats++;
+        challenge_send(node, member);
+    }
+}
+
+void rk_incumbent_heard(struct rk_member *from)
+{
+    from->incumbent.is_heard = true;
+    from->incumbent.silent_beats = 0;
+}
+
+void rk_incumbent_challenge_receive(struct rk_node *node, struct rk_member *from,
+                                    struct rk_slice body)
+{
+    struct rk_reader in;
+    rk_reader_init(&in, body);
+    uint64_t number = rk_read_varint(&in);
+    if (!in.is_failed) number_send(node, from, RK_SECTION_CHALLENGE_RESPONSE, number);
+}
+
+void rk_incumbent_response_receive(struct rk_member *from, struct rk_slice body)
+{
+    struct rk_incumbent *incumbent = &from->incumbent;
+    struct rk_reader in;
+    rk_reader_init(&in, body);
+    uint64_t number = rk_read_varint(&in);
+    if (!in.is_failed && number > incumbent->response && number <= incumbent->challenge)
+        incumbent->response = number;
+}

@@ -1,0 +1,33 @@
+/* incumbent.h - the process that this node talks to under a member's name.
+ *
+ * Another process takes its place only if it is gone: it has no connection left and its
+ * address does not lead to it, or it ignores a challenge for an election timeout. A node
+ * that knows no process yet prefers the one at the member's address. See host/hello.h. */
+#ifndef RK_HOST_NODE_INCUMBENT_H
+#define RK_HOST_NODE_INCUMBENT_H
+
+#include "host/hello.h"
+
+struct rk_node;
+struct rk_member;
+
+struct rk_incumbent {
+    uint64_t process; /* 0: an older release, or is_known is false */
+    bool is_known;
+    bool is_heard;                /* it has sent a valid frame */
+    bool is_unreachable;          /* the last attempt to open the control link has failed */
+    uint64_t challenge, response; /* the newest challenge, and the newest one answered */
+    /* Heartbeats since its last frame, while a challenge is open. Unlike time, they count a
+     * pause of this node only once. */
+    uint32_t silent_beats;
+};
+
+enum rk_hello_verdict rk_incumbent_judge(struct rk_node *node, struct rk_host_hello *hello);
+/* Repeats the open challenges. */
+void rk_incumbent_beat(struct rk_node *node);
+/* A valid frame has arrived from the member. */
+void rk_incumbent_heard(struct rk_member *from);
+void rk_incumbent_challenge_receive(struct rk_node *node, struct rk_member *from,
+                                    struct rk_slice body);
+void rk_incumbent_response_receive(struct rk_member *from, struct rk_slice body);
+#endif

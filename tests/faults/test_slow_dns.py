@@ -1,0 +1,59 @@
+"""Nodes that know each other by host names, with a name server that takes 3 s."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+from harness.pods import holder, within
+from harness.rukun_cluster import Cluster, wait_until
+
+pytestmark = [pytest.mark.nightly,
+              pytest.mark.skipif(os.getuid() != 0, reason="namespaces need root"),
+              pytest.mark.embedded("the namespace cannot reach Redis")]
+
+# Every name has the address 127.0.0.1, and no IPv6 address.
+NAME_SERVER = r"""
+import socket, struct, threading
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", 53))
+print("listening", flush=True)
+while True:
+    query, client = server.recvfrom(512)
+    question = query[12:query.index(0, 12) + 5]
+    is_ipv4 = question.endswith(struct.pack("!HH", 1, 1))
+    response = query[:2] + struct.pack("!5H", 0x8180, 1, is_ipv4, 0, 0) + question
+    if is_ipv4:
+        response += struct.pack("!HHHIH", 0xC00C, 1, 1, 1, 4) + socket.inet_aton("127.0.0.1")
+    threading.Timer(3, server.sendto, (response, client)).start()
+"""
+
+
+@pytest.fixture
+def machine():
+    network = holder()
+    try:
+        subprocess.run(within(network, "ip", "link", "set", "lo", "up"), check=True)
+        with subprocess.Popen(within(network, sys.executable, "-c", NAME_SERVER),
+                              stdout=subprocess.PIPE) as server:
+            server.stdout.readline()
+            yield network
+            server.kill()
+    finally:
+        network.kill()
+        network.wait()
+
+
+def test_nodes_wait_for_a_slow_name_server(machine, tmp_path):
+    resolver = tmp_path / "resolv.conf"
+    resolver.write_text("nameserver 127.0.0.1\n")
+    with Cluster(size=2, start=False) as cluster:
+        names = {node.name: node.peer.replace("127.0.0.1", f"{node.name}.test") for node in cluster}
+        for node in cluster:
+            node.peers = ",".join(f"{name}={address}" for name, address in names.items())
+            node.extra = ["--advertise-peer", names[node.name]]
+            node.prefix = within(machine, "unshare", "--mount", "sh", "-c",
+                                 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolver))
+        cluster.start()
+        for node in cluster:
+            wait_until(lambda node=node: "joined cluster" in node.log_text(), 40, "the bootstrap")
