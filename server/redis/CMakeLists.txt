@@ -23,6 +23,7 @@ rk_library(rk_redis
     SOURCES
         client/answer.c client/batch.c client/call.c client/cluster.c client/connect.c client/greet.c client/headroom.c client/impairment.c client/channels.c client/lanes.c client/link.c client/master.c client/pubsub.c client/redis.c client/reply.c
         client/sentinel.c client/slot.c client/tls.c client/url.c client/wait.c
+        client/cluster_identity.c client/identity.c client/owner.c
         client/follow.c client/shards.c client/mirror.c ${lua_mirror}
     DEPENDS rk_base rk_pem PkgConfig::REDIS_EVENT PkgConfig::HIREDIS PkgConfig::OPENSSL)
 target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
@@ -52,6 +53,7 @@ rk_library(rk_store
         ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
         queues/queues_allowance.c queues/queues_wake.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
+        queues/store_owner.c
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
         queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
     DEPENDS rk_redis rk_api rk_base)

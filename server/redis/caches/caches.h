@@ -95,6 +95,8 @@ void rk_redis_caches_set_limits(struct rk_redis_caches *caches,
 /* The history that positions carry, once it is known whose data Redis holds: calls wait
  * for it. Another one: the copies go. 0: not known any more. */
 void rk_redis_caches_history(struct rk_redis_caches *caches, uint64_t history);
+/* Makes the readers that wait for another caller's value read again. */
+void rk_redis_caches_wake(struct rk_redis_caches *caches);
 /* Redis holds what is not this cluster's: answers those who wait for the history. */
 void rk_redis_caches_refuse(struct rk_redis_caches *caches, const char *why);
 /* A cache.* request, decoded and checked; borrowed. deadline_ms from now. */

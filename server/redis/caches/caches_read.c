@@ -389,6 +389,13 @@ void rk_caches_wake_after_gap(struct rk_redis_caches *caches)
         }
 }
 
+void rk_redis_caches_wake(struct rk_redis_caches *caches)
+{
+    for (uint32_t i = 0; i < RK_CACHES_WAITING; i++)
+        rk_list_each (link, &caches->waiting[i])
+            read_again_soon(RK_CONTAINER(link, struct rk_cache_call, link));
+}
+
 static void give_token(const struct rk_cache_call *call, struct rk_reply *reply,
                        char text[RK_DELIVERY_ID_SIZE])
 {

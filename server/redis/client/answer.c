@@ -80,7 +80,8 @@ struct rk_redis_link *rk_redis_aim(struct rk_redis *redis, const struct rk_redis
  * count against the node's connection buffers while they wait. */
 static bool may_wait(const struct rk_redis *redis, const struct rk_redis_call *call)
 {
-    return !call->is_optional && redis->stats.pending < RK_REDIS_PENDING_MAX / 2 &&
+    return !call->is_optional && redis->identity.rejection[0] == '\0' &&
+           redis->stats.pending < RK_REDIS_PENDING_MAX / 2 &&
            (call->bytes.size < WAITING_SMALL || redis->pending_bytes < WAITING_BYTES_MAX);
 }
 
@@ -107,7 +108,8 @@ void rk_redis_postpone(struct rk_redis *redis, struct rk_redis_call *call)
 void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call)
 {
     struct rk_redis_link *link = rk_redis_aim(redis, call);
-    if (rk_redis_link_is_lost(redis, link)) limit_wait(redis, call);
+    if (rk_redis_link_is_lost(redis, link) || redis->identity.rejection[0] != '\0')
+        limit_wait(redis, call);
     if (link != NULL) {
         rk_redis_link_give(link, call);
         return;
@@ -314,6 +316,8 @@ static void expire(struct rk_redis *redis, struct rk_redis_call *call)
                     "the command was sent, but no response arrived before the deadline");
         link->is_overdue = true;
         if (link->state == LINK_UP) rk_redis_wake_at(redis, &link->timer, rk_redis_now());
+    } else if (redis->identity.rejection[0] != '\0') {
+        finish_text(redis, call, RK_EUNAVAILABLE, redis->identity.rejection);
     } else {
         const char *why =
             link != NULL && link->reason[0] != '\0' ? link->reason : rk_redis_reason(redis);

@@ -54,14 +54,16 @@ static struct rk_redis_link *find_node(struct rk_redis *redis, const char *host,
     return NULL;
 }
 
-/* A lost master is asked only if all are lost. */
+/* A lost master is asked only if all are lost, or if a rebuilt Cluster may be there. */
 static bool aim(struct rk_redis_link *link)
 {
     struct rk_redis *redis = link->redis;
+    if (rk_redis_map_detour(link)) return true;
     for (uint32_t i = 0; i <= redis->node_count + redis->url->address_count; i++) {
         aim_next(link);
         const struct rk_redis_link *node = find_node(redis, link->host, link->port);
-        if (node == NULL || !rk_redis_link_is_lost(redis, node)) break;
+        if (node == NULL || node->is_unrelated || !rk_redis_link_is_lost(redis, node))
+            break;
     }
     return true;
 }
@@ -93,8 +95,8 @@ struct rk_redis_link *rk_redis_cluster_node(struct rk_redis *redis, const char *
 /* ---- the map ------------------------------------------------------------------------ */
 
 /* [first slot, last slot, [host, port, ...], replicas ...] */
-static bool read_range(const struct redisReply *range, const struct redisReply **master,
-                       uint32_t *first, uint32_t *last)
+bool rk_redis_map_range(const struct redisReply *range, const struct redisReply **master,
+                        uint32_t *first, uint32_t *last)
 {
     if (range->type != REDIS_REPLY_ARRAY || range->elements < 3) return false;
     const struct redisReply *from = range->element[0];
@@ -121,8 +123,7 @@ static struct rk_slice address_of(const struct redisReply *master)
     return master->elements > 3 ? rk_redis_field(master->element[3], "ip") : RK_SLICE_EMPTY;
 }
 
-/* False if the map has no usable host for it. Empty means the responding server's. */
-static bool host_of(char out[RK_REDIS_HOST_MAX + 1], const struct redisReply *master)
+bool rk_redis_map_host(char out[RK_REDIS_HOST_MAX + 1], const struct redisReply *master)
 {
     struct rk_slice host = rk_redis_text(master->element[0]);
     if (rk_slice_is_equal(host, rk_slice_of_string(RK_REDIS_HOST_NONE))) {
@@ -140,7 +141,7 @@ static void take_range(struct rk_redis_link *guide, const struct redisReply *mas
 {
     struct rk_redis *redis = guide->redis;
     char host[RK_REDIS_HOST_MAX + 1];
-    if (!host_of(host, master)) return;
+    if (!rk_redis_map_host(host, master)) return;
     struct rk_redis_link *node = rk_redis_cluster_node(
         redis, host[0] != '\0' ? host : guide->host, (uint16_t)master->element[1]->integer);
     if (node == NULL) return;
@@ -197,7 +198,7 @@ static void take_map(struct rk_redis_link *guide, const struct redisReply *map)
     for (size_t i = 0; i < map->elements; i++) {
         const struct redisReply *master;
         uint32_t first, last;
-        if (read_range(map->element[i], &master, &first, &last))
+        if (rk_redis_map_range(map->element[i], &master, &first, &last))
             take_range(guide, master, first, last);
     }
     redis->is_covered = true;
@@ -229,6 +230,7 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
         rk_redis_link_fail(link, "the server knows no slots; it may have left the Cluster");
         return;
     }
+    if (!rk_redis_map_admit(link, answer)) return;
     take_map(link, answer);
     redis->guided_us = rk_redis_now();
     redis->guide_due_us =
@@ -247,10 +249,10 @@ void rk_redis_masters_add(struct rk_redis *redis, const struct redisReply *map)
     for (size_t i = 0; map->type == REDIS_REPLY_ARRAY && i < map->elements; i++) {
         const struct redisReply *master;
         uint32_t first, last;
-        if (!read_range(map->element[i], &master, &first, &last)) continue;
+        if (!rk_redis_map_range(map->element[i], &master, &first, &last)) continue;
         char host[RK_REDIS_HOST_MAX + 1];
         /* Without a host, the responding server means its own, which is known. */
-        if (host_of(host, master) && host[0] != '\0')
+        if (rk_redis_map_host(host, master) && host[0] != '\0')
             (void)rk_redis_cluster_node(redis, host, (uint16_t)master->element[1]->integer);
     }
     if (redis->masters_seen != masters_seen) rk_redis_ask_guide(redis);
@@ -263,7 +265,9 @@ static bool is_range_known(struct rk_redis *redis, const struct rk_redis_link *r
     const struct redisReply *master;
     char host[RK_REDIS_HOST_MAX + 1];
     uint32_t first, last;
-    if (!read_range(range, &master, &first, &last) || !host_of(host, master)) return false;
+    if (!rk_redis_map_range(range, &master, &first, &last) ||
+        !rk_redis_map_host(host, master))
+        return false;
     const struct rk_redis_link *node =
         find_node(redis, host[0] != '\0' ? host : responder->host,
                   (uint16_t)master->element[1]->integer);

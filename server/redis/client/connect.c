@@ -192,7 +192,7 @@ static void resolve(struct rk_redis_link *link)
 void rk_redis_link_begin(struct rk_redis_link *link)
 {
     link->epoch++;
-    link->is_denied = link->is_replica = false;
+    link->is_denied = link->is_replica = link->is_unrelated = false;
     memset(&link->server, 0, sizeof(link->server));
     if (!link->role->aim(link)) {
         link->state = LINK_OFF;

@@ -24,6 +24,7 @@ bool rk_redis_greet(struct rk_redis_link *link)
 {
     struct rk_redis *redis = link->redis;
     char db[16];
+    bool is_checked = rk_redis_owner_is_checked(link);
     bool is_said = say_auth(link);
     link->kind = redis->url->kind;
     link->headroom = (struct rk_redis_headroom){.is_reading = false};
@@ -33,13 +34,14 @@ bool rk_redis_greet(struct rk_redis_link *link)
         is_said = rk_redis_link_say(link, CALL_MODE, 1, (const char *const[]){"INFO"});
     /* Before SELECT, which a Cluster and a Sentinel reject less helpfully. */
     if (is_said && link->role->is_data) is_said = rk_redis_greet_again(link);
-    if (is_said && link->role->is_data && redis->url->db != 0) {
+    if (is_said && (link->role->is_data || is_checked) && redis->url->db != 0) {
         (void)snprintf(db, sizeof(db), "%u", redis->url->db);
         is_said =
             rk_redis_link_say(link, CALL_SELECT, 2, (const char *const[]){"SELECT", db});
     }
     if (is_said && link->role->is_data)
         is_said = rk_redis_link_say(link, CALL_ROLE, 1, (const char *const[]){"ROLE"});
+    if (is_said && is_checked) is_said = rk_redis_owner_ask(link);
     /* The last one: its answer, whatever it is, ends the greeting. */
     const char *name = redis->client_name != NULL ? redis->client_name : "";
     return is_said && rk_redis_link_say(link, CALL_NAME, 3,

@@ -402,6 +402,10 @@ static void take_answer(struct rk_redis_link *link, const struct redisReply *rep
         rk_redis_wait_read(link, call, reply);
     else if (call->kind == CALL_SENTINELS)
         rk_redis_sentinels_read(redis, reply);
+    else if (call->kind == CALL_OWNER && link == redis->guide)
+        rk_redis_map_owner_read(link, reply);
+    else if (call->kind == CALL_OWNER)
+        rk_redis_owner_read(link, reply);
     else if (call->kind == CALL_GUIDE)
         link->role->reply(link, reply);
     else if (call->kind != CALL_USER && call->kind != CALL_SKIP)

@@ -59,6 +59,8 @@ static void down(struct rk_redis_link *link, bool was_up)
     struct rk_redis_link *const shared[] = {link->redis->pubsub, link->redis->guide};
     for (int i = 0; was_up && link->redis->node_count > 1 && i < 2; i++)
         if (is_at(shared[i], link)) rk_redis_link_fail(shared[i], "%s", link->reason);
+    /* The server that was rejected is gone, so commands wait again. */
+    if (!rk_redis_is_cluster(link->redis)) link->redis->identity.rejection[0] = '\0';
     rk_redis_ask_guide(link->redis);
 }
 

@@ -53,6 +53,8 @@ struct rk_redis_server {
     bool is_aof; /* appendonly yes; false, too, if it may not be read */
 };
 
+enum rk_redis_owner { RK_REDIS_OWNER_US, RK_REDIS_OWNER_OTHER, RK_REDIS_OWNER_UNDECIDED };
+
 /* What the deployment's user is told. Called from the loop, never within a function of this
  * header. Any function of this header but rk_redis_free may be called within. */
 struct rk_redis_io {
@@ -73,6 +75,13 @@ struct rk_redis_io {
     /* Whether the caller can take large replies now. While it cannot, it calls
      * rk_redis_flush regularly. Called within functions of this header. May be NULL. */
     bool (*has_space)(void *context);
+    /* Whether data with this `cluster` in rukun:meta may be used, and if not, the reason. A
+     * new connection carries no command before that is decided; see identity.h. It must
+     * not call this header. NULL: every server is used. */
+    enum rk_redis_owner (*judge_owner)(char reason[RK_REDIS_TEXT_MAX], void *context,
+                                       struct rk_slice owner);
+    /* rk_redis_rejection has got a reason. Required with judge_owner. */
+    void (*rejected)(void *context);
 };
 
 struct rk_redis_options {
@@ -246,6 +255,9 @@ void rk_redis_unsubscribe(struct rk_redis *redis,
 bool rk_redis_is_up(const struct rk_redis *redis);
 /* Why it is not up, one line; "" when it is. Lent until the next turn. */
 const char *rk_redis_reason(const struct rk_redis *redis);
+/* Why commands fail at once: the URL leads to the data of another owner, and no failover is
+ * to be expected. Otherwise "". Lent until the next turn. */
+const char *rk_redis_rejection(const struct rk_redis *redis);
 /* The master that serves the key now; NULL while it is not connected. Lent until the next
  * turn. An empty key: any master. */
 const struct rk_redis_server *rk_redis_server_of(const struct rk_redis *redis,

@@ -9,6 +9,7 @@
 
 #include "base/containers/heap.h"
 #include "base/random.h"
+#include "redis/client/identity.h"
 #include "redis/client/redis.h"
 #include "redis/client/reply.h"
 
@@ -50,6 +51,7 @@ enum call_kind {
     CALL_MEMORY, /* INFO memory, for headroom.c */
     CALL_FSYNC,
     CALL_ROLE,
+    CALL_OWNER,  /* see identity.h */
     CALL_NAME,   /* the last of the greeting */
     CALL_MARKER, /* the write before WAIT */
     CALL_WAIT,
@@ -151,13 +153,14 @@ struct rk_redis_link {
     char host[RK_REDIS_HOST_MAX + 1];
     uint16_t port;
     enum link_state state;
-    bool is_leaving; /* takes no more commands, closes when the last one is answered */
-    bool is_doomed;  /* and is freed then */
-    bool is_listed;  /* in the Cluster's map that is being read */
-    bool is_pushing; /* what answers no call is a message */
-    bool is_denied;  /* the last attempt failed by what only a person mends */
-    bool is_overdue; /* a command's deadline passed, and nothing came since */
-    uint64_t epoch;  /* counts connections: told apart within callbacks */
+    bool is_leaving;   /* takes no more commands, closes when the last one is answered */
+    bool is_doomed;    /* and is freed then */
+    bool is_listed;    /* in the Cluster's map that is being read */
+    bool is_pushing;   /* what answers no call is a message */
+    bool is_denied;    /* the last attempt failed by what only a person mends */
+    bool is_unrelated; /* the last attempt reached a server of another Cluster */
+    bool is_overdue;   /* a command's deadline passed, and nothing came since */
+    uint64_t epoch;    /* counts connections: told apart within callbacks */
     uint64_t backoff_us;
     struct link_lookup *lookup; /* while resolving */
     struct sockaddr_storage addresses[LINK_ADDRESSES_MAX];
@@ -276,6 +279,8 @@ struct rk_redis {
     uint32_t sentinel_count;
     uint32_t guide_failures; /* since a Sentinel last named the master */
     uint32_t *tags;          /* by slot, if rk_redis_has_slots; see rk_redis_slot_key */
+
+    struct rk_redis_identity identity;
 
     struct rk_list subscriptions;
     uint32_t subscription_count;
@@ -487,6 +492,11 @@ extern const struct link_role rk_redis_cluster_role;
 void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply);
 /* Asks anew, soon: what is known seems to be wrong. Nothing for a single server. */
 void rk_redis_ask_guide(struct rk_redis *redis);
+/* Reads one element of a response to CLUSTER SLOTS. False: it is malformed. */
+bool rk_redis_map_range(const struct redisReply *range, const struct redisReply **master,
+                        uint32_t *first, uint32_t *last);
+/* False if the map has no usable host for it. Empty means the responding server's. */
+bool rk_redis_map_host(char out[RK_REDIS_HOST_MAX + 1], const struct redisReply *master);
 /* The slot is on that server now; its link, NULL without memory or room. */
 struct rk_redis_link *rk_redis_cluster_node(struct rk_redis *redis, const char *host,
                                             uint16_t port);

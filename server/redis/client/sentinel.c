@@ -104,6 +104,7 @@ static void up(struct rk_redis_link *link)
 static void down(struct rk_redis_link *link, bool was_up)
 {
     (void)was_up; /* the next attempt goes to the next Sentinel */
+    rk_redis_owner_note_sentinel(link->redis, NULL);
     if (note_result(link, true)) rk_redis_link_start(link, ASK_AGAIN_US);
 }
 
@@ -122,6 +123,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
     bool is_same = strlen(master->host) == host.size && master->port == port &&
                    memcmp(master->host, host.data, host.size) == 0;
     if (is_same) {
+        rk_redis_owner_note_sentinel(redis, master);
         /* Where a person must mend something, that link's own pauses hold. */
         if (!master->is_denied) rk_redis_link_start(master, ASK_AGAIN_US);
         return;
@@ -137,6 +139,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
     memcpy(master->host, host.data, host.size);
     master->host[host.size] = '\0';
     master->port = (uint16_t)port;
+    rk_redis_owner_note_sentinel(redis, master);
     rk_redis_link_start(master, 0);
     rk_redis_pubsub_move(redis, "another server became the master");
 }

@@ -13,6 +13,7 @@
 struct sent {
     struct rk_list link; /* in offline->sent */
     struct rk_offline *offline;
+    uint64_t id; /* of the command */
     rk_offline_heard *heard;
     void *context;
 };
@@ -40,6 +41,36 @@ static void on_state(void *context, bool is_up)
     struct rk_offline *offline = context;
     (void)is_up;
     (void)event_base_loopbreak(offline->base);
+}
+
+static void sent_free(struct sent *sent)
+{
+    rk_list_remove(&sent->link);
+    rk_free(sent);
+}
+
+static bool has_same_masters(struct rk_offline *offline)
+{
+    if (rk_redis_masters_seen(offline->redis) == offline->masters_seen) return true;
+    (void)rk_offline_fail(
+        offline, RK_EUNAVAILABLE,
+        "Redis: a master restarted or failed over during the migration; start again");
+    return false;
+}
+
+/* The address may lead to another Redis now, which must not get the waiting commands. */
+static void on_server(void *context, const struct rk_redis_server *server)
+{
+    struct rk_offline *offline = context;
+    (void)server;
+    if (offline->masters_seen == 0 || has_same_masters(offline)) return;
+    rk_list_each_safe (link, &offline->sent) {
+        struct sent *sent = RK_CONTAINER(link, struct sent, link);
+        rk_redis_forget(offline->redis, sent->id);
+        sent_free(sent);
+    }
+    offline->open = 0;
+    offline->open_bytes = 0;
 }
 
 static void on_time(evutil_socket_t fd, short what, void *context)
@@ -90,7 +121,7 @@ enum rk_status rk_offline_open(struct rk_offline *offline, const char *url,
         .allows_eviction = true,
         .client_name = client_name,
         .seed = (uint64_t)now.tv_nsec,
-        .io = {.context = offline, .log = on_log, .state = on_state},
+        .io = {.context = offline, .log = on_log, .state = on_state, .server = on_server},
     };
     status = rk_redis_new(&offline->redis, &options, &offline->error);
     if (status == RK_OK) status = wait_up(offline);
@@ -100,11 +131,8 @@ enum rk_status rk_offline_open(struct rk_offline *offline, const char *url,
 void rk_offline_close(struct rk_offline *offline)
 {
     rk_redis_free(offline->redis);
-    while (offline->base != NULL && !rk_list_is_empty(&offline->sent)) {
-        struct sent *sent = RK_CONTAINER(offline->sent.next, struct sent, link);
-        rk_list_remove(&sent->link);
-        rk_free(sent);
-    }
+    while (offline->base != NULL && !rk_list_is_empty(&offline->sent))
+        sent_free(RK_CONTAINER(offline->sent.next, struct sent, link));
     if (offline->dns != NULL) evdns_base_free(offline->dns, 0);
     if (offline->base != NULL) event_base_free(offline->base);
     rk_redis_url_fini(&offline->url);
@@ -118,14 +146,9 @@ static void on_done(void *context, const struct rk_redis_result *result)
     if (--offline->open == 0) offline->open_bytes = 0;
     if (result->status != RK_OK)
         (void)rk_offline_fail(offline, result->status, "Redis: %.200s", result->text);
-    else if (rk_redis_masters_seen(offline->redis) != offline->masters_seen)
-        (void)rk_offline_fail(
-            offline, RK_EUNAVAILABLE,
-            "Redis: a master restarted or failed over during the migration; start again");
-    else if (sent->heard != NULL && offline->status == RK_OK)
+    else if (has_same_masters(offline) && sent->heard != NULL && offline->status == RK_OK)
         sent->heard(sent->context, result->reply);
-    rk_list_remove(&sent->link);
-    rk_free(sent);
+    sent_free(sent);
 }
 
 static enum rk_status run(struct rk_offline *offline, uint32_t commands)
@@ -170,11 +193,11 @@ static enum rk_status sent_check(struct sent *sent, uint64_t id)
 {
     struct rk_offline *offline = sent->offline;
     if (id != 0) {
+        sent->id = id;
         offline->open++;
         return offline->status;
     }
-    rk_list_remove(&sent->link);
-    rk_free(sent);
+    sent_free(sent);
     return rk_offline_fail(offline, RK_ENOMEM, "out of memory");
 }
 

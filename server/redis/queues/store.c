@@ -1,6 +1,7 @@
 #include "redis/queues/queues_internal.h"
 
 #include "base/random.h"
+#include "redis/queues/store_owner.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -159,7 +160,6 @@ static void copies_write(struct rk_store *store, const struct meta *meta)
 static void meta_known(struct rk_store *store, const struct meta *meta)
 {
     const char *cluster = store->io.cluster(store->io.context);
-    const char *held = meta->cluster.size != 0 ? (const char *)meta->cluster.data : "?";
     uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
     if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_ENDINGS)
@@ -167,15 +167,8 @@ static void meta_known(struct rk_store *store, const struct meta *meta)
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
                        format, RK_STORE_FORMAT_ENDINGS);
-    else if (strcmp(held, RK_STORE_UNFINISHED) == 0)
-        (void)snprintf(
-            store->refusal, sizeof(store->refusal),
-            "Redis contains data from a migration that is in progress or incomplete");
-    else if (strcmp(held, cluster) != 0)
-        (void)snprintf(store->refusal, sizeof(store->refusal),
-                       "Redis contains the data of cluster %.64s, but this is cluster "
-                       "%.64s; use another prefix or database",
-                       held, cluster);
+    else
+        (void)rk_store_owner_check(store->refusal, meta->cluster, cluster);
     uint64_t history = number_of(meta->history);
     if (history == 0 && store->refusal[0] == '\0')
         (void)snprintf(store->refusal, sizeof(store->refusal),

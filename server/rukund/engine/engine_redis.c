@@ -5,6 +5,7 @@
 #include "rukund/engine/redis_engine.h"
 
 #include "base/alloc.h"
+#include "redis/queues/store_owner.h"
 #include "rukund/engine/redis_health.h"
 #include "rukund/sys/problem.h"
 
@@ -13,6 +14,8 @@
 const char *rk_redis_engine_rejection(const struct rk_redis_engine *engine)
 {
     const char *eviction = rk_redis_eviction(engine->redis);
+    const char *owner = rk_redis_rejection(engine->redis);
+    if (owner[0] != '\0') return owner;
     return eviction[0] != '\0' ? eviction : rk_store_refusal(engine->store);
 }
 
@@ -41,6 +44,29 @@ static bool has_space(void *context)
 {
     const struct rk_redis_engine *engine = context;
     return rk_buffers_may_fetch(engine->base->buffers);
+}
+
+static enum rk_redis_owner judge_owner(char reason[RK_REDIS_TEXT_MAX], void *context,
+                                       struct rk_slice owner)
+{
+    const char *cluster = rk_redis_engine_cluster(context);
+    if (cluster[0] != '\0')
+        return rk_store_owner_check(reason, owner, cluster) ? RK_REDIS_OWNER_US
+                                                            : RK_REDIS_OWNER_OTHER;
+    (void)snprintf(
+        reason, RK_REDIS_TEXT_MAX,
+        "this node cannot check whose data Redis contains before it has joined a cluster");
+    return RK_REDIS_OWNER_UNDECIDED;
+}
+
+/* Cache requests that wait on the node have no command that could fail. */
+static void on_rejected(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    rk_reactor_touch(engine->base->reactor);
+    rk_redis_caches_history(engine->caches, 0);
+    rk_redis_caches_wake(engine->caches);
+    rk_redis_engine_verify(engine);
 }
 
 static void on_server(void *context, const struct rk_redis_server *server)
@@ -177,7 +203,8 @@ static enum rk_status open_engine(struct rk_engine *base)
         .url = &engine->url,
         .client_name = engine->client_name,
         .seed = rk_random_next(base->random),
-        .io = {engine, rk_redis_engine_log, on_state, on_server, on_facts, has_space},
+        .io = {engine, rk_redis_engine_log, on_state, on_server, on_facts, has_space,
+               judge_owner, on_rejected},
     };
     if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
     if (status == RK_OK) status = rk_redis_engine_open_caches(engine);

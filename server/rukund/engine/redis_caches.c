@@ -1,7 +1,7 @@
 /* Connects the caches in server/redis/caches to this node.
  *
- * After each connect, Redis may be another server with another cluster's data. Cache
- * requests therefore wait until the store has verified whose data it holds. */
+ * After each connect, Redis may have lost its data or have another format. Cache requests
+ * therefore wait until the store has read rukun:meta again. */
 #include "rukund/engine/redis_engine.h"
 
 #include "base/slot.h"
@@ -35,7 +35,10 @@ static void on_verified(void *context)
 
 void rk_redis_engine_verify(struct rk_redis_engine *engine)
 {
-    if (rk_redis_engine_is_verified(engine)) {
+    const char *rejection = rk_redis_rejection(engine->redis);
+    if (rejection[0] != '\0') {
+        rk_redis_caches_refuse(engine->caches, rejection);
+    } else if (rk_redis_engine_is_verified(engine)) {
         rk_redis_caches_history(engine->caches, rk_host_history(engine->base->host));
     } else if (!engine->is_verifying) {
         engine->is_verifying = true;
