@@ -95,6 +95,19 @@ enum rk_status rk_raft_campaign(struct rk_raft *raft)
     return step_own(raft, (struct rk_raft_message){.type = RK_RAFT_MSG_HUP});
 }
 
+enum rk_status rk_raft_campaign_above(struct rk_raft *raft, uint64_t term)
+{
+    if (raft->role != RK_RAFT_LEADER) return RK_ENOTLEADER;
+    if (term < raft->term) return RK_EINVAL;
+    if (!rk_raft_is_promotable(raft) || raft->pending_conf_index > raft->log.applied)
+        return RK_EBUSY;
+    enum rk_status status = rk_raft_prepare(raft);
+    if (status != RK_OK) return status;
+    rk_raft_become_follower(raft, term, RK_RAFT_NONE);
+    rk_raft_hup(raft, false, RK_RAFT_CAMPAIGN_TRANSFER);
+    return RK_OK;
+}
+
 void rk_raft_forbid_votes(struct rk_raft *raft)
 {
     raft->options.must_not_vote = true;

@@ -376,6 +376,11 @@ RK_MUST_CHECK enum rk_status rk_raft_transfer(struct rk_raft *raft, uint64_t to)
 enum rk_status rk_raft_forget_leader(struct rk_raft *raft);
 /* Campaigns now, by pre-vote if configured. */
 enum rk_status rk_raft_campaign(struct rk_raft *raft);
+/* The leader steps down, and campaigns at once for the term after `term`. As in a transfer,
+ * the voters do not wait for its lease to end.
+ * RK_ENOTLEADER. RK_EINVAL: `term` is below its own. RK_EBUSY: it may not campaign now.
+ * RK_ENOMEM. All: nothing has changed. */
+RK_MUST_CHECK enum rk_status rk_raft_campaign_above(struct rk_raft *raft, uint64_t term);
 /* Early vote: the links to the leader were reset or closed and connecting again was refused
  * or failed. Voids itself when the leader is heard again. No effect without early_vote. */
 void rk_raft_leader_lost_evidence(struct rk_raft *raft);

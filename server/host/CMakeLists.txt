@@ -4,6 +4,7 @@ rk_library(rk_host
         loop/loop.c
         backlog/backlog.c backlog/jobs.c backlog/pages.c backlog/segments.c backlog/space.c
         shard/apply.c shard/clock.c shard/continuity.c shard/groups.c shard/lookahead.c shard/machine.c shard/shard.c
+        shard/lock_store/fenced.c
         shard/lock_store/keeper.c shard/lock_store/keeper_run.c shard/lock_store/lock_load.c
         shard/requests/calls.c shard/requests/deadlines.c shard/requests/dispatch.c
         shard/requests/parked.c shard/requests/pool.c shard/requests/proposals.c

@@ -14,7 +14,8 @@ struct rk_host;
 enum { RK_HOST_STORE_SHOWN = 100 /* holders, and waiters, in the view of a lock */ };
 
 /* Claims the store for a term, then reads all of it: from the claim on nobody with a lower
- * term may write. For each record rk_host_store_record, then rk_host_store_loaded.
+ * term may write, nor another process with the same term. For each record
+ * rk_host_store_record, then rk_host_store_loaded.
  *
  * A claim may be done more than once, and late, and its leader may die: that the store lost
  * something is told to every claim until a batch is written, never to the first one only.
@@ -60,15 +61,23 @@ struct rk_host_store_found {
     struct rk_slice identity;
 };
 
+/* The leader that has claimed the store. */
+struct rk_host_store_holder {
+    uint64_t term;     /* 0: not known, or it could not use the store now */
+    uint64_t activity; /* changes with each of its claims and batches, also an empty one */
+};
+
 struct rk_host_store_answer {
     uint64_t number;
     /* RK_OK: done, and as durable as the store makes it.
-     * RK_EFENCE: a higher term or another history has claimed it; nothing was done.
+     * RK_EFENCE: a higher term, another process or another history has claimed it; nothing
+     * was done.
      * RK_EVERSION: the store is not where the batch follows; nothing was done.
      * Anything else: it may be done or not; the same batch comes again. */
     enum rk_status status;
-    const char *text;         /* why not; lent */
-    struct rk_slice identity; /* as above, if RK_OK */
+    const char *text;                   /* why not; lent */
+    struct rk_slice identity;           /* as above, if RK_OK */
+    struct rk_host_store_holder holder; /* with RK_EFENCE */
     /* With RK_OK, of a batch: there is no room for more. It was written all the same, since
      * it is decided; calls that grow what is kept are refused until there is. */
     bool is_full;

@@ -1,6 +1,8 @@
 #include "rukund/engine/lock_store.h"
 
 #include "base/alloc.h"
+#include "base/hash.h"
+#include "redis/client/shards.h"
 #include "rukund/engine/lock_args.h"
 
 #include <inttypes.h>
@@ -42,6 +44,8 @@ struct rk_lock_store {
     char *keys[KEY_COUNT]; /* owned */
     struct rk_slice key_slices[KEY_COUNT];
     uint32_t wait;
+    uint64_t process_id;
+    struct rk_host_store_holder holder; /* in the last rejection */
     enum step step;
     uint64_t asked; /* of redis; 0: none */
     struct rk_host_store_claim claim;
@@ -73,6 +77,7 @@ enum rk_status rk_lock_store_new(struct rk_lock_store **out,
     store->io = options->io;
     store->redis = options->redis;
     store->wait = options->wait;
+    store->process_id = options->process_id;
     store->script = (struct rk_redis_script){
         .name = "lock", .text = rk_lua_lock, .size = rk_lua_lock_size};
     rk_redis_script_init(&store->script);
@@ -120,6 +125,7 @@ static void args_begin(struct rk_lock_store *store, const char *operation, uint6
     rk_lock_args_put_text(&store->args, store->io.cluster(store->io.context));
     rk_lock_args_put_number(&store->args, term);
     rk_lock_args_put_number(&store->args, history);
+    rk_lock_args_put_number(&store->args, store->process_id);
 }
 
 static struct rk_slice identity_of(struct rk_lock_store *store)
@@ -140,6 +146,7 @@ static void answer(struct rk_lock_store *store, enum rk_status status, const cha
                                           .status = status,
                                           .text = text,
                                           .is_sharded = rk_redis_is_cluster(store->redis)};
+    if (status == RK_EFENCE) answer.holder = store->holder;
     if (status == RK_OK) answer.identity = identity_of(store);
     if (status == RK_OK && !is_claim) answer.is_full = store->memory == MEMORY_EXHAUSTED;
     store->found.identity = answer.identity;
@@ -211,6 +218,15 @@ static uint64_t number_of(const struct redisReply *reply, size_t at)
     return part->type == REDIS_REPLY_STRING ? strtoull(part->str, NULL, 10) : 0;
 }
 
+/* A master that lacks replicas gets no writes from the holder, however alive that is. */
+static struct rk_host_store_holder holder_of(const struct rk_lock_store *store,
+                                             const struct redisReply *reply)
+{
+    bool is_missing = rk_redis_is_missing(store->redis, store->key_slices[0]);
+    return (struct rk_host_store_holder){.term = is_missing ? 0 : number_of(reply, 2),
+                                         .activity = rk_hash(text_of(reply, 3))};
+}
+
 /* True: the script did it. Otherwise the host was told why not. */
 static bool is_done(struct rk_lock_store *store, const struct rk_redis_result *result)
 {
@@ -231,6 +247,7 @@ static bool is_done(struct rk_lock_store *store, const struct rk_redis_result *r
     enum rk_status status = RK_EUNSUPPORTED;
     if (rk_slice_is_equal(word, RK_SLICE_LITERAL("fenced"))) {
         status = RK_EFENCE;
+        store->holder = holder_of(store, result->reply);
         (void)snprintf(store->text, sizeof(store->text),
                        "Redis rejected this leader's lock writes: %s", about);
     } else if (rk_slice_is_equal(word, RK_SLICE_LITERAL("regress"))) {

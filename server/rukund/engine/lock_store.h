@@ -29,8 +29,9 @@ struct rk_lock_store_io {
 struct rk_lock_store_options {
     uint32_t struct_size;
     struct rk_redis *redis;
-    const char *prefix; /* of all keys; borrowed */
-    uint32_t wait;      /* replicas that must have a batch before it is stored */
+    const char *prefix;  /* of all keys; borrowed */
+    uint32_t wait;       /* replicas that must have a batch before it is stored */
+    uint64_t process_id; /* random; tells this process from a copy of its node */
     struct rk_lock_store_io io;
 };
 

@@ -39,6 +39,7 @@ enum rk_status rk_redis_engine_open_locks(struct rk_redis_engine *engine)
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
+        .process_id = rk_random_next(engine->base->random),
         .io = {engine, on_record, on_loaded, on_stored, rk_redis_engine_cluster, rejection},
     };
     return rk_lock_store_new(&engine->locks, &options);

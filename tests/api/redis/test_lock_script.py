@@ -35,10 +35,10 @@ def script(server, *args):
 def run(server):
     server("FLUSHALL")
 
-    def call(operation, *args, term=5, history="77", cluster="c1", version=1):
+    def call(operation, *args, term=5, history="77", cluster="c1", version=1, process=8):
         if operation == "claim" and not args:
             args = [0]
-        return script(server, operation, version, cluster, term, history, *args)
+        return script(server, operation, version, cluster, term, history, process, *args)
 
     return call
 
@@ -95,12 +95,40 @@ def test_a_claim_tells_what_is_there(run, server):
     assert run("write", 0, 0, 1, 111, 9, *changes({"1:0": "meta", "11:4": "lock"}, VIEW)) == ["ok"]
     assert server("LRANGE", "p/{lock}:a%3Ab:waiters", 0, -1) == ["bob", "carol"]
     assert run("claim", 5, term=6) == ["ok", "1", "111", "9", 2, ""]
-    assert run("claim", term=5) == ["fenced", "claimed by the leader of term 6"]
+    assert run("claim", term=5)[:2] == ["fenced", "claimed by the leader of term 6"]
     assert run("write", 1, 111, 2, 222, 10, *changes({"1:0": "x"}))[0] == "fenced"
     assert records(server) == {"1:0": "meta", "11:4": "lock"}
     # Another history is above any term.
     assert "another cluster history" in loss(run("claim", 6, term=1, history="88"))
     assert run("write", 1, 111, 2, 222, 10, term=6)[0] == "fenced"
+
+
+def test_a_term_has_one_holder(run, server):
+    run("claim")
+    for operation in (["claim"], ["write", 0, 0, 1, 111, 9, *changes({"1:0": "x"})],
+                      ["begin", 0, 0, 1, 111]):
+        assert run(*operation, process=9)[:3] == [
+            "fenced", "claimed by another leader of term 5", "5"]
+    server("HSET", KEYS[0], "term", 6)  # as the claim of an older node does
+    assert run("claim", term=6)[0] == "fenced"
+    assert run("begin", 0, 0, 1, 111, term=7, process=9)[0] == "ok"
+    assert run("stage", 111, "1:0", "x", term=7, process=9)[0] == "ok"
+
+
+def test_only_the_holder_changes_the_sign_of_life(run, server):
+    signs = []
+    for operation in (["claim"], ["claim"], ["write", 0, 0, 0, 0, 0, *changes({})],
+                      ["write", 0, 0, 1, 111, 9, *changes({"1:0": "x"})],
+                      ["prepare", 1, 111, 2, 222], ["stage", 222, "1:0", "y"]):
+        assert run(*operation)[0] == "ok"
+        signs += [run("claim", term=4)[3], run("claim", process=9)[3]]
+    assert signs[::2] == signs[1::2] and len(set(signs)) == len(signs) // 2
+    server("CONFIG", "SET", "min-replicas-to-write", 1)
+    try:
+        with pytest.raises(RedisError, match="NOREPLICAS"):
+            run("claim", term=4)
+    finally:
+        server("CONFIG", "SET", "min-replicas-to-write", 0)
 
 
 def test_a_loss_is_told_until_a_batch_is_written(run, server):
@@ -252,7 +280,7 @@ def test_a_large_batch_comes_in_parts(run, server):
 
 def test_nothing_is_half_done_while_the_slot_moves():
     """All keys named but one are there, or none is: no script runs but in a slot at rest."""
-    head = ["1", "c1", "5", "77"]
+    head = ["1", "c1", "5", "77", "8"]
     batch = ["write", *head, 0, 0, 1, 111, 1, *changes({"1:0": "meta", "11:4": "lock"}, VIEW)]
     calls = [batch, ["claim", *head, 0], ["begin", *head, 0, 0, 7, 777]]
     with Cluster(replicas=0) as cluster:
@@ -403,8 +431,9 @@ def test_it_writes_the_same_keys_as_the_release(server, size, count):
 
     server("FLUSHALL")
     rng, locks, numbers = random.Random(size), {}, iter(range(2, 10**6, 2))
-    for prefix in ("o/", "p/"):
-        call(old, prefix, "claim", 0)
+    call(old, "o/", "claim", 0)
+    call(SCRIPT, "p/", "claim", 8, 0)
+    server("HSET", "o/" + KEYS[0][2:], "holder", "5:8", "beat", 1)  # the release ignores them
     for seq in range(count):
         changed, shown = random_batch(rng, locks, numbers, size)
         head = ["write", seq, seq, seq + 1, seq + 1, seq]
@@ -412,7 +441,7 @@ def test_it_writes_the_same_keys_as_the_release(server, size, count):
         if seq % 3 == 0:
             call(old, "p/", *head, *released_changes(changed, *shown))
         else:
-            call(SCRIPT, "p/", *head, *changes(changed, *shown))
+            call(SCRIPT, "p/", head[0], 8, *head[1:], *changes(changed, *shown))
         if size < 100 or seq == count - 1:
             ours, theirs = (server("EVAL", CONTENTS, 0, prefix) for prefix in ("p/", "o/"))
             assert set(ours.split("\n")) ^ set(theirs.split("\n")) == set(), seq

@@ -9,6 +9,7 @@ foreach(test backlog backup_stalls birth calls copies crowds frames waits member
     rk_test(test_host_${test} SOURCES test_${test}.c DEPENDS rk_host_cluster)
 endforeach()
 rk_test(test_host_backlog_backup SOURCES test_backlog_backup.c DEPENDS rk_host_cluster)
+rk_test(test_host_fenced SOURCES test_fenced.c DEPENDS rk_host_cluster)
 rk_test(test_host_records SOURCES memory/test_records.c DEPENDS rk_host_cluster)
 rk_test(test_host_finished_sets SOURCES memory/test_finished_sets.c DEPENDS rk_host_cluster)
 add_subdirectory(cold)

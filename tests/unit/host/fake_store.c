@@ -126,14 +126,23 @@ static void records_clear(struct fake_state *state)
         rk_buf_fini(&state->records[--state->count].bytes);
 }
 
+static bool is_fenced(const struct fake_state *state, const struct fake_asked *asked)
+{
+    uint64_t term = asked->is_claim ? asked->claim.term : asked->batch.term;
+    uint64_t history = asked->is_claim ? asked->claim.history : asked->batch.history;
+    return state->is_there && state->history == history &&
+           (state->term > term || (state->term == term && state->holder != asked->host));
+}
+
 static enum rk_status batch_do(struct fake_store *store, struct fake_asked *asked)
 {
     struct fake_state *state = &store->state;
     const struct rk_host_store_batch *batch = &asked->batch;
-    if (state->is_there && state->history == batch->history && state->term > batch->term) {
+    if (is_fenced(state, asked)) {
         store->fenced++;
         return RK_EFENCE;
     }
+    state->beat++;
     if (state->is_there && state->seq == batch->seq && state->id == batch->id) {
         if (batch->change_count > 0) store->repeated++;
         return RK_OK;
@@ -157,6 +166,7 @@ static enum rk_status batch_do(struct fake_store *store, struct fake_asked *aske
     }
     state->is_there = true;
     state->term = batch->term;
+    state->holder = asked->host;
     state->kept = (int64_t)batch->term;
     state->history = batch->history;
     state->seq = batch->seq;
@@ -166,13 +176,17 @@ static enum rk_status batch_do(struct fake_store *store, struct fake_asked *aske
     return RK_OK;
 }
 
-static enum rk_status claim_do(struct fake_store *store,
-                               const struct rk_host_store_claim *claim,
+static enum rk_status claim_do(struct fake_store *store, const struct fake_asked *asked,
                                struct rk_host_store_found *out)
 {
     struct fake_state *state = &store->state;
-    if (state->is_there && state->history == claim->history && state->term > claim->term)
+    const struct rk_host_store_claim *claim = &asked->claim;
+    if (is_fenced(state, asked)) {
+        store->fenced_claims++;
         return RK_EFENCE;
+    }
+    state->beat++;
+    state->holder = asked->host;
     if (!state->is_there) {
         state->seq = state->id = state->index = 0;
         state->kept = 0;
@@ -205,7 +219,7 @@ static void records_read(struct fake_store *store, struct fake_asked *asked, uin
 
 static enum rk_status claim_begin(struct fake_store *store, struct fake_asked *asked)
 {
-    enum rk_status status = claim_do(store, &asked->claim, &asked->found);
+    enum rk_status status = claim_do(store, asked, &asked->found);
     if (status != RK_OK) return status;
     store->claims++;
     asked->records_left = store->state.count;
@@ -220,7 +234,7 @@ static enum rk_status claim_end(struct fake_store *store, struct fake_asked *ask
     if (store->is_away) return RK_EUNAVAILABLE;
     records_read(store, asked, 0);
     memcpy(asked->identity, store->identity, sizeof(asked->identity));
-    enum rk_status status = claim_do(store, &asked->claim, &found);
+    enum rk_status status = claim_do(store, asked, &found);
     if (status != RK_OK) return status;
     bool is_same = found.seq == asked->found.seq && found.id == asked->found.id &&
                    (found.loss != NULL) == (asked->found.loss != NULL);
@@ -242,6 +256,8 @@ static void answer(struct fake_store *store, struct fake_asked *asked)
     if (asked->is_claim && asked->status == RK_OK) asked->status = claim_end(store, asked);
     struct rk_host_store_answer answer = {.status = asked->status, .text = ""};
     struct rk_slice identity = rk_slice_of_string(asked->identity);
+    if (answer.status == RK_EFENCE)
+        answer.holder = (struct rk_host_store_holder){store->state.term, store->state.beat};
     if (*asked->host == NULL || *asked->host != asked->asker) return;
     if (!asked->is_claim) {
         answer.number = asked->batch.number;

@@ -17,6 +17,8 @@ struct fake_record {
 struct fake_state {
     bool is_there;
     uint64_t term, history, seq, id, index;
+    struct rk_host **holder; /* the node that leads that term */
+    uint64_t beat;
     int64_t kept; /* the term up to which nothing is missing; -1: not even what there was */
     struct fake_record *records; /* FAKE_RECORDS_MAX */
     uint32_t count;
@@ -51,7 +53,7 @@ struct fake_store {
     uint32_t lose_percent;   /* done, and said to have failed */
     uint32_t late_percent;   /* said to have failed, and done up to late_ms after that */
     uint64_t late_ms;
-    uint64_t batches, fenced, regressed, repeated, claims, wholes;
+    uint64_t batches, fenced, fenced_claims, regressed, repeated, claims, wholes;
     void (*on_batch)(void *context, const struct rk_host_store_batch *batch);
     void *context;
 };

@@ -222,6 +222,27 @@ static void test_leader_without_quorum_steps_down(void **state)
 }
 
 /* Rule 12. */
+static void test_a_leader_campaigns_above_a_term(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, NULL);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    uint64_t term = rk_raft_term(leader->raft);
+    assert_int_equal(rk_raft_campaign_above(cluster_node(&cluster, 2)->raft, 50),
+                     RK_ENOTLEADER);
+    assert_int_equal(rk_raft_campaign_above(leader->raft, term - 1), RK_EINVAL);
+    assert_int_equal(rk_raft_campaign_above(leader->raft, 50), RK_OK);
+    cluster_settle(&cluster); /* without a tick, so the voters are still in their lease */
+    assert_ptr_equal(cluster_leader(&cluster), leader);
+    for (uint64_t id = 1; id <= 3; id++)
+        assert_int_equal(cluster_node(&cluster, id)->durable_hard.term, 51);
+    rk_raft_forbid_votes(leader->raft);
+    assert_int_equal(rk_raft_campaign_above(leader->raft, 60), RK_EBUSY);
+    assert_int_equal(rk_raft_term(leader->raft), 51);
+    cluster_close(&cluster);
+}
+
 static void test_transfer(void **state)
 {
     (void)state;
@@ -446,6 +467,7 @@ int main(void)
         cmocka_unit_test(test_returning_node_does_not_disturb),
         cmocka_unit_test(test_voters_ignore_candidates_in_lease),
         cmocka_unit_test(test_leader_without_quorum_steps_down),
+        cmocka_unit_test(test_a_leader_campaigns_above_a_term),
         cmocka_unit_test(test_transfer),
         cmocka_unit_test(test_transfer_is_given_up),
         cmocka_unit_test(test_hung_disk_loses_the_leadership),

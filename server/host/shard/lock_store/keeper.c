@@ -65,6 +65,7 @@ void rk_keeper_lead(struct rk_keeper *keeper)
     keeper->state = RK_KEEPER_LOADING;
     keeper->term = rk_raft_term(keeper->shard->groups[0]->raft);
     keeper->is_asked = false;
+    keeper->fenced = (struct rk_fenced){.is_confirmed = false};
     keeper->is_up = true; /* until the store says otherwise */
     keeper->is_full = false;
     keeper->again_ms = 0;
@@ -127,8 +128,10 @@ void rk_keeper_done(struct rk_keeper *keeper)
 
 /* A newer leader, or another history of the cluster, has the store: what this one decided
  * and the store does not have is nobody's. */
-void rk_keeper_fenced(struct rk_keeper *keeper, const char *text)
+void rk_keeper_fenced(struct rk_keeper *keeper, const struct rk_host_store_answer *answer)
 {
+    const char *text = answer->text;
+    rk_fenced_observe(&keeper->fenced, keeper->shard->groups[0], answer->holder);
     rk_loop_log(keeper->loop, RK_LOG_ERROR, "locks: %s",
                 text != NULL && text[0] != '\0'
                     ? text
@@ -418,7 +421,7 @@ void rk_shard_store_loaded(struct rk_shard *shard,
     keeper->is_asked = false;
     if (answer->status != RK_OK) {
         if (answer->status == RK_EFENCE)
-            rk_keeper_fenced(keeper, answer->text);
+            rk_keeper_fenced(keeper, answer);
         else
             rk_keeper_put_off(keeper, answer->status, answer->text);
         return;

@@ -7,6 +7,7 @@
 #ifndef RK_HOST_KEEPER_H
 #define RK_HOST_KEEPER_H
 
+#include "host/shard/lock_store/fenced.h"
 #include "host/shard/lock_store/lock_load.h"
 #include "host/shard/shard_internal.h"
 
@@ -63,6 +64,7 @@ struct rk_keeper {
     uint64_t again_ms; /* nothing is asked before */
     uint32_t pause_ms;
     char reason[256];
+    struct rk_fenced fenced;
 
     uint64_t seq, id, index; /* what the store has, and the machine between batches */
     uint64_t base_boot_ms, base_ms; /* time of the machine */
@@ -118,7 +120,7 @@ bool rk_keeper_is_marked(struct rk_keeper *keeper); /* false: it is on its way *
  * another has it. */
 void rk_keeper_done(struct rk_keeper *keeper);
 void rk_keeper_put_off(struct rk_keeper *keeper, enum rk_status status, const char *text);
-void rk_keeper_fenced(struct rk_keeper *keeper, const char *text);
+void rk_keeper_fenced(struct rk_keeper *keeper, const struct rk_host_store_answer *answer);
 
 /* keeper_run.c: while it serves. */
 /* A call that the keeper owns has reached the leader: a write, or a confirmed read. */

@@ -444,7 +444,7 @@ void rk_shard_stored(struct rk_shard *shard, const struct rk_host_store_answer *
         keeper->is_rewriting = false;
         if (answer->identity.size > 0) rk_keeper_mark_take(keeper, answer->identity);
         break;
-    case RK_EFENCE: rk_keeper_fenced(keeper, answer->text); break;
+    case RK_EFENCE: rk_keeper_fenced(keeper, answer); break;
     case RK_EVERSION: store_lost(keeper, answer->text); break;
     default: rk_keeper_put_off(keeper, answer->status, answer->text); break;
     }
@@ -483,6 +483,7 @@ void rk_keeper_run(struct rk_keeper *keeper)
     struct rk_loop *loop = keeper->loop;
     struct rk_group *group = shard->groups[0];
     if (keeper->state == RK_KEEPER_OFF || !rk_group_is_leader(group)) return;
+    if (rk_fenced_campaign(&keeper->fenced, group)) return;
     rk_keeper_silence_check(keeper);
     if (keeper->state != RK_KEEPER_SERVING && !rk_keeper_start(keeper)) return;
     if (!rk_group_has_contact(group)) return;

@@ -259,6 +259,8 @@ void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_s
     for (size_t i = 0; i < count; i++) {
         outside->confirmed(outside->context, group, &reads[i]);
         rk_group_fresh_confirmed(group, &reads[i]);
+        if (group->shard->keeper != NULL)
+            rk_fenced_confirmed(&group->shard->keeper->fenced, &reads[i]);
         for (int k = 0; k < RK_HOST_READ_ROUNDS; k++) {
             struct rk_read_round *round = &group->rounds[k];
             if (!rk_read_index_complete(&round->request, &reads[i])) continue;

@@ -1,18 +1,19 @@
 -- Locks and sessions: the records that the leader writes through, and a view of each lock.
--- Whoever has a lower term than the store knows, or another history, changes nothing.
+-- Whoever has a lower term than the store knows, or another history, changes nothing. Neither
+-- does a second process with the same term, which leads a copy of the cluster.
 -- KEYS: 1 meta, 2 records, 3 staging, 4 names, 5 one that never exists: while the slot moves to
 -- another server of a Cluster, Redis answers TRYAGAIN for want of it instead of running half
 -- a script, up to the first key not named here that is not there. ARGV: operation, format,
--- cluster, term, history, then what the operation takes. The first of the answer is 'ok' or why not:
--- 'format', 'foreign', 'fenced', 'regress', 'again', each with a word to it.
+-- cluster, term, history, process, then what the operation takes. The first of the answer is 'ok' or
+-- why not: 'format', 'foreign', 'fenced', 'regress', 'again', each with a word to it.
 --- @include "lib/long_arguments.lua"
 local meta, records, staging, names, never = unpack(KEYS, 1, 5)
-local operation, format, cluster, term, history = unpack(ARGV, 1, 5)
+local operation, format, cluster, term, history, process = unpack(ARGV, 1, 6)
 local ARGV, redis, unpack = ARGV, redis, unpack -- locals are faster than globals
 local SLICE = 1000 -- arguments of one command
 local BUSY = 100 -- arguments of a batch from which make_table pays off
 local RECORD_BYTES = 256 -- counted beside a record, for its field and its part of a view
-local at = 6 -- of the next argument
+local at = 7 -- of the next argument
 local view = string.sub(meta, 1, #meta - #'rukun:{lock}:meta') .. '{lock}:'
 
 local function take()
@@ -21,16 +22,30 @@ local function take()
 end
 
 local held = redis.call('HMGET', meta, 'format', 'cluster', 'term', 'history', 'seq', 'batch',
-                        'index', 'restoring', 'kept', 'overdraft')
+                        'index', 'restoring', 'kept', 'overdraft', 'holder', 'beat')
 local is_there = held[1] ~= false
 local held_term, held_history, seq, batch = held[3], held[4], held[5], held[6]
+
+-- It includes the term, because older nodes raise the term without changing the holder.
+local holder = term .. ':' .. process
+
+-- Reports the term, and a text that changes for as long as its leader lives. That leader cannot
+-- change it while Redis rejects writes, so the script fails then.
+local function fenced(text)
+    redis.call('HDEL', meta, '')
+    return {'fenced', text, held_term, table.concat({seq or '', batch or '', held[12] or ''}, ' ')}
+end
 
 local function why_not()
     if not is_there then return nil end
     if held[1] ~= format then return {'format', held[1]} end
     if held[2] ~= cluster then return {'foreign', held[2]} end
-    if held_history == history and tonumber(held_term) > tonumber(term) then
-        return {'fenced', 'claimed by the leader of term ' .. held_term}
+    if held_history ~= history then return nil end
+    if tonumber(held_term) > tonumber(term) then
+        return fenced('claimed by the leader of term ' .. held_term)
+    end
+    if held_term == term and held[11] ~= holder then
+        return fenced('claimed by another leader of term ' .. held_term)
     end
     return nil
 end
@@ -225,7 +240,7 @@ local function claim()
     end
     if held_term ~= term then staging_drop() end -- what nobody will go on with
     redis.call('HSET', meta, 'format', format, 'cluster', cluster, 'term', term,
-               'history', history, 'kept', kept)
+               'history', history, 'holder', holder, 'kept', kept)
     return {'ok', seq, batch, held[7], count, loss}
 end
 
@@ -249,7 +264,7 @@ local function write()
     changes_put()
     redis.call('HSET', meta, 'seq', new_seq, 'batch', new_batch, 'index', index,
                'kept', term)
-    return done()
+    return done(), true
 end
 
 -- A batch too large for one step: prepare, stage ..., apply, then the views. Until apply
@@ -296,7 +311,7 @@ local function begin()
     end
     redis.call('DEL', staging)
     redis.call('HSET', meta, 'format', format, 'cluster', cluster, 'term', term,
-               'history', history, 'restoring', new_batch, 'kept', -1)
+               'history', history, 'holder', holder, 'restoring', new_batch, 'kept', -1)
     if not is_there then redis.call('HSET', meta, 'seq', 0, 'batch', 0, 'index', 0) end
     return done('go on')
 end
@@ -337,4 +352,7 @@ local operations = {claim = claim, write = write, begin = begin, stage = stage,
 local refusal = why_not()
 if refusal then return refusal end
 overdraft = is_full() and tonumber(held[10] or 0) or nil
-return operations[operation]()
+-- A new batch is a sign of life by itself.
+local reply, has_new_batch = operations[operation]()
+if reply[1] == 'ok' and not has_new_batch then redis.call('HINCRBY', meta, 'beat', 1) end
+return reply
