@@ -69,6 +69,11 @@ void rk_broker_reload(struct rk_broker *broker);
 void rk_broker_outbox_ready(struct rk_broker *broker, struct rk_slice topic,
                             struct rk_slice to);
 
+/* For an external store: it has this version of a topic's routes. If group 0 did not issue
+ * them, it logs a change that overrules them. This does not call the engine. */
+void rk_broker_routes_found(struct rk_broker *broker, struct rk_slice topic,
+                            uint64_t version, bool has_routes);
+
 /* A job has ended. These two do not call the engine, so its callbacks may call them. */
 void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id,
                          enum rk_ending ending);

@@ -3,7 +3,8 @@
  * They differ if a node failed between logging a change and installing it, if Redis lost
  * data, or if a route changed during the backup that was restored. The leader sweeps over
  * all topics with routes. It compares versions with its replicas of the data groups, and
- * installs blindly in Redis. */
+ * installs blindly in Redis. The Redis engine reports the routes that an install does not
+ * replace, because they come from an abandoned history. */
 #include "broker/routes.h"
 
 #include "base/alloc.h"
@@ -48,6 +49,20 @@ static void tell_group_0(struct repair *repair, enum rk_op op, struct rk_slice t
     if (version != 0) RK_SET(&request, NUMBER);
     if (rk_broker_send(repair->broker, &request, NULL, NULL) == 0)
         rk_broker_log(repair->broker, RK_LOG_WARN, "out of memory: cannot repair routes");
+}
+
+/* The change has a higher version, so the next sweep installs it. */
+void rk_broker_routes_found(struct rk_broker *broker, struct rk_slice topic,
+                            uint64_t version, bool has_routes)
+{
+    struct rk_routes_view routes;
+    if (rk_broker_leads(broker, 0) == 0 || !rk_broker_is_active(broker)) return;
+    bool is_listed = rk_machine_routes_find(rk_broker_definitions(broker), topic, &routes);
+    if (is_listed ? version <= routes.version : !has_routes) return;
+    rk_broker_log(broker, RK_LOG_WARN,
+                  "Redis has routes for a topic that this cluster does not know, as after "
+                  "a restore; replacing them");
+    tell_group_0(rk_broker_state(broker, &rk_repair_module), RK_OP_ROUTES_CHANGE, topic, 0);
 }
 
 static void on_installed(void *context, const struct rk_reply *reply)

@@ -32,6 +32,7 @@ target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
 rk_redis_embed(lua_lock lock store/lock.lua)
 rk_redis_embed(lua_clock clock lib/clock.lua)
 rk_redis_embed(lua_meta store_meta store/meta.lua)
+rk_redis_embed(lua_routes_reset routes_reset store/routes_reset.lua)
 rk_redis_embed(lua_grace grace store/grace.lua)
 rk_redis_embed(lua_consumers consumers store/consumers.lua)
 rk_redis_embed(lua_topics store_topics index/topics.lua)
@@ -53,7 +54,7 @@ rk_library(rk_store
         ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
         queues/queues_allowance.c queues/queues_wake.c queues/queues_watch.c queues/store_grace.c ${lua_grace}
-        queues/store_owner.c
+        queues/route_audit.c ${lua_routes_reset} queues/store_owner.c
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
         queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
     DEPENDS rk_redis rk_api rk_base)

@@ -94,6 +94,13 @@ static void outbox_ready(void *context, struct rk_slice topic, struct rk_slice t
     rk_broker_outbox_ready(worker->services.broker, topic, to);
 }
 
+static void routes_found(void *context, struct rk_slice topic, uint64_t version,
+                         bool has_routes)
+{
+    struct rk_worker *worker = context;
+    rk_broker_routes_found(worker->services.broker, topic, version, has_routes);
+}
+
 static const char *peer_error(void *context, const char *node)
 {
     struct rk_worker *worker = context;
@@ -157,6 +164,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .outbox_ready = outbox_ready,
         .job_ended = rk_worker_job_ended,
         .topic_emptied = topic_emptied,
+        .routes_found = routes_found,
         .context = worker,
     };
     worker->pressure = (struct rk_pressure){

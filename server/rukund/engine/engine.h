@@ -34,6 +34,9 @@ struct rk_engine {
     void (*job_ended)(void *context, const struct rk_delivery_id *id,
                       enum rk_ending ending);
     void (*topic_emptied)(void *context, struct rk_slice topic);
+    /* Likewise, see rk_broker_routes_found. */
+    void (*routes_found)(void *context, struct rk_slice topic, uint64_t version,
+                         bool has_routes);
     void *context;
 };
 

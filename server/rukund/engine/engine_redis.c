@@ -210,6 +210,7 @@ static enum rk_status open_engine(struct rk_engine *base)
     if (status == RK_OK) status = rk_redis_engine_open_caches(engine);
     if (status == RK_OK) status = rk_redis_engine_open_queues(engine);
     if (status == RK_OK) status = rk_redis_engine_open_locks(engine);
+    if (status == RK_OK) status = rk_redis_engine_open_routes(engine);
     if (status != RK_OK)
         rk_log_event(base->log, RK_LOG_ERROR, "cannot start the Redis engine",
                      RK_LOG_TEXT("reason", error.text),
@@ -223,6 +224,7 @@ static void close_engine(struct rk_engine *base)
     if (engine == NULL) return;
     rk_redis_caches_free(engine->caches);
     rk_store_free(engine->store);
+    rk_route_audit_free(engine->routes);
     rk_lock_store_free(engine->locks);
     rk_redis_free(engine->redis);
     rk_redis_url_fini(&engine->url);

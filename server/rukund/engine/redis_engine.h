@@ -7,6 +7,7 @@
 #define RK_RUKUND_REDIS_ENGINE_H
 
 #include "redis/caches/caches.h"
+#include "redis/queues/route_audit.h"
 #include "redis/queues/store.h"
 #include "rukund/engine/engine.h"
 #include "rukund/engine/lock_store.h"
@@ -19,6 +20,7 @@ struct rk_redis_engine {
     struct rk_redis_caches *caches;
     struct rk_store *store; /* of queues */
     struct rk_lock_store *locks;
+    struct rk_route_audit *routes;
     struct rk_redis_events events;
     char client_name[RK_NODE_NAME_MAX + 8];
     bool is_verified;  /* Redis has shown since the last connect whose data it holds */
@@ -59,6 +61,9 @@ void rk_redis_engine_claim_locks(struct rk_engine *base,
                                  const struct rk_host_store_claim *claim);
 void rk_redis_engine_write_locks(struct rk_engine *base,
                                  const struct rk_host_store_batch *batch);
+
+/* redis_routes.c */
+enum rk_status rk_redis_engine_open_routes(struct rk_redis_engine *engine);
 
 /* redis_feed.c */
 void rk_redis_feed_on_change(void *context, const struct rk_redis_caches_change *change);
