@@ -354,8 +354,12 @@ static void woken(struct rk_ask *call)
     if (rk_list_is_linked(&call->link)) {
         const char *why = rk_redis_reason(call->store->redis);
         if (why[0] == '\0') why = rk_redis_outage(call->store->redis);
-        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis is unavailable%s%s",
-                    why[0] != '\0' ? ": " : "", why);
+        if (why[0] != '\0')
+            rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis is unavailable: %s", why);
+        else
+            rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
+                        "the deadline passed before the request was executed; retry, or "
+                        "raise deadline_ms");
     } else if (call->step == RK_PUBLISH_HELD) {
         call->step = RK_PUBLISH_PREPARING;
         rk_ask_begin(call);
