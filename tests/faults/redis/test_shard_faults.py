@@ -152,6 +152,11 @@ def evicting(world: World, slots: range) -> Iterator[None]:
 
 def failed_over(world: World, slots: range) -> Iterator[None]:
     master, replica = world.servers_of(slots)
+    # A master ignores the request until gossip has told it that the sender is a replica.
+    address = f"{replica.address}@"
+    wait_until(lambda: all(any(address in line and "slave" in line
+                               for line in one("CLUSTER", "NODES").splitlines())
+                           for one in world.redis.masters()), 90, "the masters know the replica")
     replica("CLUSTER", "FAILOVER")
     wait_until(lambda: master.info("role") == "slave", what="the planned failover")
     yield
