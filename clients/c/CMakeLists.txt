@@ -5,7 +5,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 
 # Each directory uses only those above it in this list.
 set(client_sources
-    src/util/holds.c src/util/platform.c src/util/process.c src/util/released.c
+    src/util/holds.c src/util/platform.c src/util/process.c src/util/released.c src/util/unwind.c
     src/net/channel.c src/net/endpoint.c src/net/envelope.c src/net/fetch.c src/net/here.c
     src/net/http.c src/net/token_file.c
     src/shared/client.c src/shared/error.c src/shared/latch.c src/shared/options.c
@@ -23,27 +23,34 @@ set(client_sources
     src/cache/near_table.c
     src/jobs/awaited.c
     src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c
-    src/jobs/schedule.c src/jobs/topic.c
+    src/jobs/schedule.c src/jobs/stats.c src/jobs/topic.c
     src/jobset/jobset.c src/jobset/keys.c src/jobset/submit.c
-    src/worker/drain.c src/worker/gate.c src/worker/pool.c src/worker/run.c src/worker/work.c
+    src/worker/drain.c src/worker/drain_limit.c src/worker/gate.c src/worker/pool.c
+    src/worker/run.c src/worker/work.c
     src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c
     src/lock/leases.c src/lock/lock.c src/lock/lost.c src/lock/reissue.c src/lock/told.c
     src/operation/named.c
     src/async/async.c src/async/completions.c src/async/jobs.c
-    src/client.c src/layers.c src/thread.c)
+    src/client.c src/exit.c src/layers.c src/thread.c)
 
 add_library(rukun_client_objects OBJECT ${client_sources})
 target_link_libraries(rukun_client_objects
     PRIVATE rk_flags PUBLIC rk_base rk_pem rk_api PkgConfig::LIBEVENT PkgConfig::JANSSON
            PkgConfig::OPENSSL Threads::Threads)
 target_include_directories(rukun_client_objects PUBLIC include PRIVATE src)
+# Exceptions and ending threads run the guards of src/util/unwind.h.
+target_compile_options(rukun_client_objects PRIVATE -fexceptions)
 # A name may still be looked up, in a thread, when an interpreter unloads its modules.
 # Apple's loader never unloads a library with thread-local variables.
 if(NOT APPLE)
     target_link_options(rukun_client_objects INTERFACE -Wl,-z,nodelete)
 endif()
-target_compile_definitions(rukun_client_objects
-    PRIVATE RUKUN_VERSION_TEXT="${PROJECT_VERSION}")
+file(STRINGS include/rukun.h version_parts REGEX "^#define RUKUN_VERSION_(MAJOR|MINOR|PATCH) ")
+string(REGEX REPLACE "#define [A-Z_]+ +" "" version_parts "${version_parts}")
+list(JOIN version_parts . header_version)
+if(NOT header_version STREQUAL PROJECT_VERSION)
+    message(FATAL_ERROR "rukun.h has version ${header_version}, not ${PROJECT_VERSION}")
+endif()
 
 # The static one keeps the project's own layers as separate archives to link with.
 add_library(rukun_client STATIC)

@@ -74,7 +74,7 @@ def commands(tree: Tree) -> Iterator[list[str]]:
         if path.startswith(("core/", "server/", "clients/", "tests/")):
             yield ["clang-tidy-14", "--quiet", path, "--", *OWN_FLAGS.get(path, ()), *flags,
                    f"-I{os.path.dirname(path)}", '-DRK_TEST_DIR="."',
-                   "-DRUKUN_HEADER=<rukun.h>", '-DRK_VERSION="0"', '-DRUKUN_VERSION_TEXT="0"',
+                   "-DRUKUN_HEADER=<rukun.h>", '-DRK_VERSION="0"',
                    "-Itests", "-Itests/model", "-Itests/unit"]
 
 

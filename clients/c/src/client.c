@@ -1,5 +1,6 @@
 /* client.c - opens and closes a client, and reads its options. */
 #include "layers.h"
+#include "exit.h"
 #include "call/call.h"
 #include "shared/options.h"
 #include "topology/discovery.h"
@@ -15,6 +16,7 @@
 #include "net/cluster_id.h"
 #include "net/here.h"
 #include "pem/trust.h"
+#include "util/unwind.h"
 
 #define SESSION_TTL_MIN_MS 1000
 #define SESSION_TTL_MAX_MS 3600000
@@ -40,6 +42,7 @@ static enum rk_status trust_take(struct rukun_client *client, const rukun_option
             err, RK_EINVAL,
             "endpoints: cannot mix TLS (tls://, https://) and plaintext (tcp://, http://)");
     if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && trusted.ca == NULL)) return RK_OK;
+    rk_exit_prepare();
     enum rk_status status = rk_trust_new(&client->transport->trust, &trusted, error);
     if (status == RK_OK) return RK_OK;
     if (status != RK_EINVAL) return rk_error_set(err, status, "%s", error);
@@ -166,8 +169,8 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
     return status;
 }
 
-rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
-                               rukun_error *err)
+static rukun_status open_client(rukun_client **out, const rukun_options *opts,
+                                rukun_error *err)
 {
     if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
     *out = NULL;
@@ -208,14 +211,32 @@ fail:
     return (rukun_status)status;
 }
 
+rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
+                               rukun_error *err)
+{
+    int state = rk_cancel_disable();
+    rukun_status status = open_client(out, opts, err);
+    rk_cancel_restore(state);
+    return status;
+}
+
+/* After a fork the I/O thread does not exist, and at exit it may have stopped. The client's
+ * memory then stays until the process ends. */
+static bool has_io_thread(const rukun_client *client)
+{
+    return client != NULL && client->process == rukun_process_id() &&
+           !rk_exit_affects(client);
+}
+
 void rukun_client_close(rukun_client *client)
 {
-    if (client == NULL || client->process != rukun_process_id()) return;
+    if (!has_io_thread(client)) return;
     pthread_mutex_lock(&client->lock);
     bool is_first = !client->is_closing;
     client->is_closing = true;
     pthread_mutex_unlock(&client->lock);
     if (!is_first) return;
+    int state = rk_cancel_disable();
     if (client->has_thread) {
         rk_client_wake(client);
         pthread_join(client->thread, NULL);
@@ -224,13 +245,12 @@ void rukun_client_close(rukun_client *client)
         rk_link_free(client->transport->links[i]);
     client->transport->link_count = 0;
     rk_discovery_stop(client);
+    rk_cancel_restore(state);
 }
 
 void rukun_client_free(rukun_client *client)
 {
-    if (client == NULL) return;
-    /* After a fork the thread is not here: its memory is left to the process' end. */
-    if (client->process != rukun_process_id()) return;
+    if (!has_io_thread(client)) return;
     rukun_client_close(client);
     rk_client_release(client);
 }

@@ -156,6 +156,7 @@ static void call_freed(struct rk_call *call)
 static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 {
     rk_drain_tick(client, now);
+    rk_drain_limit_tick(client, now);
     rk_session_tick(client, now);
     rk_keepalive_tick(client, now);
     rk_acks_tick(client, now);
@@ -168,6 +169,7 @@ static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
 static uint64_t next_tick(struct rukun_client *client)
 {
     uint64_t jobs_ms = rk_sooner(rk_keepalive_next(client), rk_acks_next(client));
+    jobs_ms = rk_sooner(jobs_ms, rk_drain_limit_next(client));
     return rk_sooner(rk_sooner(rk_session_next(client), jobs_ms),
                      rk_sooner(rk_near_next(client), rk_told_next(client)));
 }
@@ -177,6 +179,7 @@ static const struct rk_features features = {
     .repeated = rk_lease_call_repeated,
     .prepare = call_prepare,
     .responded = call_responded,
+    .invalid = rk_work_note_invalid,
     .decoded = call_decoded,
     .abandoned = call_abandoned,
     .failed = rk_unreceived_adopt,

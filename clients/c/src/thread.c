@@ -2,6 +2,7 @@
 #include "layers.h"
 
 #include "call/drive.h"
+#include "exit.h"
 #include "session/session.h"
 #include "topology/discovery.h"
 
@@ -53,10 +54,15 @@ static void shut_down(struct rukun_client *client)
 
 static void run(struct rukun_client *client)
 {
+    struct rk_exit_watch watch;
+    rk_exit_watch_begin(&watch, client);
     rk_io_turn(client, true);
-    while (!rk_client_is_closing(client))
+    while (!rk_client_is_closing(client)) {
+        rk_exit_check(&watch);
         rk_io_once(client, rk_drive_lend(client) ? 0 : UINT64_MAX, true);
+    }
     shut_down(client);
+    rk_exit_watch_end(&watch);
 }
 
 static void fail_to_start(struct rukun_client *client)

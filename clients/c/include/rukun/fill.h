@@ -53,10 +53,11 @@ static inline void rukun_fill_opts_init(rukun_fill_opts *opts)
  * only its caller gets the filler's status, and the next one runs its own.
  *
  * If the key is written, deleted or invalidated meanwhile, the filler runs again. After 4
- * runs, the call returns the last value without caching it. The data of *out is followed by
- * a NUL. *out is NULL if the filler has set no value. `context` is passed to both
- * callbacks.
- */
+ * runs, the call returns the last value without caching it. *out has the entry's version,
+ * or one that no entry has if it was not cached. *out is NULL if the filler has set no
+ * value. `context` is passed to both callbacks.
+ *
+ * If the filler throws an exception or its thread ends, the next caller runs its own. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_cache_fill(
     rukun_value **out, rukun_client *client, const char *cache, const char *key,
     rukun_filler filler, void *context, const rukun_fill_opts *opts, rukun_error *err);

@@ -29,7 +29,10 @@ typedef struct rukun_work {
  *
  * A handler can also settle the job itself, with rukun_work_ack or with any function of
  * this client that takes work->id, such as rukun_queue_snooze. Those calls outlast an
- * outage. If the cluster rejects one for good, the worker nacks the job. */
+ * outage. If one fails for good, or has an invalid argument, the worker nacks the job
+ * unless a later call settles it.
+ *
+ * A C++ exception, pthread_exit or a cancellation nacks the job, and ends the run. */
 typedef rukun_status (*rukun_handler)(rukun_work *work, void *context, rukun_error *err);
 
 typedef struct rukun_run_opts {
@@ -43,14 +46,24 @@ typedef struct rukun_run_opts {
     /* Receives each failure that the worker survives, in the worker's thread. `work` is
      * NULL if the failure concerns no job. Default: one line on stderr. */
     void (*on_error)(void *context, const rukun_work *work, const rukun_error *err);
-    const rukun_member *later; /* reserved for later versions */
+    const rukun_member *later; /* set by _init: what follows, for older libraries */
+    /* NULL, or up to 64 topics followed by NULL. Pass NULL as the call's `topic` then.
+     * The default visibility timeout is the shortest of theirs. */
+    const char *const *topics;
+    int order; /* of `topics`: a rukun_topic_order */
 } rukun_run_opts;
 
 static inline void rukun_run_opts_init(rukun_run_opts *opts)
 {
+    static const rukun_member later[] = {
+        {"topics", offsetof(rukun_run_opts, topics)},
+        {"order", offsetof(rukun_run_opts, order)},
+        {NULL, 0},
+    };
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
+    opts->later = later;
 }
 
 /* Calls the handler for one job after another, in the calling thread. It keeps the job
@@ -82,7 +95,8 @@ rukun_work_ack(rukun_work *work, const rukun_message *job_result,
  */
 RUKUN_API rukun_status rukun_work_progress(rukun_work *work, const rukun_message *value,
                                            rukun_error *err);
-/* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O. */
+/* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O.
+ * RUKUN_ECANCELLED: the time limit of a drain has expired. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,
                                                          rukun_error *err);
 
@@ -94,6 +108,14 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,
  * job. An ack or nack no longer outlasts an outage. Held locks and all
  * other calls are not affected. */
 RUKUN_API void rukun_client_drain(rukun_client *client);
+/* rukun_client_drain with a time limit, and also safe in a signal handler. When the limit
+ * expires, the jobs of running handlers are requeued without using an attempt. The handlers
+ * are not stopped, so the process should then exit. The earliest limit applies. */
+RUKUN_API void rukun_client_drain_within(rukun_client *client, uint64_t limit_ms);
+/* Waits until the client is draining and every rukun_queue_run has returned. Do not call it
+ * in a handler. RUKUN_ETIMEOUT: the time limit has expired first.  RUKUN_ECLOSED. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_client_drain_wait(rukun_client *client,
+                                                                rukun_error *err);
 /* Not 0 after rukun_client_drain. A long handler can then save its state, and requeue its
  * job with rukun_queue_return. */
 RUKUN_API int rukun_client_is_draining(const rukun_client *client);

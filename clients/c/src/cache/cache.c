@@ -128,7 +128,8 @@ enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
                              rukun_error *err)
 {
     rukun_value *value = rk_calloc(1, sizeof(*value));
-    if (value == NULL || rk_cache_value(call->client, &reply->value, arena) != RK_OK) {
+    if (value == NULL || rk_cache_value(call->client, &reply->value, arena) != RK_OK ||
+        rk_call_terminate(call, &reply->value.bytes, arena) != RK_OK) {
         rk_free(value);
         return rk_error_set(err, RK_ENOMEM, "out of memory");
     }

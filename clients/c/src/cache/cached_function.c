@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "cache/value.h"
 #include "shared/options.h"
+#include "util/unwind.h"
 
 enum {
     RUNS_MAX = 4,
@@ -24,6 +25,8 @@ enum {
     REST_MS = 1000,
     MARK_MS = 61000,
     STALE_KEY_SIZE_MAX = 485,
+    /* Below every entry's version. With 0, a compare-and-set would always succeed. */
+    UNSTORED_VERSION = 1,
 };
 
 struct rukun_filling {
@@ -38,10 +41,10 @@ struct rukun_filling {
     rukun_error err;
 };
 
-/* A response of cache.get. */
+/* A response of cache.get or cache.put. */
 struct entry {
     rukun_value *value; /* NULL: not found */
-    uint64_t ttl_ms;
+    uint64_t ttl_ms, version;
     char token[RK_NAME_MAX + 1];
 };
 
@@ -59,6 +62,7 @@ static enum rk_status value_new(rukun_value **out, const rukun_client *client,
         if (from.bytes.size != 0) memcpy(value + 1, from.bytes.data, from.bytes.size);
         value->data = rk_slice_of(value + 1, from.bytes.size);
         value->encoding = (rukun_encoding)from.encoding;
+        value->version = UNSTORED_VERSION;
         rukun_value_free(*out);
         *out = value;
     }
@@ -110,7 +114,7 @@ static enum rk_status send_request(struct entry *out, const rukun_filling *f,
     (void)rukun_retry_use(before);
     if (status == RK_OK && out != NULL) {
         rukun_value_free(out->value);
-        *out = (struct entry){.ttl_ms = reply.ttl_ms};
+        *out = (struct entry){.ttl_ms = reply.ttl_ms, .version = reply.version};
         if (reply.fill_token.size != 0)
             memcpy(out->token, reply.fill_token.data,
                    rk_sooner(reply.fill_token.size, RK_NAME_MAX));
@@ -138,6 +142,20 @@ static void release(const rukun_filling *f, const char *key, const char *token)
     struct rk_request request;
     request_begin(&request, f, RK_OP_CACHE_GET, key, token);
     (void)rk_call_background(f->client, &request, on_sent, NULL);
+}
+
+/* An entry that a frame has read. Whatever ends the frame releases its token and value. */
+struct holding {
+    const rukun_filling *f;
+    const char *key;
+    struct entry *entry;
+};
+
+static void holding_end(void *context)
+{
+    const struct holding *holding = context;
+    release(holding->f, holding->key, holding->entry->token);
+    rukun_value_free(holding->entry->value);
 }
 
 /* Asks for the fill token, and releases the one that `turn` has. */
@@ -233,14 +251,16 @@ static enum rk_status store(rukun_filling *f, struct entry *turn)
     if (request.ttl_ms != 0) RK_SET(&request, TTL_MS);
     request.soft_ttl_ms = f->keep_ms != 0 ? f->opts.ttl_ms : 0;
     if (f->keep_ms != 0) RK_SET(&request, SOFT_TTL_MS);
-    enum rk_status status = send_request(NULL, f, &request, &f->err);
-    if (status == RK_OK) turn->token[0] = '\0';
+    enum rk_status status = send_request(turn, f, &request, &f->err);
+    if (status == RK_OK) f->result->version = turn->version;
     return status;
 }
 
 static enum rk_status get_or_fill(rukun_filling *f)
 {
     struct entry turn = {0};
+    struct holding holding = {f, f->key, &turn};
+    RK_GUARD(guard, holding_end, &holding);
     enum rk_status status = RK_OK;
     for (int run = 0; run < RUNS_MAX; run++) {
         status = wait_for_turn(&turn, f);
@@ -257,8 +277,6 @@ static enum rk_status get_or_fill(rukun_filling *f)
         if (status != RK_EVOID && status != RK_EVERSION) break;
         status = RK_OK;
     }
-    release(f, f->key, turn.token);
-    rukun_value_free(turn.value);
     return status;
 }
 
@@ -318,10 +336,11 @@ static enum rk_status refresh(rukun_filling *f, struct entry *old)
     (void)snprintf(retry_key, sizeof(retry_key), "%.485s/retry/%" PRIu64, f->key,
                    old->value->version);
     struct entry turn = {0};
+    struct holding holding = {f, retry_key, &turn};
+    RK_GUARD(guard, holding_end, &holding);
     uint64_t began_ms = rk_now_ms(), wait_ms = may_serve(f, old) ? 0 : f->opts.wait_ms;
     enum rk_status status = ask(&turn, f, retry_key, wait_ms, false);
     bool is_marked = turn.value != NULL, has_token = turn.token[0] != '\0';
-    rukun_value_free(turn.value);
     if (status != RK_OK) return status;
     if (!has_token && may_serve(f, old)) {
         serve(f, old);
@@ -336,7 +355,7 @@ static enum rk_status refresh(rukun_filling *f, struct entry *old)
     status = get_or_fill(f);
     if (f->has_failed) status = cover_failure(f, retry_key);
     /* The mark of a cancellation voids the token, and a release could overtake it. */
-    if (!f->has_failed || status != RK_ECANCELLED) release(f, retry_key, turn.token);
+    if (f->has_failed && status == RK_ECANCELLED) turn.token[0] = '\0';
     return status;
 }
 
@@ -345,6 +364,8 @@ static enum rk_status read_through(rukun_filling *f)
 {
     struct rk_request request;
     struct entry entry = {0};
+    struct holding holding = {f, f->key, &entry};
+    RK_GUARD(guard, holding_end, &holding);
     request_begin(&request, f, RK_OP_CACHE_GET, f->key, "");
     enum rk_status status = send_request(&entry, f, &request, &f->err);
     if (status == RK_OK && is_within(f, &entry, 0))
@@ -353,7 +374,6 @@ static enum rk_status read_through(rukun_filling *f)
         status = refresh(f, &entry);
     else if (status == RK_OK)
         status = get_or_fill(f);
-    rukun_value_free(entry.value);
     return status;
 }
 
@@ -379,6 +399,11 @@ static enum rk_status options_take(rukun_filling *f, const rukun_fill_opts *give
     return RK_OK;
 }
 
+static void result_free(void *context)
+{
+    rukun_value_free(((rukun_filling *)context)->result);
+}
+
 rukun_status rukun_cache_fill(rukun_value **out, rukun_client *client, const char *cache,
                               const char *key, rukun_filler filler, void *context,
                               const rukun_fill_opts *opts, rukun_error *err)
@@ -392,6 +417,7 @@ rukun_status rukun_cache_fill(rukun_value **out, rukun_client *client, const cha
     if (status == RK_OK) status = options_take(&f, opts, err);
     if (status != RK_OK) return (rukun_status)status;
     rukun_error_init(&f.err);
+    RK_GUARD(guard, result_free, &f);
     status = read_through(&f);
     if (status != RK_OK && status != RK_ECANCELLED && !f.has_failed &&
         f.opts.on_error != NULL) {
@@ -400,9 +426,9 @@ rukun_status rukun_cache_fill(rukun_value **out, rukun_client *client, const cha
     }
     if (status == RK_OK) {
         *out = f.result;
+        rk_guard_dismiss(&guard);
         return RUKUN_OK;
     }
-    rukun_value_free(f.result);
     rk_error_copy(err, &f.err);
     return (rukun_status)status;
 }

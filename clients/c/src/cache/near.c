@@ -1,6 +1,7 @@
 /* near.c - near caches: hits, reads that ask the cluster, and what this client does to the
  * keys itself. */
 #include "cache/near.h"
+#include "util/unwind.h"
 #include "cache/cache.h"
 #include "shared/options.h"
 
@@ -151,6 +152,11 @@ int rukun_near_find(rukun_value **found, rukun_near *near, const char *key)
            rk_near_table_find(&near->table, rk_slice_of_string(key), now, found, NULL);
 }
 
+static void read_end(void *near)
+{
+    rk_near_release(near);
+}
+
 rukun_status rukun_near_get(rukun_value **out, rukun_near *near, const char *key,
                             rukun_error *err)
 {
@@ -164,6 +170,7 @@ rukun_status rukun_near_get(rukun_value **out, rukun_near *near, const char *key
         return RUKUN_EFORK;
     }
     if (rk_near_begin(out, &read, near, key)) return RUKUN_OK;
+    RK_GUARD(guard, read_end, near);
     struct rk_arena arena;
     struct rk_reply reply;
     rk_arena_init(&arena);
@@ -174,7 +181,6 @@ rukun_status rukun_near_get(rukun_value **out, rukun_near *near, const char *key
         if (*out == NULL) rk_call_free(call);
     }
     rk_arena_fini(&arena);
-    rk_near_release(near);
     return (rukun_status)status;
 }
 

@@ -198,7 +198,7 @@ static struct rk_near_item *item_new(struct rk_slice key, uint64_t hash,
                                      const struct rukun_value *value)
 {
     size_t data_size = value != NULL ? value->data.size : 0;
-    struct rk_near_item *item = rk_malloc(sizeof(*item) + key.size + data_size);
+    struct rk_near_item *item = rk_malloc(sizeof(*item) + key.size + data_size + 1);
     if (item == NULL) return NULL;
     memset(item, 0, sizeof(*item));
     atomic_init(&item->value.references, 1);
@@ -211,6 +211,7 @@ static struct rk_near_item *item_new(struct rk_slice key, uint64_t hash,
     memcpy(item->bytes, key.data, key.size);
     if (value == NULL) return item;
     if (data_size > 0) memcpy(item->bytes + key.size, value->data.data, data_size);
+    item->bytes[key.size + data_size] = '\0';
     item->value.data = rk_slice_of(item->bytes + key.size, data_size);
     item->value.encoding = value->encoding;
     item->value.version = value->version;

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "net/envelope.h"
+#include "util/unwind.h"
 
 enum { SPARE_KEPT_MS = 1000 };
 
@@ -305,35 +306,59 @@ static void left_done(struct rk_call *call, void *context)
     rk_call_free(call);
 }
 
+/* (lock) The caller stops waiting, and the I/O thread frees the call. Unlocks. */
+static void leave(struct rk_call *call, const struct rk_latch *waiter)
+{
+    struct rukun_client *client = call->client;
+    bool is_done = waiter->is_done;
+    rk_drive_end(client);
+    call->waiter = NULL;
+    call->done = left_done;
+    rk_call_abandon(call);
+    pthread_mutex_unlock(&client->lock);
+    if (is_done)
+        left_done(call, NULL);
+    else
+        rk_client_wake(client);
+}
+
+struct waiting {
+    struct rk_call *call;
+    struct rk_latch waiter;
+};
+
+static void leave_unwound(void *context)
+{
+    struct waiting *waiting = context;
+    pthread_mutex_lock(&waiting->call->client->lock);
+    leave(waiting->call, &waiting->waiter);
+}
+
 static enum rk_status run(struct rk_call *call, rukun_error *err)
 {
     struct rukun_client *client = call->client;
-    struct rk_latch waiter = {0};
-    call->waiter = &waiter;
+    struct waiting waiting = {.call = call};
+    call->waiter = &waiting.waiter;
     call->has_caller = true;
     pthread_mutex_lock(&client->lock);
     uint64_t interrupts = client->interrupts;
     pthread_mutex_unlock(&client->lock);
     bool is_driving = rk_drive_begin(client);
     rk_call_submit(call);
-    if (is_driving) rk_drive_run(client, &waiter);
+    if (is_driving) rk_drive_run(client, &waiting.waiter);
+    RK_GUARD(guard, leave_unwound, &waiting);
+    rk_cancel_point();
     pthread_mutex_lock(&client->lock);
     bool is_undoable = call->op == RK_OP_QUEUE_CONSUME || rk_call_is_fill(call);
-    bool is_taken = rk_latch_wait(&waiter, client, interrupts, is_undoable);
-    rk_drive_end(client);
-    bool is_done = waiter.is_done;
-    if (!is_taken) { /* the I/O thread frees it */
-        call->waiter = NULL;
-        call->done = left_done;
-        rk_call_abandon(call);
+    bool is_taken = rk_latch_wait(&waiting.waiter, client, interrupts, is_undoable);
+    rk_guard_dismiss(&guard);
+    if (is_taken) {
+        rk_drive_end(client);
+        pthread_mutex_unlock(&client->lock);
+        return RK_OK;
     }
     bool is_unknown = call->was_sent || call->is_resumable;
-    pthread_mutex_unlock(&client->lock);
-    if (is_taken) return RK_OK;
-    if (is_done)
-        left_done(call, NULL);
-    else
-        rk_client_wake(client);
+    leave(call, &waiting.waiter);
     (void)rk_error_set(err, RK_ECANCELLED, "cancelled by the caller");
     if (is_unknown) rk_error_set_unknown(err);
     return RK_ECANCELLED;
@@ -415,6 +440,23 @@ enum rk_status rk_call_value(const struct rukun_client *client, struct rk_value 
     return status == RK_ECONVERT ? RK_OK : status;
 }
 
+enum rk_status rk_call_terminate(struct rk_call *call, struct rk_slice *bytes,
+                                 struct rk_arena *arena)
+{
+    uintptr_t offset = (uintptr_t)bytes->data - (uintptr_t)call->body.data;
+    if (call->op == RK_OP_CACHE_GET && offset < call->body.size &&
+        offset + bytes->size < call->body.capacity) {
+        call->body.data[offset + bytes->size] = '\0';
+        return RK_OK;
+    }
+    uint8_t *copy = rk_arena_alloc(arena, bytes->size + 1);
+    if (copy == NULL) return RK_ENOMEM;
+    if (bytes->size != 0) memcpy(copy, bytes->data, bytes->size);
+    copy[bytes->size] = '\0';
+    bytes->data = copy;
+    return RK_OK;
+}
+
 rukun_status rukun_message_check(const rukun_message *message, rukun_error *err)
 {
     if (message == NULL || (message->data == NULL && message->size != 0) ||
@@ -487,7 +529,9 @@ enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
     rukun_error_init(&own);
     enum rk_status status = finish(call, arena, reply, &own);
     if (status != RK_OK) rk_error_copy(err, &own);
+    int state = rk_cancel_disable(); /* the result may hold jobs or a fill token */
     rk_hook_report(client, op, began_us, status, &own);
+    rk_cancel_restore(state);
     return status;
 }
 

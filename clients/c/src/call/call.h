@@ -138,6 +138,8 @@ struct rk_features {
     bool (*prepare)(struct rk_call *call);
     /* (io) The response is in call->body. RK_ENOMEM. */
     enum rk_status (*responded)(struct rk_call *call);
+    /* A request to settle a delivery was not even built. `subject` contains its ID. */
+    void (*invalid)(struct rukun_client *client, const char *subject, const char *why);
     void (*decoded)(struct rk_call *call, const struct rk_reply *reply);
     /* (io) Nobody waits any longer for the response to a call that was sent. */
     void (*abandoned)(const struct rk_call *call);
@@ -249,6 +251,10 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
 /* *value in the form that the client's callers want, where it has that form. RK_ENOMEM. */
 enum rk_status rk_call_value(const struct rukun_client *client, struct rk_value *value,
                              struct rk_arena *arena);
+/* Puts a NUL after a value of the decoded response. A cached value is not copied: the NUL
+ * replaces the msgpack header that follows, so the response cannot be decoded again. */
+enum rk_status rk_call_terminate(struct rk_call *call, struct rk_slice *bytes,
+                                 struct rk_arena *arena);
 enum rk_status rk_error_of_reply(rukun_error *err, const struct rk_call *call,
                                  const struct rk_reply *reply);
 /* A call without a waiter; done runs in the I/O thread and frees it. */

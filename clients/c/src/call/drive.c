@@ -8,6 +8,7 @@
  *
  * The loop's owner may use what is marked (io). client->lock transfers the ownership. */
 #include "call/drive.h"
+#include "util/unwind.h"
 
 /* The I/O thread takes over a longer wait, because the caller must check for signals. */
 enum { DRIVE_MS = 50 };
@@ -84,6 +85,7 @@ static void give_back(struct rukun_client *client)
 void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
 {
     uint64_t until = rk_now_ms() + DRIVE_MS;
+    int state = rk_cancel_disable();
     pthread_mutex_lock(&client->lock);
     client->drive.is_starting = false;
     pthread_mutex_unlock(&client->lock);
@@ -93,6 +95,7 @@ void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
            rk_io_next_callback(client) > rk_now_ms() && !rk_client_is_closing(client))
         rk_io_once(client, until, false);
     give_back(client);
+    rk_cancel_restore(state);
 }
 
 void rk_drive_end(struct rukun_client *client)

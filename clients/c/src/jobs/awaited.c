@@ -5,13 +5,17 @@
 
 void rk_await_begin(struct rk_awaited *awaited, rukun_client *client)
 {
+    awaited->client = client;
     pthread_mutex_lock(&client->lock);
     rk_list_push_back(&client->awaited, &awaited->link);
     pthread_mutex_unlock(&client->lock);
 }
 
-void rk_await_end(struct rk_awaited *awaited, rukun_client *client)
+void rk_await_end(void *context)
 {
+    struct rk_awaited *awaited = context;
+    struct rukun_client *client = awaited->client;
+    if (client == NULL) return;
     pthread_mutex_lock(&client->lock);
     rk_list_remove(&awaited->link);
     pthread_mutex_unlock(&client->lock);

@@ -66,9 +66,9 @@ rukun_status rukun_queue_wait(rukun_list **out, rukun_client *client, const char
         enum rk_status status = rk_job_call(&call, client, id, end_ms - now, err);
         bool waits = status == RK_OK && wait_ms != 0;
         struct rk_awaited awaited = {.message_id = id};
+        RK_GUARD(guard, rk_await_end, &awaited);
         if (waits) rk_await_begin(&awaited, client);
         rukun_status result = rk_wait_list(out, status, call, err);
-        if (waits) rk_await_end(&awaited, client);
         now = rk_now_ms();
         if (result != RUKUN_OK || rukun_list_job(*out)->has_ended || now >= end_ms)
             return result;

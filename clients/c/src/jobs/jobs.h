@@ -6,6 +6,7 @@
 #define RUKUN_JOBS_JOBS_H
 
 #include "queue/queue.h"
+#include "util/unwind.h"
 
 /* Sets a text field of a request unless the text is NULL. The request check reports a
  * required field that is missing. */
@@ -73,13 +74,15 @@ enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const ch
  * that waits. */
 struct rk_awaited {
     struct rk_list link;
+    rukun_client *client;       /* NULL until it has begun */
     const char *message_id;     /* or NULL */
     const char *topic, *jobset; /* or NULL */
 };
 
 /* The client is checked. */
 void rk_await_begin(struct rk_awaited *awaited, rukun_client *client);
-void rk_await_end(struct rk_awaited *awaited, rukun_client *client);
+/* For RK_GUARD, with a struct rk_awaited. */
+void rk_await_end(void *context);
 /* (lock) */
 bool rk_is_awaited(rukun_client *client, const rukun_deliveries *deliveries, size_t index);
 

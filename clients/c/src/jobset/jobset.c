@@ -63,6 +63,7 @@ rukun_status rukun_jobset_wait(rukun_client *client, const char *topic, const ch
     struct rk_set_state set = {0};
     uint64_t now = rk_now_ms(), end_ms = now + rk_sooner(wait_ms, UINT64_MAX - now);
     struct rk_awaited awaited = {.topic = topic, .jobset = name};
+    RK_GUARD(guard, rk_await_end, &awaited);
     rk_await_begin(&awaited, client);
     for (bool continues = true; continues;) {
         struct rk_request request;
@@ -76,7 +77,6 @@ rukun_status rukun_jobset_wait(rukun_client *client, const char *topic, const ch
                                                      : rk_status_is_outage(status) &&
                                                            now - began_ms >= OUTAGE_MIN_MS);
     }
-    rk_await_end(&awaited, client);
     if (status == RK_OK) *info = set.info;
     return (rukun_status)status;
 }

@@ -265,6 +265,11 @@ static enum rk_status seal(struct submission *u)
     }
 }
 
+static void submission_fini(void *context)
+{
+    rk_arena_fini(&((struct submission *)context)->arena);
+}
+
 rukun_status rukun_jobset_submit(rukun_client *client, const char *topic, const char *name,
                                  const rukun_message *jobs, size_t count,
                                  const rukun_submit_opts *opts, rukun_jobset_info *info,
@@ -279,12 +284,12 @@ rukun_status rukun_jobset_submit(rukun_client *client, const char *topic, const 
                            .request_max = RK_BATCH_MAX};
     rukun_submit_opts_init(&u.opts);
     rk_arena_init(&u.arena);
+    RK_GUARD(guard, submission_fini, &u);
     enum rk_status status = RK_OPTIONS_TAKE(&u.opts, opts, "opts", err);
     if (status == RK_OK) status = prepare(&u);
     if (status == RK_OK) status = open_set(&u);
     if (status == RK_OK) status = add_missing(&u);
     if (status == RK_OK) status = seal(&u);
-    rk_arena_fini(&u.arena);
     if (status != RK_OK && (u.is_created || u.has_added)) rk_error_set_unknown(err);
     u.set.info.created = u.is_created;
     if (status == RK_OK && info != NULL) *info = u.set.info;

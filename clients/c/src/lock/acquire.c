@@ -420,6 +420,8 @@ enum rk_status rk_acquire_check(struct rukun_lock *lock, rukun_error *err)
 
 struct blocked {
     struct rukun_client *client;
+    struct rukun_lock *lock;
+    struct rk_acquire *acquire;
     struct rk_latch waiter;
     enum rk_status status;
     rukun_error *err;
@@ -434,35 +436,57 @@ static void blocked_done(void *context, enum rk_status status, const rukun_error
     rk_latch_open(&blocked->waiter, blocked->client);
 }
 
+/* (lock) */
+static void cancel_and_wait(struct blocked *blocked)
+{
+    if (blocked->waiter.is_done) return;
+    rk_acquire_cancel(blocked->acquire);
+    rk_client_wake(blocked->client);
+    while (!blocked->waiter.is_done) /* which is at once */
+        rk_latch_sleep(&blocked->waiter, blocked->client);
+}
+
+/* The caller never gets the handle, so a grant is released. */
+static void leave_unwound(void *context)
+{
+    struct blocked *blocked = context;
+    pthread_mutex_lock(&blocked->client->lock);
+    cancel_and_wait(blocked);
+    rk_drive_end(blocked->client);
+    pthread_mutex_unlock(&blocked->client->lock);
+    if (blocked->status == RK_OK) abandon_grant(blocked->lock, NULL);
+    rk_lock_destroy(blocked->lock);
+}
+
 enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *opts,
                                rukun_error *err)
 {
     struct rukun_client *client = lock->client;
     rukun_error own;
     rukun_error_init(&own);
-    struct blocked blocked = {.client = client, .err = &own};
+    struct blocked blocked = {.client = client, .lock = lock, .err = &own};
     uint64_t began_us = rk_hook_begin(client);
-    struct rk_acquire *acquire = NULL;
     enum rk_status status =
-        rk_acquire_new(&acquire, lock, opts, blocked_done, &blocked, err);
+        rk_acquire_new(&blocked.acquire, lock, opts, blocked_done, &blocked, err);
     if (status != RK_OK) return status;
     pthread_mutex_lock(&client->lock);
     uint64_t interrupts = client->interrupts;
     pthread_mutex_unlock(&client->lock);
     bool is_driving = rk_drive_begin(client);
-    rk_acquire_start(acquire);
+    rk_acquire_start(blocked.acquire);
     if (is_driving) rk_drive_run(client, &blocked.waiter);
+    RK_GUARD(guard, leave_unwound, &blocked);
+    rk_cancel_point();
     pthread_mutex_lock(&client->lock);
-    if (!rk_latch_wait(&blocked.waiter, client, interrupts, false)) {
-        rk_acquire_cancel(acquire);
-        rk_client_wake(client);
-        while (!blocked.waiter.is_done) /* which is at once */
-            rk_latch_sleep(&blocked.waiter, client);
-    }
+    if (!rk_latch_wait(&blocked.waiter, client, interrupts, false))
+        cancel_and_wait(&blocked);
+    rk_guard_dismiss(&guard);
     rk_drive_end(client);
     pthread_mutex_unlock(&client->lock);
     status = blocked.status == RK_OK ? rk_acquire_check(lock, &own) : blocked.status;
     if (status != RK_OK) rk_error_copy(err, &own);
+    int state = rk_cancel_disable();
     rk_hook_report(client, RK_OP_LOCK_ACQUIRE, began_us, status, &own);
+    rk_cancel_restore(state);
     return status;
 }

@@ -109,7 +109,9 @@ static enum rk_status run(struct rk_extend *extend, rukun_error *err)
         struct rk_arena arena;
         struct rk_reply reply;
         rk_arena_init(&arena);
+        int state = rk_cancel_disable(); /* the handle must learn the outcome */
         status = rk_call_wait(call, &arena, &reply, &own);
+        rk_cancel_restore(state);
         bool has_response = status == RK_OK;
         status = rk_extend_finish(extend, status, call, &reply, &own);
         if (has_response) rk_call_free(call);

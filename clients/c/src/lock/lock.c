@@ -264,11 +264,13 @@ static rukun_status acquire(rukun_lock **out, rukun_client *client,
 {
     if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
     rukun_lock_opts own;
-    enum rk_status status = rk_lock_prepare(out, client, wanted, &own, err);
-    if (status == RK_OK) status = rk_lock_acquire(*out, &own, err);
-    if (status == RK_OK || *out == NULL) return (rukun_status)status;
-    rk_lock_destroy(*out);
-    *out = NULL;
+    rukun_lock *lock = *out = NULL; /* a cancelled thread leaves *out so */
+    enum rk_status status = rk_lock_prepare(&lock, client, wanted, &own, err);
+    if (status == RK_OK) status = rk_lock_acquire(lock, &own, err);
+    if (status == RK_OK)
+        *out = lock;
+    else if (lock != NULL)
+        rk_lock_destroy(lock);
     return (rukun_status)status;
 }
 
@@ -384,7 +386,9 @@ enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
     rukun_error_init(&own);
     struct rk_call *call = NULL;
     status = release_call_new(&call, lock, &request, &own);
+    int state = rk_cancel_disable(); /* what follows must run */
     if (status == RK_OK) status = rk_call_wait_status(call, &own);
+    rk_cancel_restore(state);
     if (status == RK_OK) {
         hold_end(lock);
         return RK_OK;

@@ -6,6 +6,7 @@
 #include "lock/leases.h"
 #include "session/session.h"
 #include "util/holds.h"
+#include "util/unwind.h"
 
 enum { RK_OWNER_SIZE = RK_NAME_MAX + 1 };
 

@@ -36,8 +36,10 @@ void rk_lost_forget(struct rukun_lock *lock)
     bool is_own_thread = pthread_equal(pthread_self(), client->thread) != 0;
     pthread_mutex_lock(&client->lock);
     rk_list_remove(&lock->watch);
+    int state = rk_cancel_disable();
     while (client->locks->holds.telling == lock && !is_own_thread)
         pthread_cond_wait(&client->changed, &client->lock);
+    rk_cancel_restore(state);
     pthread_mutex_unlock(&client->lock);
 }
 

@@ -54,6 +54,8 @@ enum rk_status rk_named_call(struct rk_call **out, struct rukun_client *client,
         problem.status = status;
         (void)rk_error_of_api(err, &problem);
     }
+    if (status != RK_OK && rk_op_settles(info->op))
+        client->calls->features->invalid(client, json, rk_error_text(err, status));
     rk_arena_fini(&arena);
     return status;
 }

@@ -21,9 +21,7 @@ static size_t sequence_size(const char *text)
     return 0;
 }
 
-/* Copies the whole characters that fit. Invalid bytes become question marks, and whatever
- * looks like a token is masked. Returns the size. */
-static size_t reason_clean(char out[RK_REASON_MAX], const char *reason)
+size_t rk_reason_clean(char *out, const char *reason)
 {
     size_t used = 0;
     while (reason[used] != '\0' && used < RK_REASON_MAX) {
@@ -35,7 +33,6 @@ static size_t reason_clean(char out[RK_REASON_MAX], const char *reason)
             memcpy(out + used, reason + used, size);
         used += size;
     }
-    (void)rk_token_mask(out, used);
     return used;
 }
 
@@ -49,9 +46,11 @@ enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
     if (status != RK_OK) return status;
     if (reason != NULL && reason[0] != '\0') {
         char text[RK_REASON_MAX];
+        size_t size = rk_reason_clean(text, reason);
+        (void)rk_token_mask(text, size);
         call->reason_offset = call->fields.size;
         rk_pack_string(&call->fields, "reason");
-        rk_pack_text(&call->fields, rk_slice_of(text, reason_clean(text, reason)));
+        rk_pack_text(&call->fields, rk_slice_of(text, size));
         call->field_count++;
     }
     if (rk_buf_check(&call->fields) != RK_OK) {

@@ -342,6 +342,7 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         struct rk_delivery_out *from = &reply->messages[i];
         struct delivery *to = &deliveries->items[i];
         enum rk_status status = rk_call_value(call->client, &from->message, arena);
+        if (status == RK_OK) status = rk_call_terminate(call, &from->message.bytes, arena);
         if (status != RK_OK) (void)rk_error_set(err, status, "out of memory");
         if (status == RK_OK) status = rk_id_take(to->id, from->id, err);
         if (status == RK_OK) status = rk_id_take(to->message_id, from->message_id, err);
@@ -597,6 +598,16 @@ const char *rukun_delivery_header_value(const rukun_deliveries *deliveries, size
 {
     const struct delivery *delivery = delivery_at(deliveries, index);
     return at < delivery->header_count ? delivery->headers[at].value : NULL;
+}
+
+const char *rukun_delivery_header(const rukun_deliveries *deliveries, size_t index,
+                                  const char *name)
+{
+    const struct delivery *delivery = delivery_at(deliveries, index);
+    for (size_t at = 0; name != NULL && at < delivery->header_count; at++)
+        if (strcmp(delivery->headers[at].name, name) == 0)
+            return delivery->headers[at].value;
+    return NULL;
 }
 
 void rukun_deliveries_free(rukun_deliveries *deliveries)

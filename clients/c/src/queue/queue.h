@@ -34,7 +34,10 @@ enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *cl
                                    const char *id, const rukun_message *job_result,
                                    const rukun_follow_up *follow_ups, size_t count,
                                    rukun_error *err);
-/* failure.c: see rukun_queue_fail. */
+/* failure.c. Copies the whole characters that fit into RK_REASON_MAX bytes, and returns
+ * their size. Invalid bytes become question marks. */
+size_t rk_reason_clean(char *out, const char *reason);
+/* See rukun_queue_fail. */
 enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
                             const char *id, uint64_t delay_ms, const char *reason,
                             rukun_error *err);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "api/table.h"
 #include "base/alloc.h"
 
 enum { RETURN_MS = 2000 }; /* then it is a nack: who returns something is about to leave */
@@ -24,6 +25,16 @@ static enum rk_status request_begin(struct rk_request *request, enum rk_op op,
     return RK_OK;
 }
 
+/* Passes the status on. A worker must not ack a job after its handler's request has failed.
+ */
+static enum rk_status built(enum rk_status status, struct rukun_client *client,
+                            const char *id, const rukun_error *err)
+{
+    if (status != RK_OK)
+        client->calls->features->invalid(client, id, rk_error_text(err, status));
+    return status;
+}
+
 enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
                               enum rk_op op, const char *id, uint64_t ms, rukun_error *err)
 {
@@ -40,7 +51,7 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
     status = rk_call_new(out, client, &request, 0, err);
     if (status == RK_OK && op == RK_OP_QUEUE_EXTEND)
         rk_keepalive_set_visibility(client, request.id, ms);
-    return status;
+    return rk_op_settles(op) ? built(status, client, id, err) : status;
 }
 
 enum rk_status rk_snooze_call(struct rk_call **out, struct rukun_client *client,
@@ -83,10 +94,10 @@ enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *cl
 {
     struct rk_request request;
     enum rk_status status = request_begin(&request, RK_OP_QUEUE_ACK, client, id, err);
-    if (status == RK_OK && job_result != NULL)
-        status = (enum rk_status)rukun_message_check(job_result, err);
     if (status != RK_OK) return status;
     if (job_result != NULL) {
+        status = (enum rk_status)rukun_message_check(job_result, err);
+        if (status != RK_OK) return built(status, client, id, err);
         request.value = (struct rk_value){rk_slice_of(job_result->data, job_result->size),
                                           (uint8_t)job_result->encoding};
         RK_SET(&request, VALUE);
@@ -96,7 +107,7 @@ enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *cl
     status = follow_ups_fill(&request, follow_ups, count, &arena, err);
     if (status == RK_OK) status = rk_call_new(out, client, &request, 0, err);
     rk_arena_fini(&arena);
-    return status;
+    return built(status, client, id, err);
 }
 
 static rukun_status settle(rukun_client *client, enum rk_op op, const char *id, uint64_t ms,
@@ -157,12 +168,13 @@ rukun_status rukun_queue_reject(rukun_client *client, const char *id, const char
     if (status != RK_OK) return (rukun_status)status;
     request.dead = true;
     RK_SET(&request, DEAD);
-    if (reason != NULL) {
-        request.reason = rk_slice_of_string(reason);
+    char text[RK_REASON_MAX];
+    if (reason != NULL && reason[0] != '\0') {
+        request.reason = rk_slice_of(text, rk_reason_clean(text, reason));
         RK_SET(&request, REASON);
     }
     struct rk_call *call = NULL;
-    status = rk_call_new(&call, client, &request, 0, err);
+    status = built(rk_call_new(&call, client, &request, 0, err), client, id, err);
     return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }
 

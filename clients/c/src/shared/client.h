@@ -97,7 +97,8 @@ bool rk_client_is_closing(struct rukun_client *client);
 void rk_latch_open(struct rk_latch *waiter, struct rukun_client *client);
 /* (lock) Until the end, or for a while. */
 void rk_latch_sleep(struct rk_latch *waiter, struct rukun_client *client);
-/* (lock) False if the call is interrupted before its end or, if is_undoable, after it. */
+/* (lock) False if the call is interrupted before its end or, if is_undoable, after it.
+ * It can unwind, with the mutex unlocked. */
 bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
                    uint64_t interrupts, bool is_undoable);
 #endif

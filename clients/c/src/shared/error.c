@@ -13,7 +13,7 @@ const char *rukun_status_name(rukun_status status)
 
 const char *rukun_version(void)
 {
-    return RUKUN_VERSION_TEXT;
+    return RUKUN_VERSION_STRING;
 }
 
 enum rk_status rk_error_set(rukun_error *err, enum rk_status status, const char *format,
@@ -55,4 +55,10 @@ bool rk_status_is_outage(enum rk_status status)
 {
     return status == RK_EUNAVAILABLE || status == RK_ECONNECT || status == RK_EUNKNOWN ||
            status == RK_ENOTLEADER || status == RK_EDROPPED;
+}
+
+const char *rk_error_text(const rukun_error *err, enum rk_status status)
+{
+    bool is_filled = err != NULL && err->struct_size >= sizeof(*err);
+    return is_filled ? err->message : rk_status_info(status)->title;
 }

@@ -13,4 +13,6 @@ void rk_error_set_unknown(rukun_error *err);
 void rk_error_copy(rukun_error *err, const rukun_error *from);
 /* Whether the status means that the cluster was unreachable or had no leader. */
 bool rk_status_is_outage(enum rk_status status);
+/* The message of a failure with this status, even if the caller has passed no `err`. */
+const char *rk_error_text(const rukun_error *err, enum rk_status status);
 #endif

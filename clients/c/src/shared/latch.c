@@ -1,5 +1,6 @@
 /* latch.c - a caller waits for the end of its call. */
 #include "shared/client.h"
+#include "util/unwind.h"
 
 enum { SLICE_MS = 1000, SLICE_ASKING_MS = 50 };
 
@@ -15,9 +16,11 @@ bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
     while (!waiter->is_done) {
         if (client->interrupts != interrupts) return false;
         rk_latch_sleep(waiter, client);
-        if (waiter->is_done || client->interrupted == NULL) continue;
+        if (waiter->is_done) continue;
         pthread_mutex_unlock(&client->lock);
-        int is_interrupted = client->interrupted(client->context);
+        rk_cancel_point();
+        bool is_interrupted =
+            client->interrupted != NULL && client->interrupted(client->context) != 0;
         pthread_mutex_lock(&client->lock);
         if (is_interrupted && (!waiter->is_done || is_undoable)) return false;
     }

@@ -1,5 +1,6 @@
 /* platform.c - the implementations of platform.h for Linux, macOS and plain POSIX. */
 #include "util/platform.h"
+#include "util/unwind.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -90,6 +91,7 @@ void rk_cond_init(pthread_cond_t *cond)
 void rk_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t ms)
 {
     const struct timespec span = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
+    int state = rk_cancel_disable();
 #ifdef __APPLE__
     pthread_cond_timedwait_relative_np(cond, mutex, &span);
 #else
@@ -100,6 +102,7 @@ void rk_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t ms)
     at.tv_nsec %= 1000000000;
     pthread_cond_timedwait(cond, mutex, &at);
 #endif
+    rk_cancel_restore(state);
 }
 
 #ifdef USE_LINUX
@@ -176,23 +179,34 @@ bool rk_wakeup_init(struct rk_wakeup *wakeup)
 void rk_wakeup_fini(struct rk_wakeup *wakeup)
 {
     if (wakeup->fd < 0) return;
+    int state = rk_cancel_disable();
     if (wakeup->write_fd != wakeup->fd) close(wakeup->write_fd);
     close(wakeup->fd);
+    rk_cancel_restore(state);
     wakeup->fd = wakeup->write_fd = -1;
 }
 
 void rk_wakeup_signal(const struct rk_wakeup *wakeup)
 {
     const uint64_t one = 1;
+#ifdef USE_LINUX
+    /* Unlike write, this is no cancellation point. Signal handlers get here too. */
+    long written = syscall(SYS_write, wakeup->write_fd, &one, sizeof(one));
+#else
+    int state = rk_cancel_disable();
     ssize_t written = write(wakeup->write_fd, &one, sizeof(one));
+    rk_cancel_restore(state);
+#endif
     (void)written; /* EAGAIN: it is full, and therefore readable */
 }
 
 void rk_wakeup_clear(const struct rk_wakeup *wakeup)
 {
     uint64_t signals[64]; /* an eventfd returns all of its signals as one */
+    int state = rk_cancel_disable();
     while (read(wakeup->fd, signals, sizeof(signals)) == (ssize_t)sizeof(signals)) {
     }
+    rk_cancel_restore(state);
 }
 
 #ifdef USE_LINUX

@@ -12,6 +12,7 @@ static _Thread_local bool is_in_handler;
 void rk_workers_init(struct rk_workers *workers)
 {
     workers->pid = getpid();
+    atomic_init(&workers->drain_end_ms, UINT64_MAX);
     rk_cond_init(&workers->changed);
     rk_list_init(&workers->pools);
     rk_list_init(&workers->works);
@@ -90,17 +91,27 @@ enum rk_status rk_runner_stop_reason(const struct rk_runner *runner)
     return is_cancelled ? RK_ECANCELLED : RK_OK;
 }
 
+void rk_runner_cancel_point(const struct rk_runner *runner)
+{
+    rk_cancel_restore(runner->cancel_state);
+    rk_cancel_point();
+    (void)rk_cancel_disable();
+}
+
 bool rk_runner_pause(const struct rk_runner *runner, uint64_t ms)
 {
     struct rukun_client *client = runner->client;
     uint64_t now = rk_now_ms(), until = now + ms;
-    pthread_mutex_lock(&client->lock);
-    for (; now < until && rk_runner_stop_reason(runner) == RK_OK; now = rk_now_ms())
-        rk_cond_wait_ms(&client->workers->changed, &client->lock,
-                        rk_sooner(until - now, CLOSE_CHECK_MS));
-    bool continues = rk_runner_stop_reason(runner) == RK_OK;
-    pthread_mutex_unlock(&client->lock);
-    return continues;
+    for (;; now = rk_now_ms()) {
+        rk_runner_cancel_point(runner);
+        pthread_mutex_lock(&client->lock);
+        bool continues = rk_runner_stop_reason(runner) == RK_OK;
+        if (continues && now < until)
+            rk_cond_wait_ms(&client->workers->changed, &client->lock,
+                            rk_sooner(until - now, CLOSE_CHECK_MS));
+        pthread_mutex_unlock(&client->lock);
+        if (!continues || now >= until) return continues;
+    }
 }
 
 /* Unlike rukun_process_id, getpid is safe in a signal handler. */

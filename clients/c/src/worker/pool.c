@@ -26,13 +26,23 @@ struct rk_pool {
     bool has_polled;
 };
 
+/* NULL after the last one. */
+static const char *topic_at(const struct rk_runner *runner, size_t at)
+{
+    if (runner->opts.topics != NULL) return runner->opts.topics[at];
+    return at == 0 ? runner->topic : NULL;
+}
+
 enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err)
 {
     struct rukun_client *client = runner->client;
     const char *consumer = runner->opts.consumer != NULL ? runner->opts.consumer : "";
-    uint64_t selection = rk_hash_seeded(
-        rk_slice_of_string(runner->topic),
-        rk_hash_seeded(rk_slice_of_string(consumer), runner->opts.visibility_ms));
+    uint64_t selection =
+        rk_hash_seeded(rk_slice_of_string(consumer), runner->opts.visibility_ms) +
+        (uint64_t)runner->opts.order;
+    for (size_t i = 0; topic_at(runner, i) != NULL; i++)
+        selection = rk_hash_seeded(rk_slice_of_string(topic_at(runner, i)), selection);
+    rk_list_init(&runner->admitted);
     pthread_mutex_lock(&client->lock);
     struct rk_pool *pool = NULL;
     rk_list_each (at, &client->workers->pools)
@@ -51,38 +61,62 @@ enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err)
     return pool != NULL ? RK_OK : rk_error_set(err, RK_ENOMEM, "out of memory");
 }
 
+static void abandon_all(struct rk_list *works)
+{
+    rk_list_each_safe (at, works) {
+        rk_list_remove(at);
+        rk_work_abandon(RK_CONTAINER(at, struct rk_work, ready));
+    }
+}
+
+/* (lock) Takes the jobs that were consumed for members whose threads have ended since. */
+static void take_surplus(struct rk_list *surplus, struct rk_pool *pool)
+{
+    uint32_t count = 0;
+    rk_list_each_safe (at, &pool->ready) {
+        if (++count <= pool->idle_count) continue;
+        rk_list_remove(at);
+        rk_list_push_back(surplus, at);
+    }
+}
+
 void rk_pool_leave(struct rk_runner *runner)
 {
+    struct rukun_client *client = runner->client;
     struct rk_pool *pool = runner->pool;
-    pthread_mutex_lock(&runner->client->lock);
+    if (runner->work != NULL) rk_work_abandon(runner->work);
+    if (runner->batch != NULL) rk_work_batch_release(runner->batch);
+    pthread_mutex_lock(&client->lock);
+    if (runner->is_idle) pool->idle_count--;
+    if (runner->is_polling) pool->is_polling = false;
+    take_surplus(&runner->admitted, pool);
     bool is_last = --pool->member_count == 0;
     if (is_last) rk_list_remove(&pool->link);
     pthread_cond_broadcast(&pool->changed);
-    pthread_mutex_unlock(&runner->client->lock);
+    pthread_cond_broadcast(&client->workers->changed);
+    pthread_mutex_unlock(&client->lock);
+    abandon_all(&runner->admitted);
     if (!is_last) return;
     pthread_cond_destroy(&pool->changed);
     rk_free(pool);
 }
 
-static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_error *err)
+/* Lowers *shortest_ms to the topic's visibility timeout. */
+static enum rk_status read_visibility(uint64_t *shortest_ms, rukun_client *client,
+                                      const char *topic, rukun_error *err)
 {
-    struct rk_pool *pool = runner->pool;
-    if (runner->opts.visibility_ms != 0) pool->visibility_ms = runner->opts.visibility_ms;
-    if (runner->opts.visibility_ms != 0 || rk_now_ms() < pool->visibility_until_ms)
-        return RK_OK;
     struct rk_request request;
     struct rk_reply reply;
     struct rk_call *call = NULL;
     struct rk_arena arena;
     rk_arena_init(&arena);
-    rk_request_about(&request, RK_OP_QUEUE_INFO, runner->topic);
-    enum rk_status status =
-        rk_call_run(&call, runner->client, &request, 0, &arena, &reply, err);
+    rk_request_about(&request, RK_OP_QUEUE_INFO, topic);
+    enum rk_status status = rk_call_run(&call, client, &request, 0, &arena, &reply, err);
     if (status == RK_OK || status == RK_ENOENT) {
-        pool->visibility_ms = status == RK_OK && reply.topic_stats != NULL
-                                  ? reply.topic_stats->settings.visibility_ms
-                                  : VISIBILITY_DEFAULT_MS;
-        pool->visibility_until_ms = rk_now_ms() + VISIBILITY_KEPT_MS;
+        *shortest_ms =
+            rk_sooner(*shortest_ms, status == RK_OK && reply.topic_stats != NULL
+                                        ? reply.topic_stats->settings.visibility_ms
+                                        : VISIBILITY_DEFAULT_MS);
         status = RK_OK;
     }
     rk_call_free(call);
@@ -90,10 +124,26 @@ static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_err
     return status;
 }
 
-/* Moves the admitted jobs of the batch to `admitted`, and returns the others. Suspects are
+static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_error *err)
+{
+    struct rk_pool *pool = runner->pool;
+    uint64_t shortest_ms = UINT64_MAX;
+    if (runner->opts.visibility_ms != 0) pool->visibility_ms = runner->opts.visibility_ms;
+    if (runner->opts.visibility_ms != 0 || rk_now_ms() < pool->visibility_until_ms)
+        return RK_OK;
+    for (size_t i = 0; topic_at(runner, i) != NULL; i++) {
+        enum rk_status status =
+            read_visibility(&shortest_ms, runner->client, topic_at(runner, i), err);
+        if (status != RK_OK) return status;
+    }
+    pool->visibility_ms = shortest_ms;
+    pool->visibility_until_ms = rk_now_ms() + VISIBILITY_KEPT_MS;
+    return RK_OK;
+}
+
+/* Moves the admitted jobs of the batch to the runner, and returns the others. Suspects are
  * judged first, because the isolation of one excludes the rest. */
-static void triage(struct rk_list *admitted, const struct rk_runner *runner,
-                   struct rk_work_batch *batch)
+static void triage(struct rk_runner *runner, struct rk_work_batch *batch)
 {
     struct rukun_client *client = runner->client;
     size_t count = rukun_deliveries_count(batch->deliveries);
@@ -106,22 +156,23 @@ static void triage(struct rk_list *admitted, const struct rk_runner *runner,
         enum rk_admission admission = rk_gate_admit(client, work);
         pthread_mutex_unlock(&client->lock);
         if (admission == RK_ADMIT || admission == RK_ADMIT_ISOLATED) {
-            rk_list_push_back(admitted, &work->ready);
+            rk_list_push_back(&runner->admitted, &work->ready);
             continue;
         }
+        runner->work = work;
         (void)rk_work_postpone(runner, work, admission == RK_RETURN ? 0 : POSTPONE_MS);
+        runner->work = NULL;
         rk_work_free(work);
     }
 }
 
-static enum rk_status consume(struct rk_list *admitted, const struct rk_runner *runner,
-                              uint32_t max, rukun_error *err)
+static enum rk_status consume(struct rk_runner *runner, uint32_t max, rukun_error *err)
 {
-    enum rk_status status = learn_visibility(runner, err);
-    if (status != RK_OK) return status;
-    struct rk_work_batch *batch = rk_calloc(1, sizeof(*batch));
+    struct rk_work_batch *batch = runner->batch = rk_calloc(1, sizeof(*batch));
     if (batch == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     atomic_init(&batch->references, 1);
+    rk_cancel_restore(runner->cancel_state);
+    enum rk_status status = learn_visibility(runner, err);
     rukun_consume_opts opts;
     rukun_consume_opts_init(&opts);
     opts.consumer = runner->opts.consumer;
@@ -129,9 +180,15 @@ static enum rk_status consume(struct rk_list *admitted, const struct rk_runner *
     opts.wait_ms = POLL_MS;
     opts.visibility_ms = runner->pool->visibility_ms;
     opts.keepalive = 1;
-    status = (enum rk_status)rukun_queue_consume(&batch->deliveries, runner->client,
-                                                 runner->topic, &opts, err);
-    if (status == RK_OK) triage(admitted, runner, batch);
+    opts.topics = runner->opts.topics;
+    opts.order = (rukun_topic_order)runner->opts.order;
+    if (status == RK_OK)
+        status = (enum rk_status)rukun_queue_consume(
+            &batch->deliveries, runner->client, opts.topics == NULL ? runner->topic : NULL,
+            &opts, err);
+    (void)rk_cancel_disable();
+    if (status == RK_OK) triage(runner, batch);
+    runner->batch = NULL;
     rk_work_batch_release(batch);
     return status;
 }
@@ -146,15 +203,13 @@ static bool is_temporary(const struct rk_pool *pool, const rukun_error *err)
 }
 
 /* (lock) Unlocks during the request. */
-static enum rk_status poll_once(const struct rk_runner *runner, rukun_error *err)
+static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
 {
     struct rk_pool *pool = runner->pool;
-    struct rk_list admitted;
-    rk_list_init(&admitted);
     uint32_t max = pool->idle_count;
-    pool->is_polling = true;
+    pool->is_polling = runner->is_polling = true;
     pthread_mutex_unlock(&runner->client->lock);
-    enum rk_status status = consume(&admitted, runner, max, err);
+    enum rk_status status = consume(runner, max, err);
     pool->has_polled = pool->has_polled || status == RK_OK;
     if (status != RK_OK && is_temporary(pool, err)) {
         rk_runner_report(runner, NULL, err);
@@ -162,39 +217,55 @@ static enum rk_status poll_once(const struct rk_runner *runner, rukun_error *err
         status = RK_OK;
     }
     pthread_mutex_lock(&runner->client->lock);
-    pool->is_polling = false;
-    if (!rk_list_is_empty(&admitted)) rk_list_splice_back(&pool->ready, &admitted);
+    pool->is_polling = runner->is_polling = false;
+    if (!rk_list_is_empty(&runner->admitted))
+        rk_list_splice_back(&pool->ready, &runner->admitted);
+    take_surplus(&runner->admitted, pool);
     pthread_cond_broadcast(&pool->changed);
+    if (rk_list_is_empty(&runner->admitted)) return status;
+    pthread_mutex_unlock(&runner->client->lock);
+    abandon_all(&runner->admitted);
+    pthread_mutex_lock(&runner->client->lock);
     return status;
 }
 
+/* (lock) */
+static void wait_idle(const struct rk_runner *runner, pthread_cond_t *changed, uint64_t ms)
+{
+    rk_cond_wait_ms(changed, &runner->client->lock, rk_sooner(ms, IDLE_CHECK_MS));
+    if (!rk_list_is_empty(&runner->pool->ready)) return;
+    pthread_mutex_unlock(&runner->client->lock);
+    rk_runner_cancel_point(runner);
+    pthread_mutex_lock(&runner->client->lock);
+}
+
 /* A member stays until the poll has ended, because that may bring a job for it. */
-enum rk_status rk_pool_next(struct rk_work **out, const struct rk_runner *runner,
-                            rukun_error *err)
+enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err)
 {
     struct rukun_client *client = runner->client;
     struct rk_pool *pool = runner->pool;
     enum rk_status status = RK_OK;
     pthread_mutex_lock(&client->lock);
     pool->idle_count++;
+    runner->is_idle = true;
     while (status == RK_OK && rk_list_is_empty(&pool->ready)) {
         uint64_t closed_ms = rk_gate_closed_ms(client->workers, rk_now_ms());
         if (pool->is_polling)
-            rk_cond_wait_ms(&pool->changed, &client->lock, IDLE_CHECK_MS);
+            wait_idle(runner, &pool->changed, IDLE_CHECK_MS);
         else if ((status = rk_runner_stop_reason(runner)) != RK_OK)
             (void)rk_error_set(err, status, "%s",
                                status == RK_ECLOSED ? "client is closed"
                                                     : "cancelled by the caller");
         else if (closed_ms != 0)
-            rk_cond_wait_ms(&client->workers->changed, &client->lock,
-                            rk_sooner(closed_ms, IDLE_CHECK_MS));
+            wait_idle(runner, &client->workers->changed, closed_ms);
         else
             status = poll_once(runner, err);
     }
     pool->idle_count--;
+    runner->is_idle = false;
     if (status == RK_OK) {
-        *out = RK_CONTAINER(rk_list_first(&pool->ready), struct rk_work, ready);
-        rk_list_remove(&(*out)->ready);
+        runner->work = RK_CONTAINER(rk_list_first(&pool->ready), struct rk_work, ready);
+        rk_list_remove(&runner->work->ready);
     }
     pthread_mutex_unlock(&client->lock);
     return status;

@@ -51,19 +51,22 @@ static uint64_t apply_rate(const struct rk_runner *runner, struct rate *rate,
     return wait_ms;
 }
 
-static enum rk_status run(const struct rk_runner *runner, rukun_handler handler,
+static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
                           struct rate *rate, rukun_error *err)
 {
     for (;;) {
-        struct rk_work *work = NULL;
-        enum rk_status status = rk_pool_next(&work, runner, err);
+        rk_runner_cancel_point(runner);
+        enum rk_status status = rk_pool_next(runner, err);
         if (status != RK_OK) return status;
+        struct rk_work *work = runner->work;
         uint64_t wait_ms = apply_rate(runner, rate, work);
         if (wait_ms == 0 && rk_gate_enter(runner, work)) {
             rukun_error failure;
             rukun_error_init(&failure);
             bool was_in_handler = rk_handler_mark(true);
+            rk_cancel_restore(runner->cancel_state);
             status = (enum rk_status)handler(&work->shown, runner->context, &failure);
+            runner->cancel_state = rk_cancel_disable();
             (void)rk_handler_mark(was_in_handler);
             /* A child that the handler has forked settles nothing. */
             if (rk_client_check(runner->client, err) != RK_OK) return RK_EFORK;
@@ -71,6 +74,7 @@ static enum rk_status run(const struct rk_runner *runner, rukun_handler handler,
             (void)rukun_deadline_use(0);
             rk_work_finish(runner, work, status, &failure);
         }
+        runner->work = NULL;
         rk_gate_leave(runner->client, work);
         if (wait_ms != 0 && wait_for_token(runner, rate, wait_ms))
             rate->token_until_ms = rk_now_ms() + TOKEN_KEPT_MS;
@@ -84,6 +88,11 @@ static enum rk_status options_take(struct rk_runner *runner, struct rate *rate,
     rukun_limit_opts_init(&rate->opts);
     enum rk_status status = RK_OPTIONS_TAKE(&runner->opts, opts, "opts", err);
     if (status != RK_OK) return status;
+    if ((runner->topic == NULL) == (runner->opts.topics == NULL))
+        return rk_error_set(err, RK_EINVAL, "pass either a topic or the option topics");
+    if (runner->opts.topics != NULL) runner->topic = runner->opts.topics[0];
+    if (runner->topic == NULL)
+        return rk_error_set(err, RK_ERANGE, "topics: the list is empty");
     if ((runner->opts.limiter == NULL) != (runner->opts.limit == NULL))
         return rk_error_set(err, RK_EINVAL, "set both limiter and limit, or neither");
     if (runner->opts.limiter == NULL) return RK_OK;
@@ -97,31 +106,61 @@ static enum rk_status options_take(struct rk_runner *runner, struct rate *rate,
     return status;
 }
 
+/* The settings of the calling thread, which a run replaces. */
+struct caller {
+    struct rk_runner *runner;
+    rukun_retry retry;
+    uint64_t deadline_ms;
+    bool is_in_handler;
+};
+
+static void run_end(void *context)
+{
+    const struct caller *caller = context;
+    struct rukun_client *client = caller->runner->client;
+    (void)rk_handler_mark(caller->is_in_handler);
+    (void)rukun_deadline_use(caller->deadline_ms);
+    (void)rukun_retry_use(caller->retry);
+    if (rk_client_check(client, NULL) != RK_OK) return;
+    rk_pool_leave(caller->runner);
+    rk_client_release(client);
+}
+
+static enum rk_status run_in_pool(struct rk_runner *runner, rukun_handler handler,
+                                  struct rate *rate, rukun_error *err)
+{
+    struct caller caller = {runner, rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED),
+                            rukun_deadline_use(0), rk_handler_mark(false)};
+    (void)rk_handler_mark(caller.is_in_handler);
+    rukun_error own;
+    rukun_error_init(&own);
+    rk_client_retain(runner->client);
+    RK_GUARD(guard, run_end, &caller);
+    enum rk_status status = run(runner, handler, rate, &own);
+    if (status == RK_ECANCELLED && rukun_client_is_draining(runner->client)) return RK_OK;
+    rk_error_copy(err, &own);
+    return status;
+}
+
+static void cancel_state_restore(const struct rk_runner *runner)
+{
+    rk_cancel_restore(runner->cancel_state);
+}
+
 rukun_status rukun_queue_run(rukun_client *client, const char *topic, rukun_handler handler,
                              void *context, const rukun_run_opts *opts, rukun_error *err)
 {
-    struct rk_runner runner = {.client = client, .topic = topic, .context = context};
+    struct rk_runner runner __attribute__((cleanup(cancel_state_restore))) = {
+        .client = client,
+        .topic = topic,
+        .context = context,
+        .cancel_state = rk_cancel_disable()};
     struct rate rate = {0};
     enum rk_status status = rk_client_check(client, err);
-    if (status == RK_OK && (topic == NULL || handler == NULL))
-        return (rukun_status)rk_error_set(err, RK_EINVAL, "topic or handler is NULL");
+    if (status == RK_OK && handler == NULL)
+        return (rukun_status)rk_error_set(err, RK_EINVAL, "handler is NULL");
     if (status == RK_OK) status = options_take(&runner, &rate, opts, err);
     if (status == RK_OK) status = rk_pool_join(&runner, err);
-    if (status != RK_OK) return (rukun_status)status;
-    rukun_error own;
-    rukun_error_init(&own);
-    rk_client_retain(client);
-    rukun_retry retry = rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
-    uint64_t deadline_ms = rukun_deadline_use(0);
-    status = run(&runner, handler, &rate, &own);
-    (void)rukun_deadline_use(deadline_ms);
-    (void)rukun_retry_use(retry);
-    bool is_drained = status == RK_ECANCELLED && rukun_client_is_draining(client);
-    if (status != RK_EFORK) {
-        rk_pool_leave(&runner);
-        rk_client_release(client);
-    }
-    if (is_drained) return RUKUN_OK;
-    rk_error_copy(err, &own);
+    if (status == RK_OK) status = run_in_pool(&runner, handler, &rate, err);
     return (rukun_status)status;
 }

@@ -15,16 +15,16 @@ struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, s
     rukun_deliveries *deliveries = batch->deliveries;
     size_t size = 0;
     const void *data = rukun_delivery_data(deliveries, index, &size);
-    struct rk_work *work = rk_calloc(1, sizeof(*work) + size + 1);
+    struct rk_work *work = rk_calloc(1, sizeof(*work));
     if (work == NULL) return NULL;
-    memcpy(work->data, data, size);
-    work->shown = (rukun_work){
-        .client = client,
-        .id = rukun_delivery_id(deliveries, index),
-        .message_id = rukun_delivery_message_id(deliveries, index),
-        .message = {work->data, size, rukun_delivery_encoding(deliveries, index)},
-        .deliveries = deliveries,
-        .index = index};
+    rk_list_init(&work->link);
+    work->shown =
+        (rukun_work){.client = client,
+                     .id = rukun_delivery_id(deliveries, index),
+                     .message_id = rukun_delivery_message_id(deliveries, index),
+                     .message = {data, size, rukun_delivery_encoding(deliveries, index)},
+                     .deliveries = deliveries,
+                     .index = index};
     work->keepalive = rukun_delivery_keepalive(deliveries, index);
     work->batch = batch;
     batch->references++;
@@ -62,7 +62,8 @@ void rk_runner_report(const struct rk_runner *runner, const struct rk_work *work
     if (runner->opts.on_error != NULL)
         runner->opts.on_error(runner->context, work != NULL ? &work->shown : NULL, err);
     else if (work != NULL)
-        (void)fprintf(stderr, "rukun: %s: job %s: %s\n", runner->topic,
+        (void)fprintf(stderr, "rukun: %s: job %s: %s\n",
+                      rukun_delivery_topic(work->shown.deliveries, work->shown.index),
                       work->shown.message_id, err->message);
     else
         (void)fprintf(stderr, "rukun: %s: %s\n", runner->topic, err->message);
@@ -84,6 +85,46 @@ void rk_work_note(const struct rk_call *call, const struct rk_reply *reply)
                                                   : rk_status_info(reply->status)->title);
     }
     pthread_mutex_unlock(&client->lock);
+}
+
+void rk_work_note_invalid(struct rukun_client *client, const char *subject, const char *why)
+{
+    pthread_mutex_lock(&client->lock);
+    rk_list_each (at, &client->workers->works) {
+        struct rk_work *work = RK_CONTAINER(at, struct rk_work, link);
+        if (work->is_started && strstr(subject, work->shown.id) != NULL)
+            (void)snprintf(work->settle_error, sizeof(work->settle_error), "%s", why);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+static void on_abandoned(struct rk_call *call, void *context)
+{
+    (void)context;
+    rk_call_free(call);
+}
+
+/* If the request fails, the visibility timeout redelivers the job. */
+void rk_work_abandon(struct rk_work *work)
+{
+    struct rukun_client *client = work->shown.client;
+    struct rk_call *call = NULL;
+    pthread_mutex_lock(&client->lock);
+    bool is_open = !work->is_settled && !work->is_overdue;
+    bool is_admitted = rk_list_is_linked(&work->link);
+    pthread_mutex_unlock(&client->lock);
+    rukun_retry before = rukun_retry_use(RUKUN_RETRY_UNTIL_DEADLINE);
+    if (is_open && work->is_started)
+        (void)rk_fail_call(&call, client, work->shown.id, RUKUN_WAIT_FOREVER,
+                           "the handler threw an exception, or its thread ended", NULL);
+    else if (is_open)
+        (void)rk_settle_call(&call, client, RK_OP_QUEUE_RETURN, work->shown.id, 0, NULL);
+    (void)rukun_retry_use(before);
+    if (call != NULL) rk_call_start_background(call, on_abandoned, NULL);
+    if (is_admitted)
+        rk_gate_leave(client, work);
+    else
+        rk_work_free(work);
 }
 
 static bool is_lost(enum rk_status status)
@@ -152,7 +193,16 @@ rukun_status rukun_work_progress(rukun_work *shown, const rukun_message *value,
 rukun_status rukun_work_check(const rukun_work *shown, rukun_error *err)
 {
     if (shown == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "work is NULL");
-    return rukun_keepalive_check(((const struct rk_work *)shown)->keepalive, err);
+    const struct rk_work *work = (const struct rk_work *)shown;
+    rukun_status status = rukun_keepalive_check(work->keepalive, err);
+    if (status != RUKUN_OK) return status;
+    pthread_mutex_lock(&shown->client->lock);
+    bool is_overdue = work->is_overdue;
+    pthread_mutex_unlock(&shown->client->lock);
+    if (!is_overdue) return RUKUN_OK;
+    return (rukun_status)rk_error_set(
+        err, RK_ECANCELLED,
+        "the job was requeued at the drain's time limit; stop working on it");
 }
 
 /* --- acks that need space */
@@ -271,7 +321,8 @@ void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
     struct rukun_client *client = runner->client;
     bool keeps_ack = work->pending_ack != NULL && (status == RK_OK || status == RK_EFULL);
     pthread_mutex_lock(&client->lock);
-    bool is_settled = work->is_settled;
+    bool is_settled = work->is_settled, is_overdue = work->is_overdue;
+    work->has_returned = true;
     if (status == RK_OK && !is_settled && work->settle_error[0] != '\0')
         status = rk_error_set(err, RK_EINVAL,
                               "the handler returned after its attempt to settle the job "
@@ -281,6 +332,7 @@ void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
     if (status != RK_OK && err->message[0] == '\0')
         (void)rk_error_set(err, status, "the handler returned %s",
                            rukun_status_name((rukun_status)status));
+    err->code = (rukun_status)status;
     err->message[sizeof(err->message) - 1] = '\0';
     bool may_nack = !is_settled;
     if (!is_settled) flush_progress(work);
@@ -293,7 +345,7 @@ void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
     rk_runner_report(runner, work, err);
     rukun_error failure;
     rukun_error_init(&failure);
-    if (may_nack &&
+    if (may_nack && !is_overdue &&
         rukun_queue_fail(client, work->shown.id, RUKUN_WAIT_FOREVER, err->message,
                          &failure) != RUKUN_OK &&
         !is_lost((enum rk_status)failure.code))

@@ -14,8 +14,11 @@
 struct rk_workers {
     pid_t pid;
     atomic_bool is_draining;
-    bool has_announced_drain; /* (io) */
+    _Atomic uint64_t drain_end_ms; /* UINT64_MAX: there is no time limit */
+    bool has_announced_drain;      /* (io) */
     /* (lock) */
+    bool is_overdue;        /* that limit has expired; only the loop's owner changes this */
+    uint32_t requeue_count; /* of the jobs that were running then, while in flight */
     pthread_cond_t changed;
     struct rk_list pools;
     struct rk_list works;     /* those that are admitted, until they are settled */
@@ -46,6 +49,8 @@ struct rk_work {
     struct rk_list link;  /* in workers->works */
     struct rk_list ready; /* in its pool, until a thread takes it */
     bool is_started;
+    bool has_returned; /* its handler */
+    bool is_overdue;   /* it was requeued at the time limit of a drain */
     bool is_settled;
     char settle_error[256]; /* of the last attempt to settle it, or "" */
     /* Only the handler uses these. */
@@ -53,17 +58,23 @@ struct rk_work {
     rukun_error rejection;       /* of the pending ack */
     struct rk_buf late_progress;
     uint8_t late_encoding; /* RK_ENCODING_NONE: there is no such report */
-    char data[];
 };
 
 /* One call of rukun_queue_run. */
 struct rk_runner {
     rukun_client *client;
-    const char *topic;
+    const char *topic; /* the first one, if opts.topics has several */
     void *context;
     rukun_run_opts opts;
     struct rk_pool *pool;
     uint64_t interrupts;
+    /* The thread can be cancelled only in its handler, and while it waits for a job. */
+    int cancel_state; /* the caller's */
+    /* What the thread holds, in case its stack is unwound. */
+    struct rk_work *work;
+    struct rk_work_batch *batch;
+    struct rk_list admitted; /* of that batch */
+    bool is_idle, is_polling;
 };
 
 /* drain.c */
@@ -82,6 +93,13 @@ enum rk_status rk_runner_stop_reason(const struct rk_runner *runner);
 /* Sleeps, and returns false as soon as the runner must stop. */
 bool rk_runner_pause(const struct rk_runner *runner, uint64_t ms);
 
+/* Acts on a pending cancellation of the thread, which must hold no mutex. */
+void rk_runner_cancel_point(const struct rk_runner *runner);
+
+/* drain_limit.c (io) */
+void rk_drain_limit_tick(struct rukun_client *client, uint64_t now);
+uint64_t rk_drain_limit_next(struct rukun_client *client);
+
 /* work.c */
 /* Retains the batch. NULL: out of memory. */
 struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch,
@@ -90,6 +108,12 @@ void rk_work_free(struct rk_work *work);
 void rk_work_batch_release(struct rk_work_batch *batch);
 /* Records the result of a call that settles a running job. */
 void rk_work_note(const struct rk_call *call, const struct rk_reply *reply);
+/* See rk_features.invalid. */
+void rk_work_note_invalid(struct rukun_client *client, const char *subject,
+                          const char *why);
+/* Frees a job that no thread will finish. It is nacked in the background if it has started,
+ * and otherwise requeued. */
+void rk_work_abandon(struct rk_work *work);
 /* Settles the job after its handler has returned this status and error. */
 void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
                     enum rk_status status, rukun_error *err);
@@ -113,8 +137,8 @@ void rk_gate_leave(struct rukun_client *client, struct rk_work *work);
 
 /* pool.c */
 enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err);
+/* Also abandons whatever the runner still holds. */
 void rk_pool_leave(struct rk_runner *runner);
-/* Waits for an admitted job. An error ends the run. */
-enum rk_status rk_pool_next(struct rk_work **out, const struct rk_runner *runner,
-                            rukun_error *err);
+/* Waits for an admitted job, and stores it in runner->work. An error ends the run. */
+enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err);
 #endif
