@@ -16,18 +16,27 @@ static rukun_status look_up(rukun_filling *price, void *job, rukun_error *err)
 {
     const char *product = ((rukun_work *)job)->message.data;
     char text[24];
-    int size = snprintf(text, sizeof(text), "%ld", 100 * strtol(product, NULL, 10));
-    return rukun_filling_set(price, &(rukun_message){text, (size_t)size, RUKUN_JSON}, err);
+    (void)snprintf(text, sizeof(text), "%ld", 100 * strtol(product, NULL, 10));
+    rukun_message value = rukun_message_json(text);
+    return rukun_filling_set(price, &value, err);
 }
 
 static rukun_status summarize(const char *invoice, rukun_error *err)
 {
-    rukun_list *rows = NULL; /* one page has up to 1,000 */
-    rukun_status status =
-        rukun_jobset_results(&rows, client, "rows", invoice, "done", NULL, err);
+    rukun_list *rows = NULL;
+    rukun_list_opts page;
+    rukun_list_opts_init(&page);
+    page.limit = 300;
+    rukun_status status;
     long total = 0;
-    for (size_t i = 0; i < rukun_list_count(rows); i++)
-        total += strtol(rukun_list_jobset_result(rows, i)->result.data, NULL, 10);
+    do {
+        rukun_list *previous = rows; /* it owns page.after */
+        status = rukun_jobset_results(&rows, client, "rows", invoice, "done", &page, err);
+        rukun_list_free(previous);
+        for (size_t i = 0; i < rukun_list_count(rows); i++)
+            total += strtol(rukun_list_jobset_result(rows, i)->result.data, NULL, 10);
+        page.after = rukun_list_after(rows);
+    } while (page.after != NULL);
     if (status == RUKUN_OK) (void)fprintf(stderr, "%s: total %ld\n", invoice, total);
     rukun_list_free(rows);
     return status;
@@ -41,8 +50,7 @@ static rukun_status run(rukun_work *job, void *context, rukun_error *err)
     rukun_value *price = NULL;
     rukun_status status =
         rukun_cache_fill(&price, client, "prices", data, look_up, job, NULL, err);
-    rukun_message result = {NULL, 0, RUKUN_JSON};
-    result.data = rukun_value_data(price, &result.size);
+    rukun_message result = rukun_message_json(rukun_value_data(price, NULL));
     if (status == RUKUN_OK) status = rukun_work_ack(job, &result, NULL, 0, err);
     rukun_value_free(price);
     return status; /* any error retries the job */
@@ -53,7 +61,7 @@ static rukun_status submit(const char *invoice, rukun_error *err)
     static rukun_message rows[1000];
     for (int i = 0; i < 1000; i++)
         rows[i] = (rukun_message){&"12345"[i % 5], 1, RUKUN_JSON};
-    const rukun_follow_up summary = {"rows", {invoice, strlen(invoice), RUKUN_RAW}, NULL};
+    const rukun_follow_up summary = {"rows", rukun_message_raw(invoice), NULL};
     rukun_submit_opts opts;
     rukun_submit_opts_init(&opts);
     opts.on_complete = &summary;

@@ -39,7 +39,7 @@ def done_count(cluster: Cluster) -> int:
         return sum(line["done"] for line in rpc.call("jobset.list", topic="rows")["jobsets"])
 
 
-@pytest.mark.parametrize("name, lines_max", [("invoices.c", 80), ("invoices.lua", 35)])
+@pytest.mark.parametrize("name, lines_max", [("invoices.c", 90), ("invoices.lua", 35)])
 def test_it_stays_short(name: str, lines_max: int) -> None:
     assert len((EXAMPLE / name).read_text().splitlines()) <= lines_max
 
