@@ -344,9 +344,12 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
     uint64_t interrupts = client->interrupts;
     pthread_mutex_unlock(&client->lock);
     bool is_driving = rk_drive_begin(client);
+    /* A driving caller returns only with the response, so nothing could join its ack. */
+    if (is_driving && call->meanwhile != NULL) call->ends_hold = true;
     rk_call_submit(call);
     if (is_driving) rk_drive_run(client, &waiting.waiter);
     RK_GUARD(guard, leave_unwound, &waiting);
+    if (call->meanwhile != NULL) call->meanwhile(call->meanwhile_context);
     rk_cancel_point();
     pthread_mutex_lock(&client->lock);
     bool is_undoable = call->op == RK_OP_QUEUE_CONSUME || rk_call_is_fill(call);

@@ -79,7 +79,11 @@ struct rk_call {
     bool is_batched;     /* an ack that can share a request */
     bool ends_hold;      /* no other ack will join it soon, so the held ones leave now */
     uint16_t slot;       /* of a batched ack */
-    uint32_t group;      /* UINT32_MAX: any node */
+    /* If set, a blocking caller runs this between submitting the call and waiting for it.
+     */
+    void (*meanwhile)(void *context);
+    void *meanwhile_context;
+    uint32_t group;   /* UINT32_MAX: any node */
     uint64_t barrier; /* of a read that sends no position: the grants before it; else 0 */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;

@@ -18,9 +18,10 @@ struct rk_pool {
     struct rk_list link;
     uint64_t selection; /* a hash of the topic and the options of the consume */
     pthread_cond_t changed;
-    uint32_t member_count, idle_count;
-    struct rk_list ready; /* never longer than idle_count */
+    uint32_t member_count, idle_count, acking_count;
+    struct rk_list ready; /* never longer than idle_count + acking_count */
     bool is_polling;
+    bool has_backlog; /* the last consume got all the jobs that it asked for */
     /* Only the member that polls uses these. */
     uint64_t visibility_ms, visibility_until_ms;
     bool has_polled;
@@ -74,7 +75,7 @@ static void take_surplus(struct rk_list *surplus, struct rk_pool *pool)
 {
     uint32_t count = 0;
     rk_list_each_safe (at, &pool->ready) {
-        if (++count <= pool->idle_count) continue;
+        if (++count <= pool->idle_count + pool->acking_count) continue;
         rk_list_remove(at);
         rk_list_push_back(surplus, at);
     }
@@ -88,6 +89,7 @@ void rk_pool_leave(struct rk_runner *runner)
     if (runner->batch != NULL) rk_work_batch_release(runner->batch);
     pthread_mutex_lock(&client->lock);
     if (runner->is_idle) pool->idle_count--;
+    if (runner->is_acking) pool->acking_count--;
     if (runner->is_polling) pool->is_polling = false;
     take_surplus(&runner->admitted, pool);
     bool is_last = --pool->member_count == 0;
@@ -146,6 +148,7 @@ static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_err
 static void triage(struct rk_runner *runner, struct rk_work_batch *batch)
 {
     struct rukun_client *client = runner->client;
+    struct rk_work *acking = runner->work;
     size_t count = rukun_deliveries_count(batch->deliveries);
     for (size_t at = 0; at < 2 * count; at++) {
         bool is_suspect = rukun_delivery_alone(batch->deliveries, at % count) != 0;
@@ -161,23 +164,30 @@ static void triage(struct rk_runner *runner, struct rk_work_batch *batch)
         }
         runner->work = work;
         (void)rk_work_postpone(runner, work, admission == RK_RETURN ? 0 : POSTPONE_MS);
-        runner->work = NULL;
+        runner->work = acking;
         rk_work_free(work);
     }
 }
 
-static enum rk_status consume(struct rk_runner *runner, uint32_t max, rukun_error *err)
+struct poll {
+    uint32_t max;
+    uint64_t wait_ms;
+    bool is_full; /* the result */
+};
+
+/* A thread whose ack is in flight cannot be cancelled. */
+static enum rk_status consume(struct rk_runner *runner, struct poll *poll, rukun_error *err)
 {
     struct rk_work_batch *batch = runner->batch = rk_calloc(1, sizeof(*batch));
     if (batch == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     atomic_init(&batch->references, 1);
-    rk_cancel_restore(runner->cancel_state);
+    if (!runner->is_acking) rk_cancel_restore(runner->cancel_state);
     enum rk_status status = learn_visibility(runner, err);
     rukun_consume_opts opts;
     rukun_consume_opts_init(&opts);
     opts.consumer = runner->opts.consumer;
-    opts.max = (uint32_t)rk_sooner(max, RK_BATCH_MAX);
-    opts.wait_ms = POLL_MS;
+    opts.max = (uint32_t)rk_sooner(poll->max, RK_BATCH_MAX);
+    opts.wait_ms = poll->wait_ms;
     opts.visibility_ms = runner->pool->visibility_ms;
     opts.keepalive = 1;
     opts.topics = runner->opts.topics;
@@ -187,6 +197,7 @@ static enum rk_status consume(struct rk_runner *runner, uint32_t max, rukun_erro
             &batch->deliveries, runner->client, opts.topics == NULL ? runner->topic : NULL,
             &opts, err);
     (void)rk_cancel_disable();
+    poll->is_full = rukun_deliveries_count(batch->deliveries) == opts.max;
     if (status == RK_OK) triage(runner, batch);
     runner->batch = NULL;
     rk_work_batch_release(batch);
@@ -202,14 +213,16 @@ static bool is_temporary(const struct rk_pool *pool, const rukun_error *err)
            status == RK_EFULL;
 }
 
-/* (lock) Unlocks during the request. */
+/* (lock) Unlocks during the request. A consume that counts on acks in flight does not wait
+ * for jobs, because those acks may turn out to be slow. */
 static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
 {
     struct rk_pool *pool = runner->pool;
-    uint32_t max = pool->idle_count;
+    uint32_t expected = pool->has_backlog ? pool->acking_count : 0;
+    struct poll poll = {pool->idle_count + expected, expected != 0 ? 0 : POLL_MS, false};
     pool->is_polling = runner->is_polling = true;
     pthread_mutex_unlock(&runner->client->lock);
-    enum rk_status status = consume(runner, max, err);
+    enum rk_status status = consume(runner, &poll, err);
     pool->has_polled = pool->has_polled || status == RK_OK;
     if (status != RK_OK && is_temporary(pool, err)) {
         rk_runner_report(runner, NULL, err);
@@ -218,6 +231,7 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     }
     pthread_mutex_lock(&runner->client->lock);
     pool->is_polling = runner->is_polling = false;
+    pool->has_backlog = poll.is_full;
     if (!rk_list_is_empty(&runner->admitted))
         rk_list_splice_back(&pool->ready, &runner->admitted);
     take_surplus(&runner->admitted, pool);
@@ -227,6 +241,35 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     abandon_all(&runner->admitted);
     pthread_mutex_lock(&runner->client->lock);
     return status;
+}
+
+/* A lone thread waits for each ack before it takes another job, and so does one with a rate
+ * limit. The last member to finish polls for all of them. */
+bool rk_pool_expect(struct rk_runner *runner)
+{
+    struct rukun_client *client = runner->client;
+    struct rk_pool *pool = runner->pool;
+    pthread_mutex_lock(&client->lock);
+    runner->is_acking = pool->member_count > 1 && runner->opts.limiter == NULL;
+    pool->acking_count += runner->is_acking;
+    runner->is_polling = runner->is_acking && pool->has_backlog && !pool->is_polling &&
+                         rk_list_is_empty(&pool->ready) &&
+                         client->workers->isolated == NULL &&
+                         rk_runner_stop_reason(runner) == RK_OK;
+    pool->is_polling = pool->is_polling || runner->is_polling;
+    pthread_mutex_unlock(&client->lock);
+    return runner->is_polling;
+}
+
+/* An error that ends the run comes up again in rk_pool_next. */
+void rk_pool_poll_early(void *context)
+{
+    struct rk_runner *runner = context;
+    rukun_error err;
+    rukun_error_init(&err);
+    pthread_mutex_lock(&runner->client->lock);
+    (void)poll_once(runner, &err);
+    pthread_mutex_unlock(&runner->client->lock);
 }
 
 /* (lock) */
@@ -247,7 +290,9 @@ enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err)
     enum rk_status status = RK_OK;
     pthread_mutex_lock(&client->lock);
     pool->idle_count++;
+    pool->acking_count -= runner->is_acking;
     runner->is_idle = true;
+    runner->is_acking = false;
     while (status == RK_OK && rk_list_is_empty(&pool->ready)) {
         uint64_t closed_ms = rk_gate_closed_ms(client->workers, rk_now_ms());
         if (pool->is_polling)

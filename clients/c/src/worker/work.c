@@ -277,16 +277,23 @@ rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
 
 /* --- the end of a handler */
 
-/* The acks of jobs that arrived together share a request, which leaves with the last one.
- */
-static enum rk_status ack(struct rukun_client *client, const struct rk_work *work,
+/* The acks of jobs that arrived together share a request. It leaves with the next consume,
+ * or else with the last of them. */
+static enum rk_status ack(struct rk_runner *runner, const struct rk_work *work,
                           rukun_error *err)
 {
+    struct rukun_client *client = runner->client;
     struct rk_workers *workers = client->workers;
     struct rk_call *call = NULL;
     enum rk_status status = rk_ack_batched_call(&call, client, work->shown.id, err);
     if (status != RK_OK) return status;
-    call->ends_hold = ++workers->acking_count >= workers->work_count;
+    bool is_last = ++workers->acking_count >= workers->work_count;
+    if (rk_pool_expect(runner)) {
+        call->meanwhile = rk_pool_poll_early;
+        call->meanwhile_context = runner;
+    } else {
+        call->ends_hold = is_last;
+    }
     status = rk_call_wait_status(call, err);
     workers->acking_count--;
     return status;
@@ -315,8 +322,8 @@ static enum rk_status resume_ack(const struct rk_runner *runner, struct rk_work 
     return status;
 }
 
-void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
-                    enum rk_status status, rukun_error *err)
+void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_status status,
+                    rukun_error *err)
 {
     struct rukun_client *client = runner->client;
     bool keeps_ack = work->pending_ack != NULL && (status == RK_OK || status == RK_EFULL);
@@ -337,7 +344,7 @@ void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
     bool may_nack = !is_settled;
     if (!is_settled) flush_progress(work);
     if (!is_settled && (keeps_ack || status == RK_OK)) {
-        status = keeps_ack ? resume_ack(runner, work, err) : ack(client, work, err);
+        status = keeps_ack ? resume_ack(runner, work, err) : ack(runner, work, err);
         may_nack = !is_lost(status) && !rk_status_is_outage(status);
         if (status == RK_OK) note_progress(client);
     }

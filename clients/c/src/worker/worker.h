@@ -1,7 +1,8 @@
 /* worker.h - what the threads in rukun_queue_run share.
  *
  * Threads with the same topic and options form a pool. One idle member consumes a job for
- * each idle member, so a worker never holds a job that it cannot start. All pools of a
+ * each idle member, so a worker never holds a job that it cannot start. During a backlog, a
+ * member that only waits for its ack counts too, which saves a round trip. All pools of a
  * client follow the same rules for suspects, which are jobs that may crash the process.
  * See "Worker scheduling" in docs/internals/sdk-behavior.md. */
 #ifndef RUKUN_WORKER_WORKER_H
@@ -74,7 +75,7 @@ struct rk_runner {
     struct rk_work *work;
     struct rk_work_batch *batch;
     struct rk_list admitted; /* of that batch */
-    bool is_idle, is_polling;
+    bool is_idle, is_acking, is_polling;
 };
 
 /* drain.c */
@@ -115,8 +116,8 @@ void rk_work_note_invalid(struct rukun_client *client, const char *subject,
  * and otherwise requeued. */
 void rk_work_abandon(struct rk_work *work);
 /* Settles the job after its handler has returned this status and error. */
-void rk_work_finish(const struct rk_runner *runner, struct rk_work *work,
-                    enum rk_status status, rukun_error *err);
+void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_status status,
+                    rukun_error *err);
 /* Returns a job that has not started, and reports a failure. */
 bool rk_work_postpone(const struct rk_runner *runner, struct rk_work *work,
                       uint64_t delay_ms);
@@ -139,6 +140,10 @@ void rk_gate_leave(struct rukun_client *client, struct rk_work *work);
 enum rk_status rk_pool_join(struct rk_runner *runner, rukun_error *err);
 /* Also abandons whatever the runner still holds. */
 void rk_pool_leave(struct rk_runner *runner);
+/* Counts the runner as about to be idle, because it only has to ack its job. True: it must
+ * call rk_pool_poll_early once that ack is submitted. */
+bool rk_pool_expect(struct rk_runner *runner);
+void rk_pool_poll_early(void *runner);
 /* Waits for an admitted job, and stores it in runner->work. An error ends the run. */
 enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err);
 #endif
