@@ -1,16 +1,17 @@
-"""Nodes that know each other by host names, with a name server that takes 3 s."""
+"""Nodes that know each other or Redis by host names, with a name server that takes 3 s."""
 
 import os
 import subprocess
 import sys
 
 import pytest
-from harness.pods import holder, within
+from harness.pods import holder, post, within
+from harness.redis_server import need_redis
 from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = [pytest.mark.nightly,
               pytest.mark.skipif(os.getuid() != 0, reason="namespaces need root"),
-              pytest.mark.embedded("the namespace cannot reach Redis")]
+              pytest.mark.embedded("the namespace cannot reach the harness's Redis")]
 
 # Every name has the address 127.0.0.1, and no IPv6 address.
 NAME_SERVER = r"""
@@ -44,16 +45,37 @@ def machine():
         network.wait()
 
 
-def test_nodes_wait_for_a_slow_name_server(machine, tmp_path):
+@pytest.fixture
+def prefix(machine, tmp_path):
     resolver = tmp_path / "resolv.conf"
     resolver.write_text("nameserver 127.0.0.1\n")
+    return within(machine, "unshare", "--mount", "sh", "-c",
+                  'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolver))
+
+
+def test_nodes_wait_for_a_slow_name_server(prefix):
     with Cluster(size=2, start=False) as cluster:
         names = {node.name: node.peer.replace("127.0.0.1", f"{node.name}.test") for node in cluster}
         for node in cluster:
             node.peers = ",".join(f"{name}={address}" for name, address in names.items())
             node.extra = ["--advertise-peer", names[node.name]]
-            node.prefix = within(machine, "unshare", "--mount", "sh", "-c",
-                                 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolver))
+            node.prefix = prefix
         cluster.start()
         for node in cluster:
             wait_until(lambda node=node: "joined cluster" in node.log_text(), 40, "the bootstrap")
+
+
+def test_a_node_reaches_redis_through_a_slow_name_server(machine, prefix, tmp_path):
+    need_redis()
+    with subprocess.Popen(within(machine, "redis-server", "--bind", "127.0.0.1", "--save", ""),
+                          cwd=tmp_path, stdout=subprocess.DEVNULL) as redis:
+        try:
+            flags = ["--engine", "redis", "--redis-url", "redis://store.test?timeout-ms=1000"]
+            with Cluster(size=1, start=False, flags=flags) as cluster:
+                (node,) = cluster
+                node.prefix = prefix
+                cluster.start()
+                wait_until(lambda: post(machine, node, "cache/put", cache="c", key="k", value=1),
+                           60, "a write to Redis")
+        finally:
+            redis.kill()

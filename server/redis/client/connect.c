@@ -17,6 +17,7 @@
 enum {
     READ_MAX = 128 << 10,
     WRITE_MAX = 256 << 10,
+    LOOKUP_MAX_US = 16 * SECOND_US,
 };
 
 /* Lives until libevent called back, which may be after its link gave it up. */
@@ -42,6 +43,7 @@ static void on_connected(struct rk_redis_link *link)
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
     link->state = LINK_GREETING;
     link->last_in_us = rk_redis_now();
+    link->lookup_us = 0;
     if (!rk_redis_greet(link)) rk_redis_link_fail(link, "out of memory");
 }
 
@@ -106,12 +108,30 @@ static void connect_next(struct rk_redis_link *link)
     }
 }
 
-static void wake_at_attempts_end(struct rk_redis_link *link)
+static uint64_t attempt_limit_us(const struct rk_redis_link *link)
 {
     uint64_t attempt_us = (uint64_t)link->redis->url->timeout_ms * 1000;
-    if (attempt_us < SECOND_US / 2) attempt_us = SECOND_US / 2;
-    if (attempt_us > 5 * SECOND_US) attempt_us = 5 * SECOND_US;
-    rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + attempt_us);
+    if (attempt_us < SECOND_US / 2) return SECOND_US / 2;
+    return attempt_us < 5 * SECOND_US ? attempt_us : 5 * SECOND_US;
+}
+
+static void wake_at_attempts_end(struct rk_redis_link *link)
+{
+    rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + attempt_limit_us(link));
+}
+
+/* A lookup first gets the time of an attempt, so that a dead name server does not delay the
+ * other hosts. Each timeout doubles that, so that a slow one is waited for. */
+static uint64_t lookup_limit_us(const struct rk_redis_link *link)
+{
+    return link->lookup_us != 0 ? link->lookup_us : attempt_limit_us(link);
+}
+
+void rk_redis_link_lookup_expired(struct rk_redis_link *link)
+{
+    uint64_t doubled_us = 2 * lookup_limit_us(link);
+    link->lookup_us = doubled_us < LOOKUP_MAX_US ? doubled_us : LOOKUP_MAX_US;
+    rk_redis_link_fail(link, "DNS lookup timed out");
 }
 
 bool rk_redis_link_try_next(struct rk_redis_link *link)
@@ -131,10 +151,12 @@ static void take_addresses(struct rk_redis_link *link, const struct evutil_addri
         if (list->ai_family != AF_INET && list->ai_family != AF_INET6) continue;
         memcpy(&link->addresses[link->address_count++], list->ai_addr, list->ai_addrlen);
     }
-    if (link->address_count == 0)
+    if (link->address_count == 0) {
         rk_redis_link_fail(link, "the host name does not resolve to an address");
-    else
-        connect_next(link);
+        return;
+    }
+    wake_at_attempts_end(link);
+    connect_next(link);
 }
 
 static void on_resolved(int result, struct evutil_addrinfo *list, void *context)
@@ -199,7 +221,7 @@ void rk_redis_link_begin(struct rk_redis_link *link)
         return;
     }
     link->state = LINK_RESOLVING;
-    wake_at_attempts_end(link);
+    rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + lookup_limit_us(link));
     rk_redis_reader_fini(&link->reader);
     if (rk_redis_reader_init(&link->reader, RK_REDIS_REPLY_MAX) != RK_OK)
         rk_redis_link_fail(link, "out of memory");

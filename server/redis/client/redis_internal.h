@@ -163,6 +163,7 @@ struct rk_redis_link {
     uint64_t epoch;    /* counts connections: told apart within callbacks */
     uint64_t backoff_us;
     struct link_lookup *lookup; /* while resolving */
+    uint64_t lookup_us; /* the time limit of the next lookup; 0: that of an attempt */
     struct sockaddr_storage addresses[LINK_ADDRESSES_MAX];
     uint32_t address_count;
     uint32_t address_at;
@@ -432,6 +433,7 @@ static inline struct rk_redis_lane *rk_redis_lane_of(struct rk_redis_link *link,
 void rk_redis_link_begin(struct rk_redis_link *link);
 /* Another address of the name, while connecting; false: there is none. */
 bool rk_redis_link_try_next(struct rk_redis_link *link);
+void rk_redis_link_lookup_expired(struct rk_redis_link *link);
 /* Ends the connection or the attempt at one; calls are left alone. */
 void rk_redis_link_close(struct rk_redis_link *link);
 /* Greeted: commands may leave. */

@@ -1,5 +1,6 @@
 """Network namespaces for simulated machines, and a load that counts through the CLI."""
 
+import json
 import os
 import subprocess
 import threading
@@ -17,6 +18,13 @@ def holder():
 
 def within(process, *command):
     return ["nsenter", f"--net=/proc/{process.pid}/ns/net", *command]
+
+
+def post(process, node, route, **fields):
+    """Calls a node over HTTP from a namespace. Returns the response, or None after an error."""
+    done = subprocess.run(within(process, "curl", "-sf", "-m", "5", "--json", json.dumps(fields),
+                                 f"http://{node.http}/{route}"), capture_output=True, check=False)
+    return json.loads(done.stdout) if done.returncode == 0 else None
 
 
 class Counting:
