@@ -16,6 +16,9 @@ enum { RK_CARRY_VISITS_MAX = 1 << 18, RK_CARRY_TIMERS_MAX = 1 << 16 };
 struct rk_pause {
     uint64_t lost_ms;  /* every duration ends this much later */
     uint64_t grace_ms; /* and has at least this much left, or its full length */
+    /* Commits have stalled. That can recur without end, so between two renewals all stalls
+     * add at most the length of a duration and that of the last stall. */
+    bool is_stall;
 };
 
 /* The leader could not serve until `now`. Takes constant time. */

@@ -79,18 +79,26 @@ enum rk_deadline {
     RK_DEADLINE_PROPOSED,  /* its expiry is proposed, and the deadline is for a retry */
 };
 
+enum { RK_GRACED_BITS = 27 }; /* more than a day, which is the longest lease */
+
+/* At from_ms, each duration has at least length_ms left, or its full length. */
+struct rk_timer_grace {
+    uint64_t from_ms, length_ms;
+};
+
 struct rk_timer {
     struct rk_heap_node node; /* in the heap: armed */
-    bool is_absolute;         /* does not restart with a leader */
-    bool is_calendar;         /* besides, duration_ms is a calendar time */
-    bool begins_again;        /* leader only: to be written down; see RK_OP_ELAPSED */
-    uint8_t basis;            /* enum rk_deadline, as of settled_lead */
-    uint64_t deadline_ms;     /* this node's opinion; only the leader acts on it */
-    uint64_t duration_ms;     /* replicated; with is_absolute the group time itself */
-    uint64_t look_ms;         /* when the leader is to look at it: its place in the heap */
-    uint64_t counted_ms;      /* up to then the time that passed is in duration_ms */
-    uint32_t settled_lead;    /* the machine's lead_count that deadline_ms reflects */
-    uint32_t paused_ms;       /* likewise its paused_ms */
+    bool is_absolute : 1;     /* does not restart with a leader */
+    bool is_calendar : 1;     /* besides, duration_ms is a calendar time */
+    bool begins_again : 1;    /* leader only: to be written down; see RK_OP_ELAPSED */
+    unsigned basis : 2;       /* enum rk_deadline, as of settled_lead */
+    unsigned graced_ms : RK_GRACED_BITS; /* what stalls have added since the last renewal */
+    uint64_t deadline_ms;  /* this node's opinion; only the leader acts on it */
+    uint64_t duration_ms;  /* replicated; with is_absolute the group time itself */
+    uint64_t look_ms;      /* when the leader is to look at it: its place in the heap */
+    uint64_t counted_ms;   /* up to then the time that passed is in duration_ms */
+    uint32_t settled_lead; /* the machine's lead_count that deadline_ms reflects */
+    uint32_t paused_ms;    /* likewise its paused_ms */
 };
 
 struct rk_object {
@@ -380,8 +388,10 @@ struct rk_machine {
     uint64_t lead_ms;    /* group time at which this node took over, plus later pauses */
     uint32_t lead_count; /* how often it did */
     uint32_t paused_ms;  /* the sum of all pauses, modulo 2^32; see rk_machine_pause */
-    uint64_t grace_from_ms, grace_ms; /* of the last long pause */
-    struct rk_map clients;            /* struct rk_client by name */
+    uint64_t stalled_ms; /* its last part, which consists of stalls alone */
+    struct rk_timer_grace freeze_grace,
+        stall_grace;        /* of the last long pause of each kind */
+    struct rk_map clients;  /* struct rk_client by name */
     struct rk_heap kept;    /* those kept for a time of their own, the oldest first */
     uint64_t dedup_bytes;   /* logical, of clients and answers */
     struct rk_names owners; /* see owners.h */

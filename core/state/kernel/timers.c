@@ -91,6 +91,7 @@ static void arm(struct rk_machine *machine, struct rk_object *object, uint64_t n
     object->timer.look_ms = next_look(object);
     object->timer.begins_again = false;
     object->timer.basis = RK_DEADLINE_KNOWN;
+    object->timer.graced_ms = 0;
     object->timer.settled_lead = machine->lead_count;
     object->timer.paused_ms = machine->paused_ms;
     object->noted_lead = 0;
@@ -162,6 +163,37 @@ static bool ignores_pauses(const struct rk_object *object)
            object->kind == RK_OBJECT_KEYED_ARCHIVE;
 }
 
+static uint64_t grace_end(struct rk_timer_grace grace, const struct rk_timer *timer)
+{
+    return grace.from_ms + least(grace.length_ms, timer->duration_ms);
+}
+
+/* Returns how much of wanted_ms a stall may add to the timer. One stall of any length is
+ * granted in full, but recurring ones would keep a dead holder's lease forever. */
+static uint64_t charge_stall(const struct rk_machine *machine, struct rk_timer *timer,
+                             uint64_t wanted_ms)
+{
+    enum { GRACED_MAX = (1 << RK_GRACED_BITS) - 1 };
+    uint64_t limit_ms =
+        least(add_time(timer->duration_ms, machine->stall_grace.length_ms), GRACED_MAX);
+    if (timer->graced_ms >= limit_ms) return 0;
+    uint64_t added_ms = least(wanted_ms, limit_ms - timer->graced_ms);
+    timer->graced_ms = (timer->graced_ms + added_ms) & GRACED_MAX;
+    return added_ms;
+}
+
+/* A renewal that has waited for the stall has an old timestamp, so its deadline may be
+ * before the grace. Only the time that it gains after the stall counts toward the limit. */
+static void grant_stall_grace(const struct rk_machine *machine, struct rk_timer *timer)
+{
+    const struct rk_timer_grace grace = machine->stall_grace;
+    uint64_t from_ms =
+        timer->deadline_ms > grace.from_ms ? timer->deadline_ms : grace.from_ms;
+    if (grace_end(grace, timer) <= from_ms) return;
+    uint64_t added_ms = charge_stall(machine, timer, grace_end(grace, timer) - from_ms);
+    if (added_ms != 0) timer->deadline_ms = from_ms + added_ms;
+}
+
 /* Corrects the timer for the takeover and the pauses since it was last looked at. */
 static void settle(const struct rk_machine *machine, struct rk_timer *timer)
 {
@@ -172,12 +204,15 @@ static void settle(const struct rk_machine *machine, struct rk_timer *timer)
     if (is_inherited) timer->basis = RK_DEADLINE_RESTARTED;
     if (timer->is_absolute) return;
     if (!ignores_pauses(object_of(&timer->node))) {
-        timer->deadline_ms = add_time(timer->deadline_ms, lost_ms);
-        timer->counted_ms += lost_ms;
-        delay_to(timer,
-                 machine->grace_from_ms + least(machine->grace_ms, timer->duration_ms));
+        uint64_t stalled_ms = least(lost_ms, machine->stalled_ms);
+        uint64_t added_ms = lost_ms - stalled_ms + charge_stall(machine, timer, stalled_ms);
+        timer->deadline_ms = add_time(timer->deadline_ms, added_ms);
+        timer->counted_ms += added_ms;
+        delay_to(timer, grace_end(machine->freeze_grace, timer));
+        grant_stall_grace(machine, timer);
     }
     if (!is_inherited) return;
+    timer->graced_ms = 0;
     delay_to(timer, add_time(machine->lead_ms, timer->duration_ms));
     if (timer->counted_ms < machine->lead_ms) timer->counted_ms = machine->lead_ms;
 }
@@ -207,6 +242,7 @@ bool rk_timer_prolong(struct rk_machine *machine, struct rk_object *object, uint
     settle(machine, timer);
     if (machine->lead_count != 0 && timer->basis == RK_DEADLINE_PROPOSED) return false;
     timer->basis = RK_DEADLINE_KNOWN;
+    timer->graced_ms = 0;
     /* What was answered now would be shorter at the next leader. */
     if (timer->duration_ms != full_ms ||
         (machine->lead_count != 0 && object->noted_lead == machine->lead_count)) {
@@ -239,20 +275,21 @@ void rk_machine_lead(struct rk_machine *machine, uint64_t now)
 {
     machine->lead_ms = now;
     machine->lead_count++; /* what an earlier leadership proposed counts no more */
-    machine->grace_from_ms = machine->grace_ms = 0;
+    machine->freeze_grace = machine->stall_grace = (struct rk_timer_grace){0, 0};
 }
 
 void rk_machine_pause(struct rk_machine *machine, uint64_t now, struct rk_pause pause)
 {
     uint32_t lost_ms = (uint32_t)least(pause.lost_ms, INT32_MAX);
     machine->paused_ms += lost_ms;
+    machine->stalled_ms = pause.is_stall ? machine->stalled_ms + lost_ms : 0;
     machine->lead_ms += lost_ms;
-    machine->grace_from_ms += lost_ms;
-    if (pause.grace_ms == 0 ||
-        now + pause.grace_ms <= machine->grace_from_ms + machine->grace_ms)
-        return;
-    machine->grace_from_ms = now;
-    machine->grace_ms = pause.grace_ms;
+    machine->freeze_grace.from_ms += lost_ms;
+    machine->stall_grace.from_ms += lost_ms;
+    struct rk_timer_grace *grace =
+        pause.is_stall ? &machine->stall_grace : &machine->freeze_grace;
+    if (pause.grace_ms != 0 && now + pause.grace_ms > grace->from_ms + grace->length_ms)
+        *grace = (struct rk_timer_grace){now, pause.grace_ms};
 }
 
 /* The list: u64 history, and for each timer u8 kind, varint ID, generation, remaining ms.

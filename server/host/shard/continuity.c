@@ -67,8 +67,9 @@ void rk_group_commit_tick(struct rk_group *group)
     if (group->uncommitted_ms <= loop->election_timeout_ms || RK_MUTANT(stall_counted))
         return;
     postpone(group, (struct rk_pause){.lost_ms = loop->tick_ms,
-                                      .grace_ms = group->uncommitted_ms -
-                                                  loop->election_timeout_ms});
+                                      .grace_ms =
+                                          group->uncommitted_ms - loop->election_timeout_ms,
+                                      .is_stall = true});
 }
 
 /* --- transfers ----------------------------------------------------------------------- */

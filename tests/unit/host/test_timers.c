@@ -201,6 +201,75 @@ static void test_recurring_pauses_only_postpone(void **state)
     expect_held(false, false);
 }
 
+/* Stops one follower of group 0, so that each commit needs the other, which it returns.
+ * Locks in a store need no commit, so that variant skips the test. */
+static struct node *last_follower(uint32_t *leader)
+{
+    if (cluster->store != NULL) skip();
+    cluster_run(cluster, 8000); /* placement gathers the groups */
+    *leader = (uint32_t)cluster_leader(cluster, 0);
+    cluster_kill(cluster, *leader == 1 ? 2 : 1, RK_MEMFS_CRASH_KEEP_ALL);
+    return &cluster->nodes[*leader != 0 ? 0 : 2];
+}
+
+/* Sends a write, whose sync takes that long on the follower. */
+static enum rk_status write_slowly(struct node *follower, uint32_t leader, enum rk_op op,
+                                   const char *json, uint64_t sync_ms)
+{
+    uint64_t call = cluster_call(cluster, leader, op, json);
+    while (follower->batch == NULL)
+        cluster_step(cluster);
+    follower->batch_done_ms = cluster->now_ms + sync_ms;
+    return cluster_answer(cluster, call, 2 * sync_ms)->status;
+}
+
+static void test_slow_commits_do_not_keep_a_dead_lease(void **state)
+{
+    (void)state;
+    static const char other[] = "{\"resource\":\"other\",\"owner\":\"b\"}";
+    uint32_t leader;
+    struct node *follower = last_follower(&leader);
+    take_locks();
+    enum { SYNC_MS = 4400 };
+    /* The expiry is proposed after two leases and one stall, and then needs a commit. */
+    for (int i = 0; i < 2 * LEASE_MS / SYNC_MS + 3; i++)
+        assert_int_equal(write_slowly(follower, leader, RK_OP_LOCK_ACQUIRE, other, SYNC_MS),
+                         RK_OK);
+    expect_held(false, false);
+}
+
+static void test_one_long_stall_expires_no_lease(void **state)
+{
+    (void)state;
+    static const char other[] =
+        "{\"resource\":\"other\",\"owner\":\"b\",\"deadline_ms\":60000}";
+    uint32_t leader;
+    struct node *follower = last_follower(&leader);
+    take_locks();
+    assert_int_equal(
+        write_slowly(follower, leader, RK_OP_LOCK_ACQUIRE, other, 5 * LEASE_MS), RK_OK);
+    cluster_run(cluster, LEASE_MS - 500);
+    expect_held(true, true);
+    cluster_run(cluster, 1000);
+    expect_held(false, false);
+}
+
+static void test_a_renewed_lease_outlasts_any_number_of_long_stalls(void **state)
+{
+    (void)state;
+    static const char renewal[] =
+        "{\"resource\":\"lease\",\"owner\":\"a\",\"deadline_ms\":60000}";
+    uint32_t leader;
+    struct node *follower = last_follower(&leader);
+    take_locks();
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(
+            write_slowly(follower, leader, RK_OP_LOCK_RENEW, renewal, 3 * LEASE_MS), RK_OK);
+        cluster_run(cluster, LEASE_MS / 2);
+    }
+    expect_held(true, false);
+}
+
 int main(void)
 {
 #define TEST(name, setup) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -210,6 +279,9 @@ int main(void)
         TEST(test_a_late_list_shortens_no_renewal, setup),
         TEST(test_an_election_restarts_them, setup),
         TEST(test_short_disk_stalls_move_no_leader, setup),
+        TEST(test_slow_commits_do_not_keep_a_dead_lease, setup),
+        TEST(test_one_long_stall_expires_no_lease, setup),
+        TEST(test_a_renewed_lease_outlasts_any_number_of_long_stalls, setup),
         TEST(test_a_long_pause_is_like_a_restart, setup_single),
         TEST(test_recurring_pauses_only_postpone, setup_single),
     };
