@@ -16,6 +16,7 @@
 local core = require "rukun._rukun"
 local calls = require "rukun.calls"
 local hooks = require "rukun.hooks"
+local stopping = require "rukun.stopping"
 local versions = require "rukun.versions"
 
 local Loop = {}
@@ -26,12 +27,18 @@ local Task = {}
 Task.__index = Task
 Task.__name = "rukun.Task"
 
+local task_count = 0 -- of all loops
+
+local function count_task(loop, change)
+    loop.count, task_count = loop.count + change, task_count + change
+end
+
 -- What a task does until it rests or ends. What it raises goes to whoever runs the loop.
 local function resume(task, ...)
     local ok, problem = coroutine.resume(task.coroutine, ...)
     if coroutine.status(task.coroutine) ~= "dead" then return end
     task.is_done = true
-    task.loop.count = task.loop.count - 1
+    count_task(task.loop, -1)
     if not ok then
         local closing = versions.close(task.coroutine)
         error(debug.traceback(task.coroutine, tostring(closing or problem)), 0)
@@ -44,7 +51,7 @@ local function completions_of(self)
     if self.process == core.process_id() then return self.completions end
     for _, task in pairs(self.waiting) do
         task.number, task.is_done = nil, true
-        self.count = self.count - 1
+        count_task(self, -1)
     end
     self.waiting = {}
     self.completions, self.process = assert(core.completions_new()), core.process_id()
@@ -56,7 +63,7 @@ function Loop:spawn(run, ...)
     local task = setmetatable({ loop = self, coroutine = coroutine.create(run) }, Task)
     calls.loops[task.coroutine] = self
     self.tasks[task.coroutine] = task
-    self.count = self.count + 1
+    count_task(self, 1)
     resume(task, ...)
     return task
 end
@@ -101,6 +108,7 @@ function Loop:step()
     hooks.supply_tokens()
     if core.is_stopping() then cancel_stopped(self) end
     while take(self, core.completions_take(completions_of(self))) do end
+    stopping.limit_other_tasks(task_count)
 end
 
 --- Until all tasks have ended.

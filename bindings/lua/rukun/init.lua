@@ -21,6 +21,7 @@ local jobs = require "rukun.jobs"
 local json = require "rukun.json"
 local new_cache = require "rukun.cache"
 local queues = require "rukun.queue"
+local stopping = require "rukun.stopping"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
@@ -29,6 +30,9 @@ local rukun = {
     null = json.null,
     version = core.version(),
 }
+
+--- Whether SIGTERM has ended a queue:run of this program.
+rukun.has_stopped = stopping.has_stopped
 
 -- locks ----------------------------------------------------------------------------------
 

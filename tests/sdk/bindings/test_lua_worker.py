@@ -99,6 +99,45 @@ def test_one_sigterm_is_enough(cluster: Cluster, queue: rukun.Queue, script: str
         assert outcome(process)[2] == -signal.SIGTERM
 
 
+@pytest.mark.parametrize("goes_on, output, status", [
+    ("true", "true\ttrue\n", -signal.SIGTERM),
+    ("not require('rukun').has_stopped()", "true\ttrue\nended\n", 0)], ids=["endless", "polite"])
+def test_sigterm_ends_the_other_tasks(cluster: Cluster, queue: rukun.Queue, goes_on: str,
+                                      output: str, status: int) -> None:
+    script = f"""
+        loop:spawn(function() print(queue:run(print), require("rukun").has_stopped()) end)
+        loop:spawn(function()
+            while {goes_on} do client:queue(arg[2] .. "/plans"):take({{ wait = 1 }}) end
+        end)
+        loop:run()
+        print("ended")"""
+    with lua(cluster, queue, script) as process:
+        wait_until(lambda: any(line["waiting"] for line in queue.consumers()))
+        process.terminate()
+        assert outcome(process) == (output, "", status)
+
+
+@pytest.mark.parametrize("script", [
+    "loop:spawn(function() queue:run(print) clean_up() end); loop:run()",
+    "loop:spawn(function() queue:run(print) end); loop:run(); loop:spawn(clean_up); loop:run()",
+], ids=["same_task", "later_task"])
+def test_cleanup_may_outlast_the_limit_of_other_tasks(cluster: Cluster, queue: rukun.Queue,
+                                                      script: str) -> None:
+    """Each reading of the clock is a minute later than the last."""
+    cleanup = """
+        local calls, now = require("rukun.calls"), 0
+        local function clean_up()
+            calls.clock_now = function() now = now + 60 return now end
+            for _ = 1, 5 do assert(cache:put("state", "saved")) end
+            print("cleaned")
+        end
+        """
+    with lua(cluster, queue, cleanup + script) as process:
+        wait_until(lambda: any(line["waiting"] for line in queue.consumers()))
+        process.terminate()
+        assert outcome(process) == ("cleaned\n", "", 0)
+
+
 def test_a_later_sigterm_ends_a_handler_that_hangs(cluster: Cluster, queue: rukun.Queue) -> None:
     queue.publish(1)
     with lua(cluster, queue, """queue:run(function()
