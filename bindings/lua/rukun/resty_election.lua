@@ -66,7 +66,7 @@ function Election:campaign(value, options)
             return self.client:lock(PREFIX .. self.name, {
                 owner = self.client.calls:new_owner() .. "=" .. value, wait = wait,
                 lease = options.lease, priority = options.priority })
-        end)
+        end, true)
         if lock then
             lock.client, lock.resign = self.client, resign
             return lock
@@ -97,7 +97,7 @@ function Election:observe(wait, options)
     return function()
         local ends = end_of(wait)
         while true do
-            if exit.ends_wait(ends) then return exit.failure() end
+            if exit.ends_wait(ends, true) then return exit.cancel() end
             local value, fence, code, details = self:leader()
             if code == "not_found" and has_vacancies then value, fence = false, 0 end
             if value ~= nil and fence ~= seen then

@@ -1,5 +1,6 @@
 -- Ends the long waits of rukun.resty when nginx reloads or stops, because a worker process exits
--- only after its last timer and request. A wait that is nearly over continues.
+-- only after its last timer and request. A request has a visitor, so its waits continue, apart
+-- from an election without a time limit. A wait that is nearly over continues anywhere.
 
 local now = require("rukun.resty_leases").now
 
@@ -9,30 +10,39 @@ local SHORT_SECONDS, CHECK_SECONDS = 60, 0.2
 
 local exit = {}
 
+local function may_end(ends, is_election)
+    return is_election and ends == math.huge or
+        ngx.get_phase() == "timer" and ends - now() > SHORT_SECONDS
+end
+
 --- Whether a wait that lasts until `ends` must end now.
-function exit.ends_wait(ends)
-    return ngx.worker.exiting() and ends - now() > SHORT_SECONDS
+function exit.ends_wait(ends, is_election)
+    return ngx.worker.exiting() and may_end(ends, is_election)
 end
 
-function exit.failure()
+local function failure(outcome)
     return nil, "the nginx worker process is exiting", "cancelled",
-        { outcome = "not_done", retryable = false }
+        { outcome = outcome, retryable = false }
 end
 
-local function watch(ends)
-    while not exit.ends_wait(ends) do ngx.sleep(CHECK_SECONDS) end
-    local _, message, code, details = exit.failure()
-    details.outcome = "unknown" -- the request may be granted at this moment
-    return true, nil, message, code, details
+--- Sleeps first, because a caller that repeats the call in a loop would block the worker.
+function exit.cancel()
+    ngx.sleep(CHECK_SECONDS)
+    return failure("not_done")
+end
+
+local function watch(ends, is_election)
+    while not exit.ends_wait(ends, is_election) do ngx.sleep(CHECK_SECONDS) end
+    return true, failure("unknown") -- the request may be granted at this moment
 end
 
 --- Returns the four results of request(), a long poll that is part of a wait until `ends`.
 --- Killing its thread closes its connection, which cancels the poll.
-function exit.race(ends, request)
-    if exit.ends_wait(ends) then return exit.failure() end
-    if ends - now() <= SHORT_SECONDS then return request() end
+function exit.race(ends, request, is_election)
+    if exit.ends_wait(ends, is_election) then return exit.cancel() end
+    if not may_end(ends, is_election) then return request() end
     local poll = ngx.thread.spawn(function() return pcall(request) end)
-    local watcher = ngx.thread.spawn(watch, ends)
+    local watcher = ngx.thread.spawn(watch, ends, is_election)
     local _, ok, result, message, code, details = ngx.thread.wait(poll, watcher)
     ngx.thread.kill(poll)
     ngx.thread.kill(watcher)

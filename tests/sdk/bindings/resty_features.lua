@@ -118,4 +118,21 @@ function pages.endless_waits()
     end
 end
 
+function pages.waiting_request()
+    local waiter = resty.new({ endpoints = ngx.var.arg_nodes })
+    local election, queue = waiter:election("visited"), waiter:queue("visited")
+    local id = assert(queue:publish(1))
+    ngx.timer.at(0, function()
+        assert(select(3, election:campaign("second")) == "cancelled")
+        local has_yielded = false
+        local other = ngx.thread.spawn(function() ngx.sleep(0.001) has_yielded = true end)
+        assert(select(3, election:campaign("second")) == "cancelled")
+        ngx.log(ngx.ERR, "the repeated campaign has yielded: ", has_yielded)
+        ngx.thread.kill(other)
+    end)
+    local wait = ngx.thread.spawn(function() return queue:wait(id, 600) end)
+    assert(select(3, election:campaign("third")) == "cancelled")
+    assert(assert(select(2, ngx.thread.wait(wait))).state == "done")
+end
+
 return pages

@@ -1,5 +1,6 @@
 """rukun.resty across nginx's forks, and with responses that never arrive."""
 
+import concurrent.futures
 import contextlib
 import http.client
 import http.server
@@ -111,3 +112,20 @@ def test_endless_waits_end_with_their_worker(nginx, cluster):
         for name in "observe", "campaign", "wait":
             wait_until(lambda: f"{name} ended: cancelled" in nginx.log(), what=name)
         wait_until(lambda: not waiters())
+
+
+def test_a_request_waits_through_a_reload(cluster, authority, tmp_path, nginx):  # noqa: F811
+    site = Nginx(tmp_path, cluster, authority)  # The shared one may still be reloading.
+    with rukun.Client(cluster["n1"].rpc) as client, client.election("visited").campaign("first"), \
+            concurrent.futures.ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as stack:
+        stack.callback(site.process.wait, 20)
+        stack.callback(site.process.terminate)
+        queue = client.queue("visited")
+        queue.configure(keep_ms=600_000)
+        page = pool.submit(site.get, f"waiting_request?nodes={cluster['n1'].http}")
+        wait_until(lambda: client.call("lock.info", resource="election/visited")["waiters"][1:])
+        site.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: "the repeated campaign has yielded" in site.log())
+        assert "has yielded: true" in site.log()
+        queue.take(wait=30)[0].ack()
+        assert page.result() == "done\n"
