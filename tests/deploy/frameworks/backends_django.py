@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import datetime
+import importlib
 import pickle
 import re
 import time
@@ -18,6 +19,7 @@ from django.urls import path
 from django.views.decorators.cache import cache_page
 from django_rukun import RukunCache, patterns
 from harness.redis_server import Redis
+from harness.rukun_cluster import free_ports
 from harness.waiting import wait_until
 from places import ROOT
 
@@ -77,6 +79,32 @@ def test_a_page_is_served_during_an_outage(own_node, caplog):
     wait_until(lambda: cache.set("a", "text"), 60, "a write")
     with pytest.raises(rukun.NotConvertible):
         cache.incr("a")
+
+
+@pytest.mark.parametrize("engine", ["cache", "cached_db"])
+@pytest.mark.parametrize("other, options, is_hidden", [
+    ("django_redis.cache.RedisCache", {}, False),
+    ("django_redis.cache.RedisCache", {"IGNORE_EXCEPTIONS": True}, True),
+    ("django.core.cache.backends.locmem.LocMemCache", {}, True)])
+def test_a_setting_for_another_cache_hides_no_failed_logout(engine, other, options, is_hidden):
+    engine = f"django.contrib.sessions.backends.{engine}"
+    key = importlib.import_module(engine).KEY_PREFIX + "abc"
+    with override_settings(DJANGO_REDIS_IGNORE_EXCEPTIONS=True, SESSION_ENGINE=engine,
+                           CACHES={"default": {"BACKEND": other}}):
+        cache = RukunCache(f"127.0.0.1:{free_ports(1)[0]}",
+                           {"OPTIONS": {"deadline": 0.2, **options}})
+
+        def raises(call):
+            try:
+                call()
+            except rukun.CannotConnect:
+                return True
+            return False
+
+        assert cache.get("page", 1) == 1 and cache.delete("page") is None
+        assert raises(lambda: cache.delete(key)) != is_hidden
+        assert raises(lambda: asyncio.run(cache.adelete(key))) != is_hidden
+        assert raises(lambda: cache.set(key, {})) != (is_hidden or engine.endswith("db"))
 
 
 def test_the_example_in_the_docs(cache):

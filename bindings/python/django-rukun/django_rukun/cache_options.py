@@ -31,6 +31,8 @@ class CacheOptions:
     client: dict[str, Any] = dataclasses.field(repr=False)
     cache_name: str
     ignores_exceptions: bool
+    #: The setting that hides errors may be meant only for another cache.
+    shows_session_errors: bool
 
 
 def setting(name: str, default: Any) -> Any:
@@ -46,6 +48,11 @@ def _locate(location: str | Iterable[str]) -> urls.Location:
     return urls.Location({"endpoints": text.replace(";", ",") or None}, "")
 
 
+def _uses_django_redis() -> bool:
+    return any(str(entry.get("BACKEND")).startswith("django_redis.")
+               for entry in setting("CACHES", {}).values())
+
+
 def parse(location: str | Iterable[str], given: Mapping[str, Any]) -> CacheOptions:
     place = _locate(location)
     options = {name: value for name, value in given.items() if name not in _UNNEEDED}
@@ -56,8 +63,9 @@ def parse(location: str | Iterable[str], given: Mapping[str, Any]) -> CacheOptio
     timeouts = [options.pop(name, None) for name in ("SOCKET_TIMEOUT", "SOCKET_CONNECT_TIMEOUT")]
     if any(timeouts):
         options.setdefault("deadline", max(filter(None, timeouts)))
+    is_shared = "IGNORE_EXCEPTIONS" not in options and _uses_django_redis()
     ignores = options.pop("IGNORE_EXCEPTIONS", setting("DJANGO_REDIS_IGNORE_EXCEPTIONS", False))
     name = options.pop("cache", "django")
     client = {**place.options, **options}
     return CacheOptions(client.pop("endpoints", None), client,
-                        place.prefix + name if place.prefix else name, bool(ignores))
+                        place.prefix + name if place.prefix else name, bool(ignores), is_shared)
