@@ -21,6 +21,7 @@ import rukun
 from celery import Celery, chord, group, states
 from celery.app.task import Context
 from celery.beat import Scheduler
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.exceptions import BackendStoreError, ChordError, ImproperlyConfigured, TimeoutError
 from celery.result import GroupResult
 from celery.schedules import crontab
@@ -141,6 +142,8 @@ class TestResults:
             for number in range(1000):
                 backend.mark_as_done(str(number), "x" * 4000)
         assert len(backend.read_tasks([str(stored) for stored in range(number)])) == number > 0
+        with pytest.raises(BackendStoreError):
+            backend.store_result(str(number), "x" * 4000, "PROGRESS")
 
     def test_get_is_notified(self):
         """The interval is longer than the timeout, so polling would see the result too late."""
@@ -192,6 +195,26 @@ class TestResults:
         app = Celery(backend="rukun://:a.secret@127.0.0.1:1;rukun://:a.secret@127.0.0.1:2/shop",
                      set_as_current=False)
         assert "secret" not in app.backend.as_uri() and "shop" in app.backend.as_uri()
+
+    def test_only_a_worker_skips_a_state(self):
+        app = new_app(result_backend_transport_options={
+            "client": {"deadline": 0.5}, "retry_policy": {"max_retries": 0}})
+        other = AbortableAsyncResult("other", app=app)
+
+        @app.task(bind=True)
+        def report(task):
+            task.update_state(state="PROGRESS")
+            with pytest.raises(rukun.Error):
+                other.abort()
+            return "continued"
+
+        assert other.state == states.PENDING
+        with outage():
+            with pytest.raises(rukun.Error):
+                other.abort()
+            with pytest.raises(rukun.Error):
+                app.backend.store_result("other", None, "SENT")
+            assert report.apply().result == "continued"
 
     def test_outage(self):
         client = {"client": {"deadline": 0.5}}

@@ -3,8 +3,8 @@
 A task has two keys. The ready key holds its final state, so a reader can wait for that key to
 exist. The progress key holds states such as STARTED and RETRY.
 
-Celery gives up a task if the backend raises, without running it or its error handlers. Only a
-lost final result therefore raises, and not even that while a failure is being handled."""
+Celery gives up a task if the backend raises, without running it or its error handlers. A worker
+therefore skips a state that is not final, and also a final one while it handles a failure."""
 
 from __future__ import annotations
 
@@ -29,6 +29,9 @@ from .store import OUTAGES, Entry, Store, key_part, locate, logger, retry, share
 from .waiting import Meta, Promises, Waiter
 
 T = TypeVar("T")
+
+#: The state of `AbortableAsyncResult.abort`. It is a command to another task, and not a report.
+_ABORTED = "ABORTED"
 
 _is_handling_failure = contextvars.ContextVar("is_handling_failure", default=False)
 
@@ -152,6 +155,8 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
         try:
             self.ensure(lambda: self._write_progress(ready, progress, value, ttl))
         except (BackendStoreError, *OUTAGES) as error:
+            if state == _ABORTED or not worker.is_in_worker():
+                raise
             logger.warning("skipping the state %s of task %s: %s", state, task_id, error)
         return result
 

@@ -61,6 +61,12 @@ def is_working() -> bool:
     return is_ready() or _is_in_task()
 
 
+def is_in_worker() -> bool:
+    """Like `is_working`, but also in a thread that a task has started in a prefork process."""
+    state = sys.modules.get("celery._state")
+    return is_working() or state is not None and bool(state.task_join_will_block())
+
+
 def is_controller() -> bool:
     """Whether the caller is the worker itself, possibly during its start, and not a task."""
     return "celery.worker.consumer" in sys.modules and not _is_in_task()
