@@ -4578,7 +4578,7 @@ paths:
     post:
       operationId: "jobset.retain"
       summary: "Protect a job set from eviction"
-      description: "Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms` ends. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
+      description: "Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms` ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an unfinished job. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
       tags:
         - "jobset"
       parameters:
@@ -14825,7 +14825,7 @@ components:
           format: "int64"
           minimum: 100
           maximum: 31536000000
-          description: "Milliseconds from now for which the set is not evicted. A short time ends an earlier protection, unless another owner has asked for it too."
+          description: "Milliseconds from now for which the set is not evicted. A short time ends an earlier protection, unless another owner has asked for it too. With 100, a job also stops keeping the set's name."
           default: 3600000
         owner:
           type: "string"

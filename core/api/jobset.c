@@ -119,6 +119,28 @@ uint32_t rk_jobset_retainer(struct rk_slice owner)
     return (uint32_t)rk_hash_seeded(owner, 0) | 2;
 }
 
+bool rk_jobset_owner_is_job(struct rk_slice owner)
+{
+    struct rk_delivery_id id;
+    return owner.size < RK_DELIVERY_ID_SIZE && rk_delivery_id_parse(&id, owner) == RK_OK;
+}
+
+enum rk_status rk_jobset_owners_split(struct rk_strings *out, struct rk_slice list,
+                                      struct rk_arena *arena)
+{
+    if (list.size == 0) return RK_OK;
+    struct rk_slice *ids = rk_arena_calloc(arena, RK_JOBSET_OWNERS_MAX, sizeof(*ids));
+    if (ids == NULL) return RK_ENOMEM;
+    uint32_t count = 0;
+    for (size_t from = 0, at = 0; at < list.size && count < RK_JOBSET_OWNERS_MAX; at++) {
+        if (list.data[at] != ' ') continue;
+        ids[count++] = rk_slice_of(list.data + from, at - from);
+        from = at + 1;
+    }
+    *out = (struct rk_strings){ids, count};
+    return RK_OK;
+}
+
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name)
 {
     /* No message has a number with this bit. */

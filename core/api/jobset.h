@@ -9,6 +9,7 @@
 
 #include "api/delivery_id.h"
 #include "api/reply.h"
+#include "base/containers/arena.h"
 
 enum {
     RK_JOBSET_JOBS_MAX = 10000000,
@@ -21,6 +22,8 @@ enum {
     /* Eviction spares this many of the newest sets, as far as they fit the size. */
     RK_JOBSET_KEPT = 16,
     RK_JOBSET_KEPT_SIZE = 16 << 10,
+    RK_JOBSET_RELEASE_MS = 100, /* a jobset.retain for this shortest time is a release */
+    RK_JOBSET_OWNERS_MAX = 64,  /* the latest jobs that a retained set lists */
     RK_JOBSET_TAG_HEAD = 12,
     RK_JOBSET_TAG_MAX = RK_JOBSET_TAG_HEAD + RK_NAME_MAX,
 };
@@ -111,6 +114,13 @@ uint64_t rk_jobset_fingerprint(const struct rk_request *request);
  * RK_RETAINER_ANY only for "*". It is stored, so the function never changes. */
 enum { RK_RETAINER_ANY, RK_RETAINERS_SEVERAL };
 uint32_t rk_jobset_retainer(struct rk_slice owner);
+/* Whether the owner of a jobset.retain has the form of a job's ID. */
+bool rk_jobset_owner_is_job(struct rk_slice owner);
+/* Splits a set's list of owners, in which a space follows each ID. The result borrows from
+ * the list and the arena. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_jobset_owners_split(struct rk_strings *out,
+                                                    struct rk_slice list,
+                                                    struct rk_arena *arena);
 /* An engine reports the end of a set like that of a job with this ID. */
 struct rk_delivery_id rk_jobset_event_id(struct rk_slice topic, struct rk_slice name);
 /* Makes one page of the pages of several groups. `whole` has all their lines, and the

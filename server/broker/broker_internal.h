@@ -6,7 +6,7 @@
 #include "base/containers/map.h"
 #include "broker/module.h"
 
-enum { RK_BROKER_MODULES_MAX = 16 };
+enum { RK_BROKER_MODULES_MAX = 24 };
 
 struct rk_broker {
     struct rk_host *host;

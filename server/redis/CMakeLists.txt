@@ -38,6 +38,8 @@ rk_redis_embed(lua_consumers consumers store/consumers.lua)
 rk_redis_embed(lua_topics store_topics index/topics.lua)
 rk_redis_embed(lua_figures figures index/figures.lua)
 rk_redis_embed(lua_unlist unlist index/unlist.lua)
+rk_redis_embed(lua_idle idle index/idle.lua)
+rk_redis_embed(lua_trust trust index/trust.lua)
 rk_redis_embed(lua_batch queue_batch operations/queue_batch.lua)
 rk_redis_embed(lua_deliver queue_deliver operations/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay operations/queue_relay.lua)
@@ -57,6 +59,7 @@ rk_library(rk_store
         queues/route_audit.c ${lua_routes_reset} queues/store_owner.c
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
         queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
+        queues/queues_idle.c ${lua_idle} queues/queues_trust.c ${lua_trust}
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.

@@ -1270,7 +1270,8 @@ type JobsetResult struct {
 // JobsetRetainRequest is the request of `jobset.retain`.
 //
 // Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms`
-// ends. The SDKs send this for a job that waits for a set.
+// ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an
+// unfinished job. The SDKs send this for a job that waits for a set.
 //
 // Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
 type JobsetRetainRequest struct {
@@ -1279,7 +1280,8 @@ type JobsetRetainRequest struct {
 	// Name of the set.
 	Name string `msgpack:"name"`
 	// Milliseconds from now for which the set is not evicted. A short time ends an earlier protection,
-	// unless another owner has asked for it too. Default: 3600000.
+	// unless another owner has asked for it too. With 100, a job also stops keeping the set's name.
+	// Default: 3600000.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
 	// Who needs the set, such as a job's ID. Requests without it count as one owner. Any owner can end
 	// a protection that only `*` has asked for, and such a protection does not extend `keep_ms`.

@@ -85,6 +85,7 @@ struct rk_jobset {
     uint64_t created_ms, ended_ms, expires_ms; /* group time; the last two may be 0 */
     uint64_t retained_ms; /* group time until which it is not evicted, or 0 */
     struct rk_slice steps[RK_JOBSET_STEPS]; /* held blobs; see struct rk_content_jobset */
+    struct rk_slice owners;                 /* a held blob, or NULL; see owners.c */
     uint8_t state;                          /* enum rk_jobset_state */
     uint8_t step_states[RK_JOBSET_STEPS]; /* enum rk_step_state, once the message is gone */
     bool is_released : 1; /* jobset.cancel has set its expiry, so it waits for no step */
@@ -97,10 +98,10 @@ struct rk_jobset {
     /* Derived. */
     uint32_t topic_hash;
     uint32_t total, counts[RK_ENDINGS];
-    struct rk_set_keys *keys;    /* owned, or NULL */
-    struct rk_set_page **pages;  /* owned; the capacity is a power of two */
-    uint64_t value_bytes;        /* logical */
-    struct rk_slice topic, name; /* in the key */
+    struct rk_set_keys *keys;   /* owned, or NULL */
+    struct rk_set_page **pages; /* owned; the capacity is a power of two */
+    uint64_t value_bytes;       /* logical */
+    struct rk_slice name;       /* in the key, after the topic and a separator */
     uint8_t key[];
 };
 
@@ -117,6 +118,11 @@ struct rk_member_ref {
     struct rk_jobset *set; /* NULL: none */
     uint32_t ordinal;
 };
+
+static inline struct rk_slice rk_jobset_topic_name(const struct rk_jobset *set)
+{
+    return rk_slice_of(set->key, (size_t)(set->name.data - set->key) - 1);
+}
 
 static inline struct rk_set_page *rk_page_at(struct rk_member_ref at)
 {
@@ -160,18 +166,38 @@ RK_MUST_CHECK enum rk_status rk_set_keys_forget(struct rk_machine *machine,
 /* Frees only the index. The pages are objects. */
 void rk_set_keys_free(struct rk_set_keys *keys);
 
+/* --- owners.c: the jobs that need a retained set, since machine version 22 */
+
+/* These change a touched set. Only a retained one has a list, which may be empty. */
+void rk_set_owners_forget(struct rk_machine *machine, struct rk_jobset *set);
+RK_MUST_CHECK enum rk_status rk_set_owners_replace(struct rk_machine *machine,
+                                                   struct rk_jobset *set,
+                                                   struct rk_slice list);
+/* Applies a jobset.retain to the list of a touched set, before its time and retainer
+ * change. */
+RK_MUST_CHECK enum rk_status rk_set_owners_note(struct rk_machine *machine,
+                                                const struct rk_apply *apply,
+                                                struct rk_jobset *set);
+/* RK_OP_SET_OWNERS */
+enum rk_status rk_set_owners_read(struct rk_machine *machine,
+                                  const struct rk_request *request, uint64_t now,
+                                  struct rk_arena *arena, struct rk_reply *reply);
+
 /* --- retention.c: how long an ended set stays */
 
 /* Moves a set to the index that its state calls for. A deleted one leaves them all. */
 void rk_jobset_shelve(struct rk_machine *machine, struct rk_jobset *set);
 void rk_jobset_unshelve(struct rk_machine *machine, struct rk_jobset *set);
 /* The set that jobset.open returns at that time. NULL: it creates one, which replaces a set
- * that only its dead letters or steps retain. */
+ * that is past its keep_ms and that no job needs. */
 struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
                                           const struct rk_request *request, uint64_t now);
+/* Whether only a retention can keep the set's name at that time. */
+bool rk_jobset_is_past_keep(const struct rk_machine *machine, const struct rk_jobset *set,
+                            uint64_t now);
 /* When an ended set is deleted, unless it then has dead letters. */
 uint64_t rk_jobset_deadline(const struct rk_jobset *set);
-/* Whether jobset.retain keeps an ended set and its name beyond that deadline. */
+/* Whether jobset.retain keeps an ended set beyond that deadline. */
 bool rk_jobset_outlasts_keep(const struct rk_machine *machine, const struct rk_jobset *set,
                              uint64_t now);
 /* Whether a touched set stays after its deadline, which this then moves. */
@@ -243,6 +269,7 @@ uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size);
 /* Its logical bytes, with its rows, results and keys. */
 uint64_t rk_jobset_bytes(const struct rk_jobset *set);
 /* These change a touched set. */
+void rk_jobset_recount(struct rk_machine *machine, struct rk_jobset *set);
 void rk_jobset_set_state(struct rk_machine *machine, struct rk_jobset *set,
                          enum rk_jobset_state state);
 void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,

@@ -11,7 +11,8 @@
 
 static void report_end(const struct rk_apply *apply, const struct rk_jobset *set)
 {
-    const struct rk_delivery_id id = rk_jobset_event_id(set->topic, set->name);
+    const struct rk_delivery_id id =
+        rk_jobset_event_id(rk_jobset_topic_name(set), set->name);
     if (apply->output != NULL && apply->output->job_ended != NULL)
         apply->output->job_ended(apply->output->context, &id, RK_ENDING_NONE);
 }
@@ -38,7 +39,7 @@ static enum rk_status publish_step(struct rk_machine *machine, struct rk_apply *
     if (set->steps[step].size == 0) return RK_OK;
     const struct rk_header added[RK_JOBSET_STEP_HEADERS] = {
         {HEADER(""), set->name},
-        {HEADER("-topic"), set->topic},
+        {HEADER("-topic"), rk_jobset_topic_name(set)},
         {HEADER("-event"), rk_slice_of_string(rk_jobset_event(step))},
         {HEADER("-total"), decimal(digits[0], set->total)},
         {HEADER("-done"), decimal(digits[1], set->counts[RK_ENDING_DONE])},
@@ -55,12 +56,13 @@ static enum rk_status publish_step(struct rk_machine *machine, struct rk_apply *
     if (first != 0)
         items[0] = (struct rk_header){
             RK_HEADER_STEP,
-            rk_jobset_tag_print(
-                tag, (struct rk_jobset_tag){set->incarnation, step, set->topic})};
+            rk_jobset_tag_print(tag, (struct rk_jobset_tag){set->incarnation, step,
+                                                            rk_jobset_topic_name(set)})};
     if (count != 0) memcpy(items + first, message.headers.items, count * sizeof(*items));
     memcpy(items + first + count, added, sizeof(added));
     message.headers = (struct rk_headers){items, first + count + RK_JOBSET_STEP_HEADERS};
-    status = rk_outbox_send(machine, set->topic, message.topic, &message, NULL);
+    status =
+        rk_outbox_send(machine, rk_jobset_topic_name(set), message.topic, &message, NULL);
     if (!RK_MUTANT(jobset_step_repeated))
         rk_jobset_forget_step(machine, set, step, RK_STEP_PUBLISHED);
     return status;
@@ -141,7 +143,10 @@ enum rk_status rk_jobset_settle(struct rk_machine *machine, struct rk_apply *app
         status = rk_set_keys_forget(machine, apply, set);
     if (status == RK_OK && set->is_shrunk)
         status = rk_jobset_free_rows(machine, apply, set);
-    if (set->retained_ms <= apply->now) set->retained_ms = 0;
+    if (set->retained_ms <= apply->now) {
+        set->retained_ms = 0;
+        rk_set_owners_forget(machine, set);
+    }
     rk_jobset_shelve(machine, set);
     if ((rk_jobset_is_stopped(set) && counts[RK_ENDING_NONE] != 0) ||
         (set->state != RK_JOBSET_OPEN && set->keys != NULL) ||

@@ -12,7 +12,7 @@ static struct rk_jobset_line line_of(const struct rk_machine *machine,
                                      const struct rk_jobset *set)
 {
     return (struct rk_jobset_line){
-        .topic = set->topic,
+        .topic = rk_jobset_topic_name(set),
         .name = set->name,
         .state = rk_jobset_state_text((enum rk_jobset_state)set->state),
         .incarnation = set->incarnation,
@@ -91,7 +91,7 @@ static bool matches(const struct rk_jobset *set, const struct rk_request *reques
         !(request->set_state == RK_FILTER_FAILED && has_failed))
         return false;
     return request->search.size == 0 || contains(set->name, request->search) ||
-           contains(set->topic, request->search);
+           contains(rk_jobset_topic_name(set), request->search);
 }
 
 static enum rk_status list(struct rk_machine *machine, const struct rk_request *request,
@@ -187,5 +187,6 @@ const struct rk_op_handler rk_jobset_read_handlers[] = {
     {RK_OP_JOBSET_INFO, NULL, info},
     {RK_OP_JOBSET_LIST, NULL, list},
     {RK_OP_JOBSET_RESULTS, NULL, results},
+    {RK_OP_SET_OWNERS, NULL, rk_set_owners_read},
     {RK_OP_NONE, NULL, NULL},
 };

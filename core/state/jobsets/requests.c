@@ -117,6 +117,7 @@ static enum rk_status retain(struct rk_machine *machine, struct rk_apply *apply)
         rk_jobset_find(machine, apply->request->topic, apply->request->name);
     if (set == NULL) return rk_refuse(apply->reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
     enum rk_status status = rk_object_touch(machine, &set->object);
+    if (status == RK_OK) status = rk_set_owners_note(machine, apply, set);
     if (status != RK_OK) return status;
     uint64_t until_ms = apply->now + apply->request->ttl_ms;
     uint32_t retainer = rk_jobset_retainer(apply->request->owner);

@@ -122,7 +122,8 @@ enum rk_status rk_jobsets_usage(struct rk_reply *out, const struct rk_machine *m
     const struct rk_name_node *node;
     while ((node = rk_names_next(&machine->jobsets->names, prefix, after)) != NULL) {
         const struct rk_jobset *set = RK_CONTAINER_CONST(node, struct rk_jobset, name_node);
-        if (!rk_slice_has_prefix(set->topic, prefix)) break; /* it has the separator */
+        if (!rk_slice_has_prefix(rk_jobset_topic_name(set), prefix))
+            break; /* it has the separator */
         const struct rk_shelved_sets *held = topic_sums(machine, set);
         const uint64_t bytes[2] = {held->spare_bytes, held->shrunk_bytes};
         out->version += held->spare_bytes;
@@ -130,10 +131,10 @@ enum rk_status rk_jobsets_usage(struct rk_reply *out, const struct rk_machine *m
         for (int i = 0; i < 2; i++) {
             if (bytes[i] <= largest[i].bytes) continue;
             largest[i].bytes = bytes[i];
-            largest[i].topic = set->topic;
+            largest[i].topic = rk_jobset_topic_name(set);
         }
         /* The byte after the separator ends the keys of this topic's sets. */
-        after = rk_jobset_key(key, set->topic, RK_SLICE_EMPTY);
+        after = rk_jobset_key(key, rk_jobset_topic_name(set), RK_SLICE_EMPTY);
         key[after.size - 1]++;
     }
     if (largest[0].bytes + largest[1].bytes == 0) return RK_OK;
@@ -159,15 +160,24 @@ bool rk_jobset_outlasts_keep(const struct rk_machine *machine, const struct rk_j
            set->retainer != RK_RETAINER_ANY && set->ended_ms != 0 && !set->is_released;
 }
 
+bool rk_jobset_is_past_keep(const struct rk_machine *machine, const struct rk_jobset *set,
+                            uint64_t now)
+{
+    if (machine->version < RK_SET_KEYS_VERSION || set->is_released) return false;
+    if (set->state == RK_JOBSET_COMPLETE) return now >= set->ended_ms + set->keep_ms;
+    /* Its timer deletes a stopped set under the same conditions. */
+    return set->owners.data != NULL && rk_jobset_is_stopped(set) &&
+           now >= rk_jobset_deadline(set) && set->counts[RK_ENDING_NONE] == 0 &&
+           set->steps[RK_ON_ABORT].size == 0;
+}
+
 struct rk_jobset *rk_jobset_find_reopened(const struct rk_machine *machine,
                                           const struct rk_request *request, uint64_t now)
 {
     struct rk_jobset *set = rk_jobset_find(machine, request->topic, request->name);
-    bool is_past_keep = set != NULL && machine->version >= RK_SET_KEYS_VERSION &&
-                        set->state == RK_JOBSET_COMPLETE && !set->is_released &&
-                        now >= set->ended_ms + set->keep_ms &&
-                        !rk_jobset_outlasts_keep(machine, set, now);
-    return is_past_keep ? NULL : set;
+    if (set == NULL || !rk_jobset_is_past_keep(machine, set, now)) return set;
+    bool may_have_owner = set->owners.data == NULL || set->owners.size != 0;
+    return may_have_owner && rk_jobset_outlasts_keep(machine, set, now) ? set : NULL;
 }
 
 enum rk_status rk_jobset_step_ended(struct rk_machine *machine, struct rk_apply *apply,
@@ -193,8 +203,9 @@ static bool has_letter(const struct rk_machine *machine, struct rk_member_ref at
     const struct rk_ref ref = rk_message_find(machine, &id);
     if (rk_ref_exists(ref)) return rk_ref_topic(ref)->is_dead && !rk_ref_is_purged(ref);
     const struct rk_job *job = rk_job_find(machine, id.message);
-    return job != NULL ? job->is_pinned
-                       : rk_forwarding_covers(machine, at.set->topic, id.message);
+    return job != NULL
+               ? job->is_pinned
+               : rk_forwarding_covers(machine, rk_jobset_topic_name(at.set), id.message);
 }
 
 bool rk_jobset_outlives_letters(const struct rk_machine *machine, struct rk_apply *apply,

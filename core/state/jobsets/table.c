@@ -34,7 +34,8 @@ struct rk_topic *rk_jobset_topic(const struct rk_machine *machine,
 static bool is_in(const struct rk_machine *machine, const struct rk_jobset *set,
                   struct rk_slice topic)
 {
-    return rk_slice_is_equal(set->topic, topic) && rk_jobset_topic(machine, set) != NULL;
+    return rk_slice_is_equal(rk_jobset_topic_name(set), topic) &&
+           rk_jobset_topic(machine, set) != NULL;
 }
 
 struct rk_jobset *rk_jobset_find(const struct rk_machine *machine, struct rk_slice topic,
@@ -70,9 +71,10 @@ uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size)
                       encoded_size + 3 * key_size);
 }
 
-static void set_count(struct rk_machine *machine, struct rk_jobset *set)
+void rk_jobset_recount(struct rk_machine *machine, struct rk_jobset *set)
 {
-    size_t key_size = set->name_node.name.size, bytes = RK_SET_BYTES + key_size;
+    size_t key_size = set->name_node.name.size,
+           bytes = RK_SET_BYTES + key_size + set->owners.size;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         bytes += rk_jobset_step_bytes(set->steps[step].size, key_size);
     rk_object_count(machine, &set->object, (uint32_t)bytes);
@@ -111,7 +113,7 @@ void rk_jobset_forget_step(struct rk_machine *machine, struct rk_jobset *set,
     if (machine->version >= RK_SET_KEYS_VERSION) set->step_states[step] = (uint8_t)state;
     rk_blob_drop(set->steps[step].data);
     set->steps[step] = (struct rk_slice){NULL, 0};
-    set_count(machine, set);
+    rk_jobset_recount(machine, set);
 }
 
 void rk_jobset_unlink(struct rk_machine *machine, struct rk_jobset *set)
@@ -128,6 +130,7 @@ void rk_jobset_free(struct rk_object *object)
     struct rk_jobset *set = (void *)object;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         rk_blob_drop(set->steps[step].data);
+    rk_blob_drop(set->owners.data);
     rk_set_keys_free(set->keys);
     rk_free(set->pages);
     rk_free(set);
@@ -157,7 +160,6 @@ static struct rk_jobset *set_new(const struct rk_content *content, struct rk_sli
     if (set == NULL) return NULL;
     *set = (struct rk_jobset){
         .name_node.name = {set->key, key.size},
-        .topic = {set->key, content->name.size},
         .name = {set->key + content->name.size + 1, content->key.size},
         .topic_hash = (uint32_t)rk_hash(content->name),
         .incarnation = from->incarnation,
@@ -182,7 +184,7 @@ struct rk_content rk_jobset_content(const struct rk_jobset *set)
 {
     return (struct rk_content){
         .kind = RK_CONTENT_JOBSET,
-        .name = set->topic,
+        .name = rk_jobset_topic_name(set),
         .key = set->name,
         .jobset = {.incarnation = set->incarnation,
                    .fingerprint = set->fingerprint,
@@ -226,7 +228,7 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
         rk_jobset_free(&set->object);
         return status;
     }
-    set_count(machine, set);
+    rk_jobset_recount(machine, set);
     *out = set;
     if (topic == NULL) return RK_OK; /* the rest of a deleted one */
     set->topic_id = topic->object.id;
@@ -264,7 +266,7 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     const uint64_t numbers[] = {
         set->topic_id, set->incarnation, set->fingerprint, set->added,    set->checksum,
         set->ttl_ms,   set->keep_ms,     set->created_ms,  set->ended_ms, set->expires_ms};
-    rk_buf_blob(out, set->topic);
+    rk_buf_blob(out, rk_jobset_topic_name(set));
     rk_buf_blob(out, set->name);
     rk_buf_u8(out, set->state);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -280,6 +282,7 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     if (set->retained_ms == 0) return;
     rk_buf_varint(out, set->retained_ms);
     rk_buf_varint(out, set->retainer);
+    if (set->owners.data != NULL) rk_buf_blob(out, set->owners);
 }
 
 static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -311,6 +314,8 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     bool is_retained = rk_reader_left(body) != 0;
     uint64_t retained_ms = is_retained ? rk_read_varint(body) : 0;
     uint32_t retainer = is_retained ? rk_record_u32(body) : 0;
+    bool has_owners = rk_reader_left(body) != 0;
+    const struct rk_slice owners = has_owners ? rk_read_blob(body) : RK_SLICE_EMPTY;
     if (is_retained && retained_ms == 0) return RK_EPROTO;
     struct rk_topic *topic = topic_id != 0 ? rk_topic_find(machine, content.name) : NULL;
     if (body->is_failed || topic_id != (topic != NULL ? topic->object.id : 0))
@@ -325,7 +330,8 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     set->retainer = retainer;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         set->step_states[step] = flags >> STATE_BITS * (step + 1) & 3;
-    return has_more == is_extended(set) ? RK_OK : RK_EPROTO;
+    if (has_more != is_extended(set)) return RK_EPROTO;
+    return has_owners ? rk_set_owners_replace(machine, set, owners) : RK_OK;
 }
 
 /* The shelf of a set depends on its rows. */
@@ -345,12 +351,12 @@ static void set_relocate(struct rk_relocation *move, struct rk_object *object)
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         from->steps[step].data =
             rk_relocate_blob(move, (void *)(uintptr_t)from->steps[step].data);
+    from->owners.data = rk_relocate_blob(move, (void *)(uintptr_t)from->owners.data);
     if (from->topic_id == 0 || from->total > RK_RELOCATE_REFERRERS_MAX ||
         from->keys != NULL)
         return;
     struct rk_jobset *to = rk_relocate_object(move, object);
     if (to == NULL) return;
-    to->topic.data = to->key;
     to->name.data = rk_rebase(to, from, from->name.data);
     rk_relink_names(&move->machine->jobsets->names, &to->name_node, &from->name_node);
     rk_relink_tree(&move->machine->jobsets->ties, &to->tie_node, &from->tie_node, tie_key);

@@ -107,11 +107,13 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
                    ? 0
                    : topic_account(machine, AREA_COLD, rk_topic_name(topic));
     case RK_OBJECT_JOBSET:
-        return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_jobset)->topic);
+        return topic_account(machine, RK_HOLDS_MESSAGES,
+                             rk_jobset_topic_name(AS(rk_jobset)));
     case RK_OBJECT_SET_PAGE:
     case RK_OBJECT_SET_VALUE:
     case RK_OBJECT_SET_KEYS:
-        return topic_account(machine, RK_HOLDS_MESSAGES, AS(rk_set_part)->set->topic);
+        return topic_account(machine, RK_HOLDS_MESSAGES,
+                             rk_jobset_topic_name(AS(rk_set_part)->set));
     case RK_OBJECT_OUTBOX_ENTRY:
         return topic_account(machine, AREA_UNCOUNTED,
                              AS(rk_outbox_entry)->outbox->source->name_node.name);

@@ -81,7 +81,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
 {
     const struct rk_store *store = call->store;
     const struct rk_store_io *io = &store->io;
-    char flags[12];
+    char flags[16];
     size_t size = 0;
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master =
@@ -92,6 +92,8 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
             flags[size++] = RK_FEATURE_IDENTITIES;
         if (store->format >= RK_STORE_FORMAT_SET_KEYS) flags[size++] = RK_FEATURE_SET_KEYS;
         if (store->format >= RK_STORE_FORMAT_ENDINGS) flags[size++] = RK_FEATURE_ENDINGS;
+        if (store->format >= RK_STORE_FORMAT_IDLE_NAMES)
+            flags[size++] = RK_FEATURE_IDLE_NAMES;
         if (io->has_lifecycle != NULL && io->has_lifecycle(io->context))
             flags[size++] = RK_FEATURE_LIFECYCLE;
         if (rk_redis_has_reserves(store->redis)) flags[size++] = RK_FEATURE_RESERVES;
@@ -241,7 +243,10 @@ static void ruled(struct rk_ask *call, const struct redisReply *reply)
     rk_topic_changed(call->store, call->topic);
     if (call->request.op == RK_OP_QUEUE_REDRIVE && is_near(&call->request))
         rk_topic_changed(call->store, made_topic(call));
-    if (call->request.op == RK_OP_QUEUE_DROP) rk_topics_dropped(call->store, reply);
+    if (call->request.op == RK_OP_QUEUE_DROP) {
+        rk_topics_dropped(call->store, reply);
+        rk_idle_forget(call->store, call->topic->name);
+    }
     out.ok = true;
     out.count = rk_answer_number(reply, RK_RESULT_VALUE);
     rk_ask_answer(call, &out);
@@ -446,6 +451,7 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_JOBSET_INFO] = rk_jobset_start,
         [RK_OP_JOBSET_RESULTS] = rk_jobset_results_start,
         [RK_OP_JOBSET_LIST] = rk_jobset_list_start,
+        [RK_OP_SET_OWNERS] = rk_jobset_owners_start,
         [RK_OP_SETS_RECLAIM] = rk_jobset_reclaim_start,
         [RK_OP_MESSAGE_USAGE] = rk_job_start,
         [RK_OP_FORWARDINGS] = rk_job_start,

@@ -64,6 +64,8 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
 static void numbered(struct rk_ask *job, const struct redisReply *reply)
 {
     if (job->store->format >= RK_STORE_FORMAT_ENDINGS && rk_answer_is(reply, RK_ENOENT)) {
+        if (rk_answer_number(reply, RK_REFUSAL_NUMBER) != 0)
+            rk_idle_add(job->store, job->topic->name);
         rk_topic_unlist(job, rk_answer_number(reply, RK_REPLY_TIME_US), RK_SLICE_EMPTY);
         return;
     }

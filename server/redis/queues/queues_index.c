@@ -144,7 +144,8 @@ static bool not_named(struct rk_ask *call)
 {
     const struct rk_store_topic *topic =
         rk_topic_of_identity(call->store, call->index.identity);
-    if (topic == NULL && rk_redis_is_cluster(call->store->redis))
+    if (topic == NULL && rk_redis_is_cluster(call->store->redis) &&
+        !call->index.is_complete)
         rk_scan_await(call);
     else
         call->index.found(call, topic != NULL ? topic->name : RK_SLICE_EMPTY);
@@ -187,6 +188,8 @@ static void named(struct rk_ask *call, const struct redisReply *reply)
         call->index.found(call, name);
         return;
     }
+    call->index.is_complete =
+        rk_index_trust_holds(call->store, rk_answer_text_at(reply, 2));
     if (rk_redis_has_slots(call->store->redis))
         ended_find(call);
     else
@@ -201,10 +204,11 @@ static void name_ask(struct rk_ask *call)
                    identity % RK_SLOT_COUNT);
     const struct rk_slice args[] = {
         RK_SLICE_LITERAL("HMGET"), call->store->queues->topics_keys[1],
-        rk_slice_of_string(field), rk_slice_of(field, strcspn(field, "/"))};
-    call->index.is_assumed = false;
+        rk_slice_of_string(field), rk_slice_of(field, strcspn(field, "/")),
+        RK_INDEX_TRUST_FIELD};
+    call->index.is_assumed = call->index.is_complete = false;
     rk_index_allow_failure(call, not_named);
-    rk_ask_command(call, args, 4, named);
+    rk_ask_command(call, args, sizeof(args) / sizeof(args[0]), named);
 }
 
 void rk_index_find(struct rk_ask *call, uint64_t identity,

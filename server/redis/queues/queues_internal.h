@@ -133,6 +133,15 @@ struct rk_scan {
     bool has_index_failed; /* the rest of this pass does not write to it */
 };
 
+/* See queues_trust.c. */
+struct rk_index_trust {
+    uint64_t doubts;                      /* this node has had so many, */
+    uint64_t sent_doubts, cleared_doubts; /* and has removed the mark for these */
+    bool is_clearing;
+    char token[64]; /* of the current pass; empty: it cannot mark the index */
+    char mark[48];  /* that it would store */
+};
+
 struct rk_queue_store {
     struct rk_map topics;
     struct rk_map numbers;
@@ -143,12 +152,14 @@ struct rk_queue_store {
     char tag[sizeof(" abcd")];                 /* of this node, in `:awaited` */
     struct rk_list standbys;                   /* topics, by standby_ms */
     struct rk_slice consumers_key;             /* of consumers.lua, except in a Cluster */
+    struct rk_slice idle_key;                  /* of idle.lua */
     struct rk_slice topics_keys[3]; /* of the list of topics: name, number, order */
     struct rk_slice figures_keys[RK_FIGURES_KEYS];
     struct rk_buf keys; /* where those stand */
     struct rk_noting noting;
     struct rk_watching watching;
     struct rk_scan scan;
+    struct rk_index_trust trust;
     struct rk_figures_kept kept;
     struct rk_allowances allowances[RK_RANKINGS];
     uint64_t sweep_ms;
@@ -247,6 +258,27 @@ void rk_topics_dropped(struct rk_store *store, const struct redisReply *reply);
 /* Lists the topic under its number in the background, if it exists. */
 void rk_topic_relist(struct rk_store *store, struct rk_slice name);
 
+/* --- queues_idle.c */
+
+/* In the background: the topic has ended because it was idle, or it was dropped. */
+void rk_idle_add(struct rk_store *store, struct rk_slice name);
+void rk_idle_forget(struct rk_store *store, struct rk_slice name);
+/* The call's topic does not exist. True: this module responds to the call. */
+bool rk_idle_look_up(struct rk_ask *call);
+
+/* --- queues_trust.c */
+
+/* The field of the index that has the mark. */
+#define RK_INDEX_TRUST_FIELD RK_SLICE_LITERAL("complete")
+/* Whether an index with this mark lists every topic. */
+bool rk_index_trust_holds(const struct rk_store *store, struct rk_slice mark);
+/* The index may lack a topic. */
+void rk_index_trust_doubt(struct rk_store *store);
+void rk_index_trust_tick(struct rk_store *store);
+/* The two ends of a pass that may mark the index. The job goes on to its `finished`. */
+void rk_index_trust_begin(struct rk_ask *job);
+void rk_index_trust_grant(struct rk_ask *job);
+
 /* --- queues_scan.c */
 
 /* Returns when to be called again at the latest. */
@@ -283,6 +315,7 @@ void rk_jobset_open_start(struct rk_ask *call);
 void rk_jobset_start(struct rk_ask *call); /* seal, cancel, info */
 void rk_jobset_results_start(struct rk_ask *call);
 void rk_jobset_list_start(struct rk_ask *call);
+void rk_jobset_owners_start(struct rk_ask *call);
 void rk_jobset_reclaim_start(struct rk_ask *call);
 /* Sets an argument to the encoding and the bytes of a value, unless there is none. */
 void rk_args_value(struct rk_args *args, uint32_t at, struct rk_value value,

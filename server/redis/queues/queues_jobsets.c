@@ -126,9 +126,30 @@ void rk_jobset_start(struct rk_ask *call)
     if (request->op == RK_OP_JOBSET_RETAIN) {
         rk_args_number(&args, RK_SEAL_TTL_MS, request->ttl_ms);
         rk_args_number(&args, RK_SEAL_RETAINER, rk_jobset_retainer(request->owner));
+        if (rk_jobset_owner_is_job(request->owner))
+            rk_args_set(&args, RK_SEAL_JOB, request->owner);
     }
     if (request->keep_ms != 0) rk_args_number(&args, RK_SEAL_KEEP_MS, request->keep_ms);
     rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, shown);
+}
+
+static void owners_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
+    enum rk_status status = rk_jobset_owners_split(
+        &out.ids, rk_answer_text_at(reply, RK_RESULT_VALUE), &call->store->replies);
+    if (status == RK_OK)
+        rk_ask_answer(call, &out);
+    else
+        rk_ask_unreadable(call, status);
+}
+
+void rk_jobset_owners_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    args_begin(&args, call, RK_SET_END);
+    rk_args_eval(&args, call, RK_SCRIPT_JOBSETS, NULL, owners_read);
 }
 
 static void reclaimed(struct rk_ask *call, const struct redisReply *reply)

@@ -47,6 +47,9 @@ static void refused(struct rk_ask *call, const struct redisReply *reply, int64_t
     struct rk_reply out = {.status = (enum rk_status)status};
     struct rk_slice text = rk_answer_text_at(reply, RK_REFUSAL_TEXT);
     out.field = rk_answer_text_at(reply, RK_REFUSAL_FIELD);
+    if (status == RK_ENOENT && rk_slice_is_equal(out.field, RK_SLICE_LITERAL("topic")) &&
+        rk_idle_look_up(call))
+        return;
     if (text.size > sizeof(out.text) - 1) text.size = sizeof(out.text) - 1;
     if (text.size != 0) memcpy(out.text, text.data, text.size);
     if (status == RK_EFULL) out.retry_after_ms = 1000;

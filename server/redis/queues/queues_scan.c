@@ -1,9 +1,10 @@
 /* A pass over the topics on the masters of a Cluster, which stands in for the topic index
  * and the watch list, and rebuilds them.
  *
- * A node scans for an ID that the index cannot resolve, while the index is missing, and
- * after it has seen a reason to doubt the index. The leader of the first slot also scans
- * after it connects to a master, and every hour in case a node died before its own pass. */
+ * A node scans for an ID that the index cannot resolve, unless queues_trust.c says that it
+ * is complete. It also scans while the index is missing, and after it has bypassed it. The
+ * leader of the first slot also scans after it connects to a master, and every hour in case
+ * a node died before its own pass. */
 #include "redis/queues/queues_internal.h"
 
 #include <stdlib.h>
@@ -103,20 +104,28 @@ static void on_topic(struct rk_ask *job, const struct redisReply *reply)
         rk_index_restore(job, number, topic_done);
 }
 
+/* A step of the pass, which counts in `open`. NULL: there is no memory. */
+static struct rk_ask *step_new(struct rk_store *store,
+                               void (*finished)(struct rk_ask *, const struct rk_reply *))
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_LIST);
+    struct rk_ask *job =
+        rk_ask_own(store, &request, rk_store_now() + DEADLINE_MS, finished, NULL);
+    store->queues->scan.open += job != NULL;
+    return job;
+}
+
 static void topic_read(struct rk_store *store, struct rk_slice key)
 {
     const struct rk_slice args[] = {RK_SLICE_LITERAL("HMGET"), key,
                                     RK_SLICE_LITERAL("topic"), RK_SLICE_LITERAL("number"),
                                     RK_SLICE_LITERAL("watched")};
-    struct rk_request request;
-    rk_request_init(&request, RK_OP_QUEUE_LIST);
-    struct rk_ask *job =
-        rk_ask_own(store, &request, rk_store_now() + DEADLINE_MS, topic_ended, NULL);
+    struct rk_ask *job = step_new(store, topic_ended);
     if (job == NULL) {
         store->queues->scan.has_gaps = true;
         return;
     }
-    store->queues->scan.open++;
     rk_ask_command(job, args, sizeof(args) / sizeof(args[0]), on_topic);
 }
 
@@ -164,6 +173,23 @@ static void page_read(struct rk_store *store)
     scan->open += scan->page_id != 0;
 }
 
+/* Once the index is complete, it can answer the calls that came too late for this pass. */
+static void trust_ended(struct rk_ask *job, const struct rk_reply *reply)
+{
+    struct rk_list late;
+    rk_list_init(&late);
+    if (reply->ok) rk_list_splice_back(&late, &job->store->queues->scan.late);
+    while (!rk_list_is_empty(&late)) {
+        struct rk_ask *call = RK_CONTAINER(late.next, struct rk_ask, link);
+        rk_list_remove(&call->link);
+        rk_heap_remove(&call->store->timers, &call->timer);
+        rk_index_find(call, call->index.identity, call->index.found);
+    }
+    RK_ASSERT(job->store->queues->scan.open > 0);
+    job->store->queues->scan.open--;
+    rk_store_tick_by(job->store, job->store->queues->scan.next_ms);
+}
+
 static void pass_begin(struct rk_store *store, uint64_t now)
 {
     struct rk_scan *scan = &store->queues->scan;
@@ -175,17 +201,24 @@ static void pass_begin(struct rk_store *store, uint64_t now)
     scan->routine_ms = now + ROUTINE_MS;
     scan->is_wanted = scan->has_index_failed = false;
     scan->has_gaps = rk_redis_shard_problem(store->redis, 0) != NULL;
+    store->queues->trust.token[0] = '\0';
+    struct rk_ask *job = step_new(store, trust_ended);
+    if (job != NULL) rk_index_trust_begin(job);
 }
 
 /* Only a pass over all shards shows that a topic does not exist. */
-static void pass_end(struct rk_scan *scan, uint64_t now)
+static void pass_end(struct rk_store *store, uint64_t now)
 {
+    struct rk_scan *scan = &store->queues->scan;
     scan->master = 0;
     scan->next_ms = now + REST_MS + (now - scan->began_ms);
     if (scan->has_gaps)
         scan->is_wanted = true;
     else
         resume_all(&scan->early, RK_SLICE_EMPTY);
+    if (scan->has_gaps || scan->has_index_failed) return;
+    struct rk_ask *job = step_new(store, trust_ended);
+    if (job != NULL) rk_index_trust_grant(job);
 }
 
 static bool is_due(const struct rk_store *store, uint64_t now)
@@ -208,8 +241,9 @@ uint64_t rk_scan_tick(struct rk_store *store, uint64_t now)
     if (scan->master == 0 ? is_due(store, now)
                           : scan->masters_seen != rk_redis_masters_seen(store->redis))
         pass_begin(store, now);
+    if (scan->open != 0) return UINT64_MAX;
     if (scan->master > rk_redis_node_count(store->redis))
-        pass_end(scan, now);
+        pass_end(store, now);
     else if (scan->master != 0)
         page_read(store);
     return UINT64_MAX;
@@ -226,9 +260,11 @@ void rk_scan_await(struct rk_ask *call)
 void rk_scan_want(struct rk_store *store)
 {
     store->queues->scan.is_wanted = true;
+    rk_index_trust_doubt(store);
 }
 
 void rk_scan_connected(struct rk_store *store)
 {
     store->queues->scan.routine_ms = 0;
+    rk_index_trust_doubt(store);
 }

@@ -174,7 +174,8 @@ static enum rk_status keys_make(struct rk_store *store)
                                        "{q:topics}:watched:names",
                                        "{q:topics}:jobs",
                                        "rukun:{consumers}",
-                                       "{q:topics}:sets"};
+                                       "{q:topics}:sets",
+                                       "{q:topics}:idle"};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
     size_t at[ENDS + 1] = {0};
     for (int i = 0; i < ENDS; i++) {
@@ -188,6 +189,7 @@ static enum rk_status keys_make(struct rk_store *store)
     for (int i = 0; i < ENDS; i++)
         keys[i] = rk_slice_of(queues->keys.data + at[i], at[i + 1] - at[i] - 1);
     queues->consumers_key = keys[11];
+    queues->idle_key = keys[13];
     memcpy(queues->topics_keys, keys + 1, sizeof(queues->topics_keys));
     const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6],  keys[1],
                                                       keys[3], keys[7], keys[10], keys[12]};
@@ -269,6 +271,7 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now)
     rk_figures_tick(store, now);
     rk_allowances_tick(store, now);
     rk_watch_tick(store, now);
+    rk_index_trust_tick(store);
     uint64_t wake_ms = rk_wake_tick(store, now), scan_ms = rk_scan_tick(store, now);
     if (wake_ms < next_ms) next_ms = wake_ms;
     return scan_ms < next_ms ? scan_ms : next_ms;

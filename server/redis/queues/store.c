@@ -20,7 +20,8 @@ enum {
 extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[],
     rk_lua_queue_batch[], rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[],
     rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[], rk_lua_watch[],
-    rk_lua_grace[], rk_lua_consumers[], rk_lua_jobsets[], rk_lua_unlist[];
+    rk_lua_grace[], rk_lua_consumers[], rk_lua_jobsets[], rk_lua_unlist[], rk_lua_idle[],
+    rk_lua_trust[];
 
 struct embedded {
     const char *name;
@@ -42,6 +43,8 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_CONSUMERS] = {"consumers", rk_lua_consumers},
     [RK_SCRIPT_JOBSETS] = {"jobsets", rk_lua_jobsets},
     [RK_SCRIPT_UNLIST] = {"unlist", rk_lua_unlist},
+    [RK_SCRIPT_IDLE] = {"idle", rk_lua_idle},
+    [RK_SCRIPT_TRUST] = {"trust", rk_lua_trust},
 };
 
 uint64_t rk_store_now(void)
@@ -119,6 +122,8 @@ static void say_refusal(struct rk_store *store)
 
 static uint64_t format_wanted(const struct rk_store *store)
 {
+    if (store->io.has_idle_names != NULL && store->io.has_idle_names(store->io.context))
+        return RK_STORE_FORMAT_IDLE_NAMES;
     if (store->io.has_endings != NULL && store->io.has_endings(store->io.context))
         return RK_STORE_FORMAT_ENDINGS;
     if (store->io.has_set_keys != NULL && store->io.has_set_keys(store->io.context))
@@ -162,11 +167,11 @@ static void meta_known(struct rk_store *store, const struct meta *meta)
     const char *cluster = store->io.cluster(store->io.context);
     uint64_t format = number_of(meta->format);
     store->refusal[0] = '\0';
-    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_ENDINGS)
+    if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_IDLE_NAMES)
         (void)snprintf(store->refusal, sizeof(store->refusal),
                        "Redis contains data in format %" PRIu64
                        "; this node supports formats up to %d",
-                       format, RK_STORE_FORMAT_ENDINGS);
+                       format, RK_STORE_FORMAT_IDLE_NAMES);
     else
         (void)rk_store_owner_check(store->refusal, meta->cluster, cluster);
     uint64_t history = number_of(meta->history);

@@ -25,7 +25,8 @@ enum {
     RK_STORE_FORMAT_IDENTITIES = 5,
     RK_STORE_FORMAT_CLEARS = 6,
     RK_STORE_FORMAT_SET_KEYS = 7,
-    RK_STORE_FORMAT_ENDINGS = 8,         /* the newest one */
+    RK_STORE_FORMAT_ENDINGS = 8,
+    RK_STORE_FORMAT_IDLE_NAMES = 9,      /* the newest one */
     RK_STORE_CALLS_MAX = 1 << 17,        /* under way at once; more are refused (busy) */
     RK_STORE_DEADLINE_MARGIN_MS = 10000, /* past wait_ms, for calls without a deadline */
     RK_STORE_KEEP_MS = 660000,           /* answers are kept so long for repeats */
@@ -92,6 +93,8 @@ struct rk_store_io {
     bool (*has_turns)(void *context);
     /* Whether all nodes know RK_STORE_FORMAT_ENDINGS. May be NULL if they do not. */
     bool (*has_endings)(void *context);
+    /* The same for RK_STORE_FORMAT_IDLE_NAMES. */
+    bool (*has_idle_names)(void *context);
 };
 
 struct rk_store_options {

@@ -38,6 +38,8 @@ enum rk_store_script_id {
     RK_SCRIPT_CONSUMERS,
     RK_SCRIPT_JOBSETS,
     RK_SCRIPT_UNLIST,
+    RK_SCRIPT_IDLE,
+    RK_SCRIPT_TRUST,
     RK_SCRIPT_COUNT
 };
 
@@ -120,6 +122,7 @@ struct rk_ask {
         struct rk_slice name;
         uint64_t number, identity;
         bool is_bypassed; /* the index may lack what this call stores */
+        bool is_complete; /* it listed every topic when this call looked its ID up */
         bool is_assumed;  /* the topic of its ID is the one that this node remembers */
         void (*listed)(struct rk_ask *call, uint64_t number);
         void (*found)(struct rk_ask *call, struct rk_slice name);

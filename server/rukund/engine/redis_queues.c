@@ -115,6 +115,11 @@ static bool has_endings(void *context)
     return rk_redis_engine_has_version(context, RK_ENDINGS_VERSION);
 }
 
+static bool has_idle_names(void *context)
+{
+    return rk_redis_engine_has_version(context, RK_IDLE_NAMES_VERSION);
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -155,7 +160,8 @@ enum rk_status rk_redis_engine_open_queues(struct rk_redis_engine *engine)
                has_tokens,
                has_set_keys,
                has_turns,
-               has_endings},
+               has_endings,
+               has_idle_names},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -166,12 +166,13 @@ def test_a_repair_that_does_not_fit_blocks_no_redrive(rpc: Rpc, limit: str, has_
 def test_a_retained_set_outlasts_its_keep(rpc: Rpc) -> None:
     jobs = JobSet(rpc)
     jobs.topic = unique("parts")
+    parent = jobs.queue("publish", topic=jobs.next, data=1)["id"]
     incarnation = jobs.call("open", keep_ms=100)["incarnation"]
-    jobs.call("retain", owner="parent")
+    jobs.call("retain", owner=parent)
     jobs.call("seal")
     assert outlives_its_keep(jobs)
     assert jobs.call("open")["incarnation"] == incarnation
-    jobs.call("retain", owner="parent", ttl_ms=100)
+    jobs.call("retain", owner=parent, ttl_ms=100)
     wait_until(lambda: not exists(jobs))
 
 

@@ -19,7 +19,7 @@ def world() -> Iterator[tuple[Cluster, Nodes]]:
             start_nodes(redis.url(), 2) as nodes:
         nodes.wait_ready()
         meta = redis.owner(redis.slot("rukun:meta"))
-        wait_until(lambda: meta("HGET", "rukun:meta", "format") == "8")
+        wait_until(lambda: meta("HGET", "rukun:meta", "format") == "9")
         for node in nodes:
             def knows_format(at: str = node.name) -> bool:
                 call(nodes[at], "queue.publish", topic="probe", data=1)
@@ -36,7 +36,8 @@ def test_a_drop_leaves_only_keys_that_expire(world: tuple[Cluster, Nodes], topic
     call(nodes["n1"], "queue.publish", topic=topic, data=1)
     late = call(nodes["n1"], "queue.consume", topic=topic)["id"]
     call(nodes["n1"], "queue.drop", topic=topic)
-    wait_until(lambda: not index("EXISTS", INDEX, f"{INDEX}:numbers", f"{INDEX}:names"))
+    wait_until(lambda: not index("EXISTS", INDEX, f"{INDEX}:names"))
+    assert set(index("HKEYS", f"{INDEX}:numbers")) <= {"scan", "complete"}
     for server in redis.servers:
         assert [key for key in server("KEYS", "q:*") if server("PTTL", key) == -1] == []
         server("ACL", "SETUSER", "default", "-scan")

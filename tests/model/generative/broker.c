@@ -142,7 +142,7 @@ static void aim_publish_at_set(struct generator *generator, struct rk_request *r
         return;
     }
     RK_SET(request, JOBSET);
-    request->topic = rk_arena_copy(&generator->arena, set->topic);
+    request->topic = rk_arena_copy(&generator->arena, rk_jobset_topic_name(set));
     request->jobset = rk_arena_copy(&generator->arena, set->name);
     if (RK_HAS(request, JOBSET_OFFSET)) request->added = set->added;
 }
@@ -154,11 +154,11 @@ static void aim_at_set(struct generator *generator, struct rk_request *request)
         struct rk_message_in *in = &request->messages[i];
         if (set == NULL) in->jobset = (struct rk_slice){0};
         if (set == NULL || in->jobset.size == 0) continue;
-        in->topic = rk_arena_copy(&generator->arena, set->topic);
+        in->topic = rk_arena_copy(&generator->arena, rk_jobset_topic_name(set));
         in->jobset = rk_arena_copy(&generator->arena, set->name);
     }
     if (set == NULL || request->op == RK_OP_QUEUE_ACK) return;
-    request->topic = rk_arena_copy(&generator->arena, set->topic);
+    request->topic = rk_arena_copy(&generator->arena, rk_jobset_topic_name(set));
     request->name = rk_arena_copy(&generator->arena, set->name);
     if (RK_HAS(request, ADDED)) request->added = set->added;
     if (RK_HAS(request, INCARNATION)) request->incarnation = set->incarnation;

@@ -110,6 +110,13 @@ static void use_names(struct bench *bench, int n)
     routes_set(bench, topic, 2, "");
 }
 
+/* Their number has a limit of its own. */
+static uint64_t items_beside_idle_names(void)
+{
+    return twin_lasting_items() -
+           (uint64_t)twin_eval("return redis.call('ZCARD', '{q:topics}:idle')");
+}
+
 static void test_new_names_leave_nothing_behind(void **state)
 {
     struct bench *bench = *state;
@@ -119,11 +126,11 @@ static void test_new_names_leave_nothing_behind(void **state)
         if (n != 0 && n != ROUNDS - 1) continue;
         idle(bench, 8 * (uint64_t)DAY_MS);
         if (n == 0) objects = rk_machine_object_count(bench->machine);
-        if (n == 0) items = twin_lasting_items();
+        if (n == 0) items = items_beside_idle_names();
     }
     assert_int_equal(q_json(bench, RK_OP_QUEUE_LIST, "{}")->listed_count, 0);
     assert_int_equal(rk_machine_object_count(bench->machine), objects);
-    assert_int_equal(twin_lasting_items(), items);
+    assert_int_equal(items_beside_idle_names(), items);
     /* The test's clock, rukun:meta, the topic counter and the sums. */
     assert_int_equal(items, 6);
 }
@@ -202,6 +209,7 @@ static void test_a_redriven_message_outlives_its_topic(void **state)
     assert_int_equal(q_ack(bench, id), RK_OK);
     twin_sweep(bench);
     assert_int_equal(info_status(bench, "{a}from"), RK_ENOENT);
+    assert_int_equal(twin_store_reply()->status, RK_ENOENT);
 }
 
 /* A node remembers the number of a topic that another node has dropped. */
@@ -235,6 +243,59 @@ static void test_a_check_restores_the_entry_of_a_live_topic(void **state)
     assert_int_equal(q_json(bench, RK_OP_QUEUE_LIST, "{}")->listed_count, 1);
 }
 
+static enum rk_status redis_status(struct bench *bench, enum rk_op op, const char *topic)
+{
+    q_json(bench, op, "{'topic':'%s'}", topic);
+    return twin_store_reply()->status;
+}
+
+static void use_once(struct bench *bench, const char *topic)
+{
+    CALL(QUEUE_PUBLISH, "{'topic':'%s','data':1}", topic);
+    CALL(QUEUE_PURGE, "{'topic':'%s'}", topic);
+}
+
+static void test_an_idle_topic_reads_as_empty_on_redis(void **state)
+{
+    static const enum rk_op reads[] = {
+        RK_OP_QUEUE_STATS,  RK_OP_QUEUE_PEEK,   RK_OP_QUEUE_TENANTS, RK_OP_QUEUE_REDRIVE,
+        RK_OP_QUEUE_RESUME, RK_OP_QUEUE_OUTBOX, RK_OP_QUEUE_INFO};
+    struct bench *bench = *state;
+    use_once(bench, "quiet");
+    const struct rk_topic_stats empty = {.settings = q_info(bench, "quiet")->settings};
+    idle(bench, DAY_MS);
+    assert_int_equal(twin_eval("return redis.call('EXISTS', 'q:{quiet}:info')"), 0);
+    for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
+        assert_int_equal(redis_status(bench, reads[i], "unknown"), RK_ENOENT);
+        assert_int_equal(redis_status(bench, reads[i], "quiet"), RK_OK);
+    }
+    assert_int_equal(twin_store_reply()->topic_stats->ready, 0);
+    assert_memory_equal(&twin_store_reply()->topic_stats->settings, &empty.settings,
+                        sizeof(empty.settings));
+    CALL(QUEUE_DROP, "{'topic':'quiet'}");
+    assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "quiet"), RK_ENOENT);
+}
+
+static void test_the_idle_names_that_were_asked_for_last_stay(void **state)
+{
+    struct bench *bench = *state;
+    use_once(bench, "asked");
+    idle(bench, DAY_MS);
+    use_once(bench, "forgotten");
+    idle(bench, DAY_MS);
+    twin_eval(
+        "local last = redis.call('ZSCORE', '{q:topics}:idle', 'forgotten')\n"
+        "for n = 1, 9998 do redis.call('ZADD', '{q:topics}:idle', last, 'other' .. n) end\n"
+        "return 0");
+    assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "asked"), RK_OK);
+    use_once(bench, "newest");
+    idle(bench, DAY_MS);
+    assert_int_equal(twin_eval("return redis.call('ZCARD', '{q:topics}:idle')"), 10000);
+    assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "forgotten"), RK_ENOENT);
+    assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "asked"), RK_OK);
+    assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "newest"), RK_OK);
+}
+
 static void test_topics_of_an_earlier_release_end(void **state)
 {
     struct bench *bench = *state;
@@ -248,7 +309,7 @@ static void test_topics_of_an_earlier_release_end(void **state)
     assert_int_equal(info_status(bench, "other"), RK_ENOENT);
     idle(bench, 0);
     assert_int_equal(info_status(bench, "t"), RK_ENOENT);
-    assert_int_equal(twin_lasting_items(), 6);
+    assert_int_equal(items_beside_idle_names(), 6);
 }
 
 int main(void)
@@ -261,6 +322,8 @@ int main(void)
         NEWEST_TEST(test_a_redriven_message_outlives_its_topic),
         NEWEST_TEST(test_a_number_serves_its_next_topic),
         NEWEST_TEST(test_a_check_restores_the_entry_of_a_live_topic),
+        NEWEST_TEST(test_an_idle_topic_reads_as_empty_on_redis),
+        NEWEST_TEST(test_the_idle_names_that_were_asked_for_last_stay),
         QUEUE_TEST(test_topics_of_an_earlier_release_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

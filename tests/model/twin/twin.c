@@ -246,6 +246,12 @@ static bool on_has_set_keys(void *context)
     return rk_machine_version(bench->machine) >= RK_SET_KEYS_VERSION;
 }
 
+static bool on_has_idle_names(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_IDLE_NAMES_VERSION;
+}
+
 static bool on_has_endings(void *context)
 {
     const struct bench *bench = context;
@@ -293,7 +299,8 @@ static void twin_open(struct bench *bench)
                .has_jobsets = on_has_jobsets,
                .has_identities = on_has_identities,
                .has_set_keys = on_has_set_keys,
-               .has_endings = on_has_endings},
+               .has_endings = on_has_endings,
+               .has_idle_names = on_has_idle_names},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -669,6 +676,27 @@ static void ask_store_of_all(const struct rk_request *request)
     ask_once(request, -1);
 }
 
+const struct rk_reply *twin_store_reply(void)
+{
+    return &twin->reply;
+}
+
+/* Only Redis reads such a topic as empty. */
+static bool has_ended_idle(const struct rk_request *request,
+                           const struct rk_reply *expected)
+{
+    const struct rk_slice args[] = {
+        RK_SLICE_LITERAL("EVAL"),
+        RK_SLICE_LITERAL(
+            "return redis.call('ZSCORE', '{q:topics}:idle', ARGV[1]) and 1 or 0"),
+        RK_SLICE_LITERAL("0"), request->topic};
+    if (expected->status != RK_ENOENT ||
+        !rk_slice_is_equal(expected->field, RK_SLICE_LITERAL("topic")))
+        return false;
+    command(args, 4);
+    return twin->integer == 1;
+}
+
 static void twin_call(struct bench *bench, const struct rk_request *request, uint64_t seq,
                       uint64_t first_unanswered, const struct rk_reply *reply)
 {
@@ -686,6 +714,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     /* Time went by without a sweep: what became dead letters meanwhile is listed after the
      * first look at it. */
     if (request->op == RK_OP_QUEUE_LIST) ask_store(&across);
+    if (has_ended_idle(request, reply)) return;
     if (request->op == RK_OP_QUEUE_STATS) ask_store_of_all(&across);
     for (uint32_t i = 0; i < reply->ids.count && i < twin->reply.ids.count; i++)
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);

@@ -8,6 +8,8 @@
  */
 void twin_learn(struct rk_slice machine, struct rk_slice store);
 
+/* The response of Redis to the last request. */
+const struct rk_reply *twin_store_reply(void);
 /* Checks all topics, as the nodes do in the background. */
 void twin_sweep(struct bench *bench);
 /* Runs a script on the store's Redis, and returns its number. */

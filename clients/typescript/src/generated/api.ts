@@ -1370,7 +1370,8 @@ export interface JobsetResult {
  * The request of `jobset.retain`.
  *
  * Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms`
- * ends. The SDKs send this for a job that waits for a set.
+ * ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an
+ * unfinished job. The SDKs send this for a job that waits for a set.
  *
  * Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
  */
@@ -1381,7 +1382,8 @@ export interface JobsetRetainRequest {
   name: string;
   /**
    * Milliseconds from now for which the set is not evicted. A short time ends an earlier
-   * protection, unless another owner has asked for it too. Default: 3600000.
+   * protection, unless another owner has asked for it too. With 100, a job also stops keeping the
+   * set's name. Default: 3600000.
    */
   ttl_ms?: number | undefined;
   /**

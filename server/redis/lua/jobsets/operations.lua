@@ -2,6 +2,7 @@
 -- or rows.
 --- @include "topic/queue_answers.lua"
 --- @include "jobsets/create.lua"
+--- @include "jobsets/owners.lua"
 --- @include "jobsets/retention.lua"
 --- @include "jobsets/show.lua"
 local sets, operations = jobsets(), {}
@@ -12,8 +13,8 @@ local function unknown() return refuse(RK_ENOENT, 'name', 'the job set does not 
 function operations.open(topic, jobset)
     local fingerprint, replaced = ARGV[RK_OPEN_FINGERPRINT] + 0, nil
     -- As in rk_jobset_find_reopened.
-    if jobset and jobset.state == sets.COMPLETE and jobset.released == 0 and
-        not sets.outlasts_keep(jobset, now) and now >= jobset.ended_at + jobset.keep_ms then
+    if jobset and is_past_keep(jobset) and
+        (not sets.outlasts_keep(jobset, now) or owners_of(jobset) == '') then
         replaced, jobset = jobset, nil
     end
     if jobset and fingerprint ~= 0 and fingerprint ~= jobset.fingerprint then
@@ -62,7 +63,8 @@ end
 
 function operations.retain(_, jobset)
     if not jobset then return unknown() end
-    local ANY, SEVERAL = 0, 1 -- RK_RETAINER_ANY, RK_RETAINERS_SEVERAL
+    local ANY, SEVERAL = ANY_RETAINER, 1 -- RK_RETAINERS_SEVERAL
+    owners_note(jobset)
     local until_ms, retainer = now + ARGV[RK_SEAL_TTL_MS], ARGV[RK_SEAL_RETAINER] + 0
     if jobset.retained <= now or jobset.retainer == ANY then jobset.retainer = retainer end
     if jobset.retainer ~= retainer then
@@ -71,6 +73,11 @@ function operations.retain(_, jobset)
     end
     sets.retain(jobset, until_ms)
     return answer_of(0, jobset_show(jobset))
+end
+
+function operations.set_owners(_, jobset)
+    local is_held = jobset and sets.outlasts_keep(jobset, now) and is_past_keep(jobset)
+    return answer_of(is_held and owners_of(jobset) or '')
 end
 
 function operations.cancel(_, jobset)

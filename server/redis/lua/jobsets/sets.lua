@@ -5,7 +5,8 @@
 --   :sets:names       the sorted names
 --   :sets:due         names by their deadline; the topic's sets_due is at most the first, or 0
 --   :sets:steps       the number of a step and the name -> the message, until it is sent;
---                     `w` and the incarnation -> the name, while a step is unacked
+--                     `w` and the incarnation -> the name, while a step is unacked;
+--                     `o` and the name -> the list of owners.lua, while the set is retained
 --   :sets:rows:<n>    incarnation and ordinal -> ending, index, message ID, last attempt, and the
 --                     result or reason
 --   :sets:keys:<n>    of the open set with that incarnation: a member's key -> its ordinal
@@ -129,6 +130,8 @@ function jobsets()
         if not awaits_steps(jobset) then return jobset.expires_at end
         return math.max(jobset.expires_at, jobset.ended_at + STEP_WAIT_MS)
     end
+
+    sets.deadline_of = deadline_of
 
     -- As in rk_jobset_outlasts_keep. The retainer 0 is RK_RETAINER_ANY.
     function sets.outlasts_keep(jobset, at)
@@ -312,7 +315,7 @@ function jobsets()
         local topic, name = jobset.topic, jobset.name
         call('HDEL', topic.base .. ':sets', name)
         call('HDEL', topic.base .. ':sets:steps', '1' .. name, '2' .. name, '3' .. name,
-            'w' .. text(jobset.incarnation))
+            'o' .. name, 'w' .. text(jobset.incarnation))
         call('ZREM', topic.base .. ':sets:names', name)
         call('ZREM', topic.base .. ':sets:due', name)
         sets.shelve(jobset, 0)
@@ -348,6 +351,9 @@ function jobsets()
     local function run_timer(jobset, at)
         local CANCEL_WAIT_MS = 100
         if jobset.retained ~= 0 and jobset.retained <= at then
+            local key, owners = jobset.topic.base .. ':sets:steps', 'o' .. jobset.name
+            sets.touch(jobset, -#(call('HGET', key, owners) or ''))
+            call('HDEL', key, owners)
             sets.retain(jobset, 0)
             if at < deadline_of(jobset) then return end
         end

@@ -385,6 +385,8 @@ end
 local answer = finish(main())
 if has_endings and ARGV[RK_ARG_OP] == 'numbers' and answer[RK_REPLY_STATUS] == RK_OK and
     endings().idle(opened[KEYS[RK_KEYS_TOPIC]]) then
-    return refuse(RK_ENOENT, 'topic', 'there is no such topic')
+    -- The number is 1 unless a drop has marked the topic for this end.
+    return refuse(RK_ENOENT, 'topic', 'there is no such topic',
+        opened[KEYS[RK_KEYS_TOPIC]].idle_at ~= 0 and 1 or 0)
 end
 return answer

@@ -20,7 +20,7 @@ from checks.expectations import pattern
 from fixtures.redis import Redis
 from kit import Cluster, ask, call, free_ports, lack, wait_until
 from open_data import metric_names
-from recording import version_21
+from recording import version_21, version_22
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
@@ -511,6 +511,7 @@ class Store:
             self.job_sets(at)
             self.keyed_sets(at)
             version_21.store_all(self, at)
+            version_22.store_all(self, at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)

@@ -44,8 +44,6 @@ def retained_sets(store: Any, at: str) -> None:
     time.sleep(0.3)
     store.later(topic + ": a named owner", "jobset.results", {"results": [{"result": "kept"}]}, ...,
                 360 * DAY, topic=topic, name="named")
-    store.later(topic + ": its name is taken", "jobset.open", {"created": False}, ..., 360 * DAY,
-                topic=topic, name="named")
     store.later(topic + ": the owner *", "jobset.open", {"created": True}, topic=topic, name="any")
 
 
