@@ -129,7 +129,7 @@ static void excuse_quota(struct rk_scan *scan, const struct scan_budget *budget)
 static void check_budget(struct rk_scan *scan, const struct scan_budget *budget)
 {
     static const char advice[] =
-        "Only successful sets that hold over half of it are evicted. List the sets with "
+        "Successful sets give way only as far as they are the cause. List the sets with "
         "rukun jobset list. Store smaller results, or keep finished sets for less time.";
     char all[RK_FIGURE_TEXT_SIZE], largest[RK_FIGURE_TEXT_SIZE];
     struct rk_slice prefix = scan_name_slice(&budget->prefix);

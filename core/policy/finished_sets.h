@@ -1,7 +1,6 @@
-/* finished_sets.h - decides what finished job sets give up for a write that does not fit.
+/* finished_sets.h - decides what finished job sets give up when memory or a quota runs out.
  *
- * They give way only if they are the cause of the shortage, which means that they hold over
- * half of the capacity. server/redis/lua/jobsets/retention.lua has the same rule. */
+ * They give way only as far as they are the cause. finished_sets.def has the rules. */
 #ifndef RK_POLICY_FINISHED_SETS_H
 #define RK_POLICY_FINISHED_SETS_H
 
@@ -14,13 +13,23 @@ struct rk_finished_sets {
     uint64_t shrunk_bytes; /* sets of which only the name and the counts remain */
 };
 
+/* A quota, node or Redis master whose writes are about to be rejected. */
+struct rk_set_shortage {
+    uint64_t limit;
+    uint64_t capacity; /* the part of the limit that data can fill */
+    struct rk_finished_sets held;
+    uint64_t live_bytes; /* of the topics' messages and other sets */
+    bool is_rejected;    /* a write does not fit already */
+};
+
 struct rk_set_eviction {
     uint64_t bytes; /* 0: the sets are not the cause */
     bool retain;    /* shrink spare sets, instead of deleting shrunk ones */
 };
 
-/* The next step to free `wanted` bytes. It leaves the sets half of `capacity`, and deletes
- * only shrunk sets that exceed this half alone. */
-struct rk_set_eviction rk_set_eviction_of(struct rk_finished_sets held, uint64_t capacity,
+/* The most that the sets keep of each kind, which may be more than they hold. */
+struct rk_finished_sets rk_sets_kept(const struct rk_set_shortage *shortage);
+/* The next step to free `wanted` bytes. */
+struct rk_set_eviction rk_set_eviction_of(const struct rk_set_shortage *shortage,
                                           uint64_t wanted);
 #endif

@@ -13,6 +13,7 @@ function(rk_redis_embed variable name file)
             -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
         DEPENDS embed.cmake includes.cmake names.cmake unused.cmake lua/arguments.def lua/replies.def
             ${PROJECT_SOURCE_DIR}/core/base/status.def
+            ${PROJECT_SOURCE_DIR}/core/policy/finished_sets.def
             ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def
             ${PROJECT_SOURCE_DIR}/cmake/topic_settings.cmake VERBATIM)
     set(${variable} ${output}.c PARENT_SCOPE)
@@ -59,8 +60,8 @@ rk_library(rk_store
         queues/route_audit.c ${lua_routes_reset} queues/store_owner.c
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
         queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
-        queues/queues_idle.c ${lua_idle} queues/queues_trust.c ${lua_trust}
-    DEPENDS rk_redis rk_api rk_base)
+        queues/queues_idle.c ${lua_idle} queues/queues_trust.c ${lua_trust} queues/queues_relief.c
+    DEPENDS rk_redis rk_api rk_policy rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.
 foreach(name put add delete touch get show figures mark setting sweep rule tasks barrier)

@@ -56,6 +56,16 @@ foreach(setting IN LISTS settings)
     string(APPEND lua_RK_${kind}_DEFAULTS "${CMAKE_MATCH_1} = ${CMAKE_MATCH_2}, ")
 endforeach()
 
+# A script knows neither of rejections nor of other topics, so it gets the rows that need neither.
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/../../core/policy/finished_sets.def rules
+    REGEX "^RK_SET_RULE.SHORT")
+foreach(rule IN LISTS rules)
+    if(NOT rule MATCHES "SHORT, (NAMES|RESULTS), ([0-9]+), 0, 0")
+        message(FATAL_ERROR "jobsets/retention.lua cannot follow ${rule}")
+    endif()
+    string(APPEND lua_RK_SET_RULES "${CMAKE_MATCH_1} = ${CMAKE_MATCH_2}, ")
+endforeach()
+
 lua_include(${SOURCE})
 lua_remove_unused(script)
 lua_check_modules("${script}")

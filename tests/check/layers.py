@@ -95,7 +95,8 @@ LAYERS = {
                            | {"server/host/driver"}, PURE),
     "server/broker": ({"core/base", "core/api", "core/policy", "core/cron", "server/broker"}
                       | STATE | HOST, PURE),
-    "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
+    "server/redis": ({"core/base", "core/pem", "core/api", "core/policy", "core/ring",
+                      "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
                               "core/diagnosis", "server/rukund"}, None),
     **{f"{SQS}/{name}": (CORE | HOST | uses | {f"{SQS}/{name}"}, None)

@@ -84,7 +84,14 @@ static void relieve(struct rk_quota_state *quota, uint64_t bytes)
     uint64_t wanted = needed - limit + limit / RK_QUOTA_SLICES;
     relief->began_ms = rk_broker_now(broker);
     relief->has_freed = false;
-    reclaim(quota, rk_set_eviction_of(relief->held, limit, wanted));
+    const struct rk_set_shortage shortage = {
+        .limit = limit,
+        .capacity = limit,
+        .held = relief->held,
+        .live_bytes = rk_excess(quota->gauges[RK_QUOTA_TOPICS].measured.bytes,
+                                relief->held.spare_bytes + relief->held.shrunk_bytes),
+        .is_rejected = true};
+    reclaim(quota, rk_set_eviction_of(&shortage, wanted));
 }
 
 bool rk_quota_awaits_relief(struct rk_quota_state *quota, uint64_t bytes)

@@ -108,9 +108,14 @@ struct rk_allowances {
     struct {
         uint64_t reserve; /* 0: no topic that uses it has reported a maxmemory */
         uint64_t allowances[RK_RESERVES]; /* 0: the whole reserve */
-    } masters[RK_REDIS_NODES_MAX + 1];    /* by number */
-    uint64_t masters_seen;                /* for which these numbers hold */
-    uint64_t next_ms;                     /* UINT64_MAX: a read is in progress */
+        /* Only for job sets, whose reserve is the master's capacity. */
+        uint64_t message_bytes;
+        uint64_t rejected_until_ms;    /* a write has been rejected recently */
+        bool can_give_way;             /* to such a write */
+    } masters[RK_REDIS_NODES_MAX + 1]; /* by number */
+    uint64_t masters_seen;             /* for which these numbers hold */
+    uint64_t next_ms;                  /* UINT64_MAX: a read is in progress */
+    bool is_after_rejection;           /* the last read began after one */
 };
 
 /* A pass over the watch list: see queues_watch.c. */
@@ -142,6 +147,12 @@ struct rk_index_trust {
     char mark[48];  /* that it would store */
 };
 
+/* See queues_relief.c. */
+struct rk_relief {
+    struct rk_list calls; /* rejected writes, first come first */
+    uint64_t resume_ms;
+};
+
 struct rk_queue_store {
     struct rk_map topics;
     struct rk_map numbers;
@@ -160,6 +171,7 @@ struct rk_queue_store {
     struct rk_watching watching;
     struct rk_scan scan;
     struct rk_index_trust trust;
+    struct rk_relief relief;
     struct rk_figures_kept kept;
     struct rk_allowances allowances[RK_RANKINGS];
     uint64_t sweep_ms;
@@ -431,10 +443,18 @@ void rk_figures_eval(struct rk_ask *call, const struct rk_slice *args, uint32_t 
 
 /* Takes the master's current maxmemory from the response to a check of a topic. */
 void rk_allowances_checked(const struct rk_ask *call, const struct redisReply *reply);
+/* Redis has rejected a write to the topic for lack of memory, or with NULL one to any
+ * master. Returns whether finished job sets may give way to it. */
+bool rk_allowances_rejected(struct rk_store *store, const struct rk_store_topic *topic);
 void rk_allowances_tick(struct rk_store *store, uint64_t now);
 /* Sets the allowance of the call's topic, if one is known. */
 void rk_args_allowance(struct rk_args *args, uint32_t at, const struct rk_ask *call,
                        enum rk_reserve kind);
+
+/* --- queues_relief.c */
+
+/* Returns when to be called again at the latest. */
+uint64_t rk_relief_tick(struct rk_store *store, uint64_t now);
 
 /* --- queues_top.c */
 

@@ -207,6 +207,7 @@ enum rk_status rk_queues_open(struct rk_store *store)
     rk_map_init(&queues->numbers);
     rk_heap_init(&queues->looks, looks_before);
     rk_list_init(&queues->standbys);
+    rk_list_init(&queues->relief.calls);
     rk_list_init(&queues->scan.early);
     rk_list_init(&queues->scan.late);
     rk_buf_init(&queues->keys);
@@ -273,6 +274,8 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now)
     rk_watch_tick(store, now);
     rk_index_trust_tick(store);
     uint64_t wake_ms = rk_wake_tick(store, now), scan_ms = rk_scan_tick(store, now);
+    uint64_t relief_ms = rk_relief_tick(store, now);
+    if (relief_ms < next_ms) next_ms = relief_ms;
     if (wake_ms < next_ms) next_ms = wake_ms;
     return scan_ms < next_ms ? scan_ms : next_ms;
 }

@@ -155,6 +155,9 @@ rk_store_when_known(struct rk_store *store, void (*known)(void *context), void *
 /* Redis may have been emptied, and others may have come since: unless it said it a moment
  * ago, it is asked again whose data it holds, and calls wait for that. */
 void rk_store_check(struct rk_store *store);
+/* Redis has rejected a cache write for lack of memory, so finished job sets may give way.
+ */
+void rk_store_note_full(struct rk_store *store);
 void rk_store_stats(const struct rk_store *store, struct rk_store_stats *out);
 
 /* io.ready tells of that topic for half a minute; so it is to be asked for again before. */

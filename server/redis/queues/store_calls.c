@@ -250,7 +250,9 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
                     call->is_write ? "; the outcome is unknown" : "",
                     result->text[0] != '\0' ? ": " : "", result->text);
         return;
-    case RK_EFULL: rk_ask_fail(call, RK_EFULL, NULL, RK_REDIS_FULL_TEXT); return;
+    case RK_EFULL:
+        if (!rk_relief_await(call)) rk_ask_fail(call, RK_EFULL, NULL, RK_REDIS_FULL_TEXT);
+        return;
     case RK_ESIZE:
         rk_ask_fail(call, RK_ESIZE, NULL, "too large for Redis: %s", result->text);
         return;

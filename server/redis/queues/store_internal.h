@@ -289,6 +289,9 @@ bool rk_consume_unconfirmed(struct rk_ask *call, const struct rk_redis_result *r
 /* Redis has not responded to a consume. True: the call goes on, to requeue its deliveries.
  */
 bool rk_consume_unanswered(struct rk_ask *call);
+/* A full Redis has rejected the call. True: it runs again after finished job sets have
+ * given way. */
+bool rk_relief_await(struct rk_ask *call);
 /* Its client went away; true: it is done with. */
 bool rk_queues_dropped(struct rk_ask *call);
 /* What is remembered of Redis may be wrong. */

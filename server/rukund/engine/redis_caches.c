@@ -113,6 +113,13 @@ void rk_redis_engine_resize(struct rk_engine *base)
     rk_redis_caches_set_limits(rk_redis_engine_of(base)->caches, &options);
 }
 
+static void respond(void *context, uint64_t number, const struct rk_reply *reply)
+{
+    struct rk_redis_engine *engine = context;
+    if (reply->status == RK_EFULL) rk_store_note_full(engine->store);
+    rk_redis_engine_respond(context, number, reply);
+}
+
 enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
 {
     struct rk_engine *base = engine->base;
@@ -124,10 +131,10 @@ enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
         .node = base->config->name,
         .database = engine->url.db,
         .wait = engine->url.wait,
-        .io = {engine, rk_redis_engine_respond, group_of, leads_first_slot,
-               rk_redis_engine_log, rk_redis_feed_on_change, rk_redis_feed_on_mark,
-               rk_redis_feed_restart, has_tables, has_clears, group_count,
-               has_shard_channels, has_key_index, verify},
+        .io = {engine, respond, group_of, leads_first_slot, rk_redis_engine_log,
+               rk_redis_feed_on_change, rk_redis_feed_on_mark, rk_redis_feed_restart,
+               has_tables, has_clears, group_count, has_shard_channels, has_key_index,
+               verify},
     };
     cache_limits(&options, base);
     enum rk_status status = rk_redis_caches_new(&engine->caches, &options);

@@ -125,10 +125,10 @@ def test_topics_are_ranked_by_their_finished_jobs(topics):
     run = Script(topics.redis, "figures.lua", keys)
     for name, size in ("a", 70000), ("b", 90000), ("c", 80000):
         run("note", name, f"{line(10)} 0 0 0 {size}")
-    assert run("jobs", 2) == [1, b"b", 90000, 0, b"c", 80000, 0]
+    assert run("jobs", 2) == [1, b"b", 90000, 0, 0, b"c", 80000, 0, 0]
     run("note", "a", line(11))
     topics.redis("HSET", "lines", "b", line(11))  # as a node of an earlier release does
-    assert run("jobs", 2) == run("jobs", 1) == [0, b"c", 80000, 0]
+    assert run("jobs", 2) == run("jobs", 1) == [0, b"c", 80000, 0, 0]
 
 
 def test_lines_of_caches(topics):

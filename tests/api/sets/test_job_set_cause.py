@@ -43,14 +43,12 @@ def check_topics(rpc: Rpc, *topics: str) -> None:
     rpc.call("queue.stats")
 
 
-@pytest.mark.parametrize("neighbor", ["burst", "cache", "running set"])
+@pytest.mark.parametrize("neighbor", ["burst", "running set"])
 def test_sets_within_half_of_a_quota_last(rpc: Rpc, team: str, neighbor: str) -> None:
     run_sets(rpc, f"{team}invoices", range(60), 2000)
     assert sum(sizes(rpc, f"{team}invoices")) > 0.35 * QUOTA
     if neighbor == "burst":
         fill(rpc, "queue.publish", topic=f"{team}mail", data="x" * 2000)
-    elif neighbor == "cache":
-        fill(rpc, "cache.put", cache=f"{team}pages", value="x" * 2000)
     else:
         for topic in f"{team}invoices", f"{team}import":
             rpc.call("jobset.open", topic=topic, name="open")
@@ -65,12 +63,23 @@ def test_sets_within_half_of_a_quota_last(rpc: Rpc, team: str, neighbor: str) ->
         assert rpc.call("jobset.results", **key)["results"][0]["result"] == "x" * 2000
 
 
+def test_sets_beside_a_cache_lose_results_but_no_names_under_a_quota(rpc: Rpc, team: str) -> None:
+    topic = f"{team}invoices"
+    for number in range(110):
+        rpc.call("cache.put", cache=f"{team}pages", key=str(number), value="x" * 2000)
+    run_sets(rpc, topic, range(100), 2000)
+    assert len(sizes(rpc, topic)) == 100 > count_whole(rpc, topic)
+    fill(rpc, "cache.put", cache=f"{team}pages", value="x" * 2000)
+    assert len(sizes(rpc, topic)) == 100 and count_whole(rpc, topic) * 2700 > 0.04 * QUOTA
+
+
 def test_a_burst_leaves_half_of_a_quota_and_all_names(rpc: Rpc, team: str) -> None:
     run_sets(rpc, f"{team}invoices", range(120), 2000)
     assert count_whole(rpc, f"{team}invoices") == 120
     fill(rpc, "queue.publish", topic=f"{team}mail", data="x" * 2000)
     left = sizes(rpc, f"{team}invoices")
-    assert len(left) == 120 and 0.45 * QUOTA < sum(left) <= 0.5 * QUOTA
+    # The last eviction also frees a sixteenth for the next writes.
+    assert len(left) == 120 and 0.42 * QUOTA < sum(left) <= 0.5 * QUOTA
 
 
 @pytest.mark.parametrize("size", [0, 500])
@@ -91,10 +100,36 @@ def test_sets_within_half_of_redis_last(small_redis: Rpc, topics: list[str]) -> 
     rpc, count = small_redis, 270 // len(topics)
     for topic in topics:
         run_sets(rpc, topic, range(count), 20_000)
-    fill(rpc, "cache.put", cache="files", value="x" * 100_000)
     fill(rpc, "queue.publish", topic="mail", data="x" * 20_000)
+    fill(rpc, "cache.put", cache="files", value="x" * 100_000)
     check_topics(rpc, *topics)
     assert [count_whole(rpc, topic) for topic in topics] == [count] * len(topics)
+
+
+@on_redis
+def test_sets_beside_a_cache_lose_results_only_after_a_rejection(small_redis: Rpc) -> None:
+    rpc = small_redis
+    for number in range(75):
+        rpc.call("cache.put", cache="files", key=str(number), value="x" * 100_000)
+    run_sets(rpc, "parts", range(190), 20_000)
+    check_topics(rpc, "parts")
+    assert count_whole(rpc, "parts") == 190
+
+    def has_given_way() -> bool:
+        fill(rpc, "cache.put", cache="files", value="x" * 100_000)
+        return count_whole(rpc, "parts") < 190
+
+    wait_until(has_given_way)
+    assert len(sizes(rpc, "parts")) == 190
+
+
+@on_redis
+def test_sets_beside_a_cache_stop_no_publisher(small_redis: Rpc) -> None:
+    rpc = small_redis
+    for number in range(90):
+        rpc.call("cache.put", cache="files", key=str(number), value="x" * 100_000)
+    run_sets(rpc, "parts", range(600), 20_000)
+    assert len(sizes(rpc, "parts")) == 600 > count_whole(rpc, "parts")
 
 
 @on_redis

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-enum { LIMIT = 1 << 20 };
+enum { LIMIT = 1000000 };
 
 /* The request in flight. `done` is NULL if there is none. */
 static struct {
@@ -81,7 +81,9 @@ static void measure(uint64_t spare_bytes, uint64_t shrunk_bytes)
     };
     module.epoch = 1;
     quota = (struct rk_quota_state){
-        .module = &module, .max.bytes = LIMIT, .gauges[RK_QUOTA_TOPICS].epoch = 1};
+        .module = &module,
+        .max.bytes = LIMIT,
+        .gauges[RK_QUOTA_TOPICS] = {.epoch = 1, .measured.bytes = LIMIT}};
     sent.done = NULL;
     rk_quota_note_sets(&quota, &(struct rk_reply){.version = spare_bytes,
                                                   .number_value = (int64_t)shrunk_bytes,
@@ -97,9 +99,14 @@ static void check_sent(const char *topic, bool retain, uint64_t bytes)
     assert_int_equal(sent.request.number, bytes);
 }
 
-static void test_sets_within_half_of_the_quota_stay(void **state)
+static void
+test_sets_within_half_of_the_quota_lose_results_only_to_other_areas(void **state)
 {
     (void)state;
+    measure(LIMIT / 4, LIMIT / 4);
+    quota.gauges[RK_QUOTA_TOPICS].measured.bytes = LIMIT / 2;
+    assert_true(rk_quota_awaits_relief(&quota, 100));
+    check_sent("results", true, 100 + LIMIT / RK_QUOTA_SLICES);
     measure(LIMIT / 4, LIMIT / 4);
     assert_false(rk_quota_awaits_relief(&quota, 100));
     assert_null(sent.done);
@@ -142,7 +149,8 @@ static void test_a_failed_request_ends_the_eviction(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sets_within_half_of_the_quota_stay),
+        cmocka_unit_test(
+            test_sets_within_half_of_the_quota_lose_results_only_to_other_areas),
         cmocka_unit_test(test_the_topic_with_the_most_gives_way),
         cmocka_unit_test(test_the_next_eviction_needs_a_new_measurement),
         cmocka_unit_test(test_a_failed_request_ends_the_eviction),

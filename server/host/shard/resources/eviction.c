@@ -95,15 +95,22 @@ bool rk_shard_relieve(struct rk_shard *shard, rk_relief *relief, uint64_t bytes)
 }
 
 /* Their capacity is the memory that can be in use before publishes are rejected. */
-static struct rk_set_eviction set_eviction_of(const struct rk_shard *shard, uint64_t bytes)
+static struct rk_set_eviction set_eviction_of(const struct rk_shard *shard, uint64_t bytes,
+                                              bool is_rejected)
 {
-    struct rk_finished_sets held = {0};
+    const struct rk_shard_account *account = &shard->account;
+    struct rk_set_shortage shortage = {
+        .limit = account->outlook.limit_bytes,
+        .capacity = rk_percent(account->outlook.limit_bytes, RK_HIGH),
+        .is_rejected = is_rejected};
+    struct rk_finished_sets *held = &shortage.held;
     for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
-        held.spare_bytes += rk_machine_set_bytes(shard->groups[id]->machine, true);
-        held.shrunk_bytes += rk_machine_set_bytes(shard->groups[id]->machine, false);
+        held->spare_bytes += rk_machine_set_bytes(shard->groups[id]->machine, true);
+        held->shrunk_bytes += rk_machine_set_bytes(shard->groups[id]->machine, false);
     }
-    return rk_set_eviction_of(held, rk_percent(shard->account.outlook.limit_bytes, RK_HIGH),
-                              bytes);
+    shortage.live_bytes = rk_excess(account->holdings.bytes[RK_HOLDS_MESSAGES],
+                                    held->spare_bytes + held->shrunk_bytes);
+    return rk_set_eviction_of(&shortage, bytes);
 }
 
 /* `lacking` is the memory that a write waits for. */
@@ -112,7 +119,8 @@ static bool evict_sets(struct rk_shard *shard, uint64_t lacking)
     const struct rk_outlook *outlook = &shard->account.outlook;
     uint64_t bytes =
         rk_excess(outlook->settled_bytes, rk_percent(outlook->limit_bytes, RK_NEAR_HIGH));
-    struct rk_set_eviction step = set_eviction_of(shard, bytes > lacking ? bytes : lacking);
+    struct rk_set_eviction step =
+        set_eviction_of(shard, bytes > lacking ? bytes : lacking, lacking != 0);
     return step.bytes != 0 &&
            rk_shard_relieve(shard, step.retain ? shrink_sets : delete_sets, step.bytes);
 }
@@ -159,7 +167,7 @@ void rk_shard_evict(struct rk_shard *shard)
         if (rk_machine_version(shard->groups[id]->machine) >= 4)
             evictable += rk_machine_evictable_bytes(shard->groups[id]->machine);
     account->can_evict = evictable > 2 * (limit / RK_CACHES_KEEP_DIVISOR);
-    account->can_evict_sets = set_eviction_of(shard, 1).bytes != 0;
+    account->can_evict_sets = set_eviction_of(shard, 1, true).bytes != 0;
 
     uint64_t bytes = rk_excess(used, rk_percent(limit, RK_EVICTING));
     uint64_t records =

@@ -127,6 +127,7 @@ local function sizes(ranking, most)
             out[at + RK_SIZED_TOPIC] = names[i]
             out[at + RK_SIZED_BYTES] = (is_split and spare or bytes) + 0
             out[at + RK_SIZED_SHRUNK_BYTES] = is_split and shrunk + 0 or 0
+            out[at + RK_SIZED_LIVE_BYTES] = is_split and bytes - spare - shrunk or 0
         else
             call('ZREM', ranking.key, names[i])
         end

@@ -1,6 +1,6 @@
 -- Part of the job set script and of a topic's check: finished sets give way if they are the cause
--- of a shortage. core/policy/finished_sets.c and core/state/jobsets/retention.c have the same
--- rules.
+-- of a shortage. core/policy/finished_sets.def has the rules, and core/state/jobsets/retention.c
+-- evicts in the same way.
 --- @include "jobsets/sets.lua"
 
 local SETS_KEPT = 16 -- RK_JOBSET_KEPT
@@ -79,7 +79,7 @@ local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
     if not used or limit == 0 then return false end
     -- Redis needs about 3 MiB for itself and the scripts, and caches always leave a tenth.
     local capacity = math.max(limit - 4 * 2 ^ 20, (1 - ENTRIES_SHARE) * limit)
-    topic.sets_kept = math.floor(capacity / 2) -- for the response
+    topic.sets_capacity = math.floor(capacity) -- for the response
     if used <= ENTRIES_SHARE * limit then return false end
     local wanted = used - ENTRIES_SHARE * limit + limit / 16 -- for the next writes too
     local spare, shrunk = sets_held(topic)
@@ -87,8 +87,10 @@ local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
         local excess = held - math.min(kept, tonumber(allowance) or kept)
         return sets_reclaim(topic, retain, math.min(wanted, excess), most)
     end
-    local freed = free(false, shrunk, topic.sets_kept, shrunk_allowance)
+    local percents = {RK_SET_RULES}
+    local names_kept, all_kept = capacity * percents.NAMES / 100, capacity * percents.RESULTS / 100
+    local freed = free(false, shrunk, names_kept, shrunk_allowance)
     wanted, shrunk = wanted - freed, shrunk - freed
-    if freed > 0 and shrunk > topic.sets_kept then return true end -- names are still the cause
-    return freed + free(true, spare, topic.sets_kept - shrunk, spare_allowance) > 0
+    if freed > 0 and shrunk > names_kept then return true end -- names are still the cause
+    return freed + free(true, spare, all_kept - shrunk, spare_allowance) > 0
 end

@@ -109,7 +109,8 @@ local function info(topic)
     out[RK_INFO_JOBS_BYTES], out[RK_INFO_MAXMEMORY] = jobs_footprint(topic), topic.maxmemory or 0
     out[RK_INFO_SETS], out[RK_INFO_SETS_OPEN] = topic.sets or 0, topic.sets_open or 0
     out[RK_INFO_SETS_RUNNING] = topic.sets_running or 0
-    out[RK_INFO_SETS_BYTES], out[RK_INFO_SETS_KEPT] = topic.sets_bytes or 0, topic.sets_kept or 0
+    out[RK_INFO_SETS_BYTES] = topic.sets_bytes or 0
+    out[RK_INFO_SETS_CAPACITY] = topic.sets_capacity or 0
     out[RK_INFO_SPARE_BYTES], out[RK_INFO_SHRUNK_BYTES] = sets_held(topic)
     out[RK_INFO_NUMBER] = topic.number
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon

@@ -103,6 +103,18 @@ static void test_sets_below_half_stay_on_a_full_node(void **state)
     check_sets("parts", 69, RK_OP_JOBSET_RESULTS);
 }
 
+static void test_sets_beside_other_data_lose_results_only_to_a_write(void **state)
+{
+    (void)state;
+    run_sets("parts", 69, 2000, true);
+    report_use(RK_HIGH);
+    check_sets("parts", 69, RK_OP_JOBSET_RESULTS);
+    for (int i = 0; i < 3; i++)
+        ask(RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t\",\"data\":\"%07000d\"}", 0);
+    assert_in_range(held_bytes(true), LIMIT / 20 - SET_BYTES_MAX, LIMIT / 20);
+    check_sets("parts", 69, RK_OP_JOBSET_INFO);
+}
+
 static void test_results_go_only_just_before_writes_are_rejected(void **state)
 {
     (void)state;
@@ -146,6 +158,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_sets_below_half_stay_on_a_full_node),
+        TEST(test_sets_beside_other_data_lose_results_only_to_a_write),
         TEST(test_results_go_only_just_before_writes_are_rejected),
         TEST(test_a_write_that_does_not_fit_waits_for_sets),
         TEST(test_names_go_only_as_far_as_they_alone_exceed_half),
