@@ -1,6 +1,8 @@
-"""Puts one version into one situation. Prints the outcome of each probe as JSON, and "" is success.
+"""Puts one version into one situation or scenario.
 
-usage: observe.py RUKUND RULES SITUATION ENGINE tokens|open"""
+Prints the outcome of each probe as JSON, and "" is success.
+
+usage: observe.py RUKUND SOURCE NAME ENGINE tokens|open"""
 
 import concurrent.futures
 import json
@@ -10,6 +12,7 @@ import sys
 
 import firing
 from probes import PROBES
+from scenarios import SCENARIOS
 from situations import SITUATIONS
 from world import Failure, World
 
@@ -48,9 +51,12 @@ def observe(world, situation, rules):
 
 
 def main():
-    rukund, rules, name, engine, access = sys.argv[1:]
-    with World(rukund, engine, access == "tokens") as world:
-        outcomes = observe(world, SITUATIONS[name], pathlib.Path(rules))
+    rukund, source, name, engine, access = sys.argv[1:]
+    with World(rukund, pathlib.Path(source), engine, access == "tokens") as world:
+        if name in SCENARIOS:
+            outcomes = {probe: "" if is_success else "fails" for probe, is_success in SCENARIOS[name][0](world)}
+        else:
+            outcomes = observe(world, SITUATIONS[name], world.source / "docs/monitoring/alerts.yml")
     print(json.dumps(outcomes), flush=True)
     os._exit(0)  # Closing the clients would wait for the nodes.
 

@@ -2,9 +2,13 @@
 
 import contextlib
 import http.client
+import os
+import pathlib
+import tempfile
 import uuid
 
-from harness.redis_server import Redis
+from fixtures.clock import SkippingClock
+from harness import redis_server
 from kit import Cluster, ask, call, wait_until
 
 GROUPS = 2
@@ -18,18 +22,36 @@ class Failure(Exception):
 class World(contextlib.ExitStack):
     """The application uses the last node."""
 
-    def __init__(self, rukund, engine, has_tokens):
+    def __init__(self, rukund, source, engine, has_tokens):
         super().__init__()
+        self.source = source
         self.rukund, self.engine, self.has_tokens = rukund, engine, has_tokens
-        self.redis = self.cluster = self.root = self.token = None
+        self.redis = self.cluster = self.root = self.token = self.clock = None
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="rukun-compat-")))
 
-    def start(self, size, flags, leader):
+    def use_clock(self) -> None:
+        """Lets `skip` move the clock of the programs that start from now on."""
+        self.clock = SkippingClock(self.folder)
+        os.environ.update(self.clock.environment)
+
+    def skip(self, seconds: int) -> None:
+        """The nodes restart, because only a new leader catches up with the wall clock."""
+        self.cluster.stop()
+        self.clock.skip(seconds)
+        self.cluster.start()
+
+    def start(self, size, flags=(), leader="n1", environments=None):
         flags = ["--groups", str(GROUPS), *flags]
-        if self.engine == "redis":
-            self.redis = self.enter_context(Redis(aof=True))
+        if self.engine != "embedded":
+            self.redis = self.enter_context(
+                redis_server.Redis(aof=True) if self.engine == "redis" else redis_server.Cluster(
+                    layout=redis_server.Cluster.even_layout(2), node_timeout_ms=86_400_000))
             flags += ["--engine", "redis", "--redis-url", self.redis.url(query="check-ms=1000")]
-        self.cluster = self.enter_context(Cluster(self.rukund, size, flags)).start()
+        self.cluster = self.enter_context(Cluster(self.rukund, size, flags))
         self.nodes = self.cluster.nodes
+        for node in self.nodes:
+            node.environment = (environments or {}).get(node.name, {})
+        self.cluster.start()
         self.node = self.nodes[-1]
         self.cluster.wait_connected()
         # The newest features need the version upgrade that follows the bootstrap.
