@@ -1,5 +1,6 @@
 /* Nodes that start from older copies of their disks. These disks record no positions, so no
  * peer reports a rollback. tests/model/sim/restores.c covers those reports. */
+#include "host/hello.h"
 #include "load.h"
 
 #include <setjmp.h>
@@ -138,6 +139,24 @@ static void test_one_fast_clock_does_not_move_the_tokens(void **state)
     cluster_free(cluster);
 }
 
+/* A node that has just started knows no incumbent. A copy could greet it first. */
+static void test_a_starting_node_first_tries_the_stored_address(void **state)
+{
+    (void)state;
+    struct cluster *cluster =
+        cluster_new((struct cluster_options){.nodes = 3, .groups = 1});
+    cluster_settle(cluster, 5000);
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_cut(cluster, 0, 1, true);
+    cluster_start(cluster, 0);
+    struct rk_host *host = cluster->nodes[0].host;
+    struct rk_host_hello copy = {.name = cluster->nodes[1].name, .process = 7};
+    struct rk_host_hello original = {.name = copy.name, .process = 8, .is_dialed = true};
+    assert_int_equal(rk_host_hello_judge(host, &copy), RK_HELLO_PENDING);
+    assert_int_equal(rk_host_hello_judge(host, &original), RK_HELLO_ACCEPTED);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +164,7 @@ int main(void)
         cmocka_unit_test(test_tokens_rise_after_a_restore),
         cmocka_unit_test(test_a_wrong_clock_does_not_use_up_the_tokens),
         cmocka_unit_test(test_one_fast_clock_does_not_move_the_tokens),
+        cmocka_unit_test(test_a_starting_node_first_tries_the_stored_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
