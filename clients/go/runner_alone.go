@@ -29,7 +29,8 @@ func (b *isolationBudget) set(left time.Duration) {
 }
 
 // suspectRamp is how many suspects with a single timeout may run at once. One kill of a worker makes
-// suspects of all its jobs, and each one that returns makes an innocent cause more likely.
+// suspects of all its jobs, and each one that returns makes an innocent cause more likely. Short
+// jobs do not widen it: running them one by one costs little, and protects them from each other.
 type suspectRamp struct {
 	extra  int // Besides one.
 	usedAt time.Time
@@ -45,7 +46,7 @@ func (g *gate) noteSuspectStart() {
 }
 
 func (g *gate) noteReturn(h *liveHandler) {
-	if h.job.isFirstTimeout() && !h.isAbandoned {
+	if h.job.isFirstTimeout() && !h.isAbandoned && time.Since(h.startedAt) >= isolationMax {
 		g.ramp = suspectRamp{g.ramp.extra + rampStep, time.Now()}
 	}
 }

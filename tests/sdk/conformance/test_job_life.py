@@ -248,11 +248,13 @@ def test_one_kill_does_not_make_a_worker_serial(sdk: Sdk) -> None:
     sdk.admin("queue.consume", topic=topic, max=8, visibility_ms=100)
     sdk.wait_for_stats(topic, ready=8)
     worker = run(sdk, topic, concurrency=8)
-    first = started(worker)
-    assert worker.poll_event(QUIET_SECONDS) is None
-    finish(worker, first)
-    finish(worker, *[started(worker) for _ in range(3)])
-    stop(worker, *[started(worker) for _ in range(4)])
+    finish(worker, started(worker))  # A short suspect widens nothing.
+    second = started(worker)
+    assert worker.poll_event(8.5) is None
+    finish(worker, second)
+    for _ in range(2):
+        finish(worker, *[started(worker) for _ in range(3)])
+    stop(worker)
     sdk.wait_for_stats(topic, acked=8, dead=0)
 
 

@@ -41,7 +41,8 @@ def is_first_timeout(job: BaseJob) -> bool:
 
 class Ramp:
     """How many suspects with a single timeout may run at once. One kill of a worker makes
-    suspects of all its jobs, and each one that returns makes an innocent cause more likely."""
+    suspects of all its jobs, and each one that returns makes an innocent cause more likely. Short
+    jobs do not widen it: running them one by one costs little, and protects them from each other."""
 
     def __init__(self) -> None:
         self.width = 1
@@ -51,9 +52,10 @@ class Ramp:
         if is_only_one and now - self._used_at > _RAMP_RESET_SECONDS:
             self.width = 1
 
-    def note_return(self, now: float) -> None:
-        self.width += _RAMP_STEP
-        self._used_at = now
+    def note_return(self, now: float, run_seconds: float) -> None:
+        if run_seconds >= ISOLATION_SECONDS_MAX:
+            self.width += _RAMP_STEP
+            self._used_at = now
 
 
 def split(jobs: list[J], is_busy: bool) -> tuple[list[J], list[J]]:

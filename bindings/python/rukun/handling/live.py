@@ -79,8 +79,9 @@ class LiveHandlers:
         self.hung.add(job)
 
     def note_return(self, job: BaseJob, now: float) -> None:
-        if crashes.is_first_timeout(job) and self.of(job) in self._suspects:
-            self._ramp.note_return(now)
+        handler = self.of(job)
+        if handler is not None and handler in self._suspects and crashes.is_first_timeout(job):
+            self._ramp.note_return(now, now - handler.started_at)
 
     def remove(self, job: BaseJob) -> None:
         self.hung.discard(job)

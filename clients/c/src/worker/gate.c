@@ -40,7 +40,8 @@ static void isolate(struct rk_workers *workers, const struct rk_work *work, uint
 }
 
 /* One kill makes suspects of all jobs of a worker if their topic has one retry. More and
- * more of those may therefore run together, as long as they return. */
+ * more of those may therefore run together, as long as they are long and return. Running
+ * short ones one by one costs little, and protects them from each other. */
 static enum rk_admission admit_suspect(struct rukun_client *client, struct rk_work *work,
                                        uint64_t now)
 {
@@ -150,6 +151,7 @@ bool rk_gate_enter(const struct rk_runner *runner, struct rk_work *work)
     }
     pthread_mutex_unlock(&client->lock);
     if (is_held && is_suspect(work)) {
+        work->suspect_started_ms = rk_now_ms();
         rukun_error notice;
         rukun_error_init(&notice);
         (void)rk_error_set(&notice, RK_ETIMEOUT,
@@ -167,7 +169,8 @@ void rk_gate_leave(struct rukun_client *client, struct rk_work *work)
     pthread_mutex_lock(&client->lock);
     rk_list_remove(&work->link);
     workers->work_count--;
-    if (work->is_started && is_suspect(work) && has_failed_once(work)) {
+    if (work->suspect_started_ms != 0 && work->has_returned && has_failed_once(work) &&
+        rk_now_ms() - work->suspect_started_ms >= BUDGET_MS) {
         workers->ramp += RAMP_STEP;
         workers->ramp_at_ms = rk_now_ms();
     }

@@ -55,6 +55,7 @@ struct rk_work {
     bool is_settled;
     char settle_error[256]; /* of the last attempt to settle it, or "" */
     /* Only the handler uses these. */
+    uint64_t suspect_started_ms; /* 0: it is no suspect, or has not started */
     struct rk_call *pending_ack; /* built but not sent; see rukun_work_ack */
     rukun_error rejection;       /* of the pending ack */
     struct rk_buf late_progress;

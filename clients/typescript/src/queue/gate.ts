@@ -17,6 +17,8 @@ const LOG_INTERVAL_MS = 60_000;
 
 /** See `extraSuspects`. */
 const RAMP_STEP = 2;
+/** Running shorter suspects one by one costs little, and protects them from each other. */
+const RAMP_RUN_MIN_MS = 8000;
 const RAMP_RESET_MS = 30_000;
 
 const SAME_JOB = "its previous handler is still running";
@@ -91,7 +93,9 @@ export class Gate<T> {
 
   /** Call this before `leave` if the handler has returned. */
   noteReturn(job: Job<T>): void {
-    if (!isFirstTimeout(job) || this.handlerOf(job)?.isAbandoned !== false) return;
+    const handler = this.handlerOf(job);
+    if (!isFirstTimeout(job) || handler?.isAbandoned !== false) return;
+    if (now() - handler.startedAt < RAMP_RUN_MIN_MS) return;
     this.extraSuspects += RAMP_STEP;
     this.rampedAt = now();
   }
