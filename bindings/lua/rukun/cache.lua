@@ -3,6 +3,7 @@
 local core = require "rukun.calls"
 local memoize = require "rukun.memoize"
 local values = require "rukun.values"
+local versions = require "rukun.versions"
 
 local Cache = {}
 Cache.__index = Cache
@@ -116,6 +117,7 @@ function Cache:configure(settings) return self:call("cache.configure", settings)
 
 memoize.extend(Cache, {
     now = core.clock_now,
+    finally = versions.finally,
     from_json = values.from_json,
     encode_base64 = core.encode_base64,
     decode_base64 = core.decode_base64,

@@ -2,6 +2,7 @@
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local notices = require "rukun.notices"
 local shared = require "rukun.jobs"
 local stopping = require "rukun.stopping"
 local values = require "rukun.values"
@@ -38,7 +39,7 @@ local function call_with_timeout(handle, job, timeout)
         core.interrupt_at(0)
         if type(hook) == "function" then debug.sethook(hook, mask, count) else debug.sethook() end
     end
-    local ok, result, reason = failures.call(function()
+    local ok, result, reason, ends_run = failures.call(function()
         debug.sethook(function()
             local expired = handlers.timeout_of(job)
             if not expired then return end
@@ -51,7 +52,7 @@ local function call_with_timeout(handle, job, timeout)
     end, job, restore)
     local expired = ok and handlers.timeout_of(job)
     if expired then return false, expired, expired end
-    return ok, result, reason
+    return ok, result, reason, ends_run
 end
 
 -- Lua has no timers, so this blocks. In a task it is short, because it delays the other tasks.
@@ -99,6 +100,10 @@ local function send_progress(job, fields, retry)
         function() core.retry_use(before) end,
         function() return job.client:call("queue.progress", fields) end)
     job.late_progress = not ok and shared.outages[code] and fields or nil
+    if code == "full" then
+        notices.once(job.topic .. ": dropping progress reports that do not fit: " .. message,
+                     "progress " .. job.topic)
+    end
     if ok or job.late_progress or code == "full" then return true end
     return nil, message, code, details
 end

@@ -3,7 +3,7 @@
 -- call waits.
 
 local core = require "rukun._rukun"
-local versions = require "rukun.versions"
+local notices = require "rukun.notices"
 
 local hooks = { has_token_functions = false, token_changes = 0 }
 
@@ -12,7 +12,7 @@ local is_reporting = false
 
 local function run(name, callback, argument)
     local ok, message = pcall(callback, argument)
-    if not ok then versions.warn("rukun: ", name, " failed: ", tostring(message)) end
+    if not ok then notices.once(name .. " failed: " .. tostring(message)) end
 end
 
 local function is_inherited(client) return client.hooks.process ~= core.process_id() end

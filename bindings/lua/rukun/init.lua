@@ -19,11 +19,11 @@ local held = require "rukun.held"
 local hooks = require "rukun.hooks"
 local jobs = require "rukun.jobs"
 local json = require "rukun.json"
+local notices = require "rukun.notices"
 local new_cache = require "rukun.cache"
 local queues = require "rukun.queue"
 local stopping = require "rukun.stopping"
 local values = require "rukun.values"
-local versions = require "rukun.versions"
 
 local rukun = {
     json = json,
@@ -70,7 +70,7 @@ local function call_on_lost()
     for lock, on_lost in pairs(lost) do
         local ok, message = pcall(on_lost, lock)
         if not ok then
-            versions.warn("rukun: on_lost of ", lock.name, " failed: ", tostring(message))
+            notices.once("on_lost of " .. lock.name .. " failed: " .. tostring(message))
         end
     end
 end

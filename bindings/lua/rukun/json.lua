@@ -103,9 +103,12 @@ local function encode_object(t, out, depth)
     out[#out + 1] = "}"
 end
 
+-- How lua-cjson and OpenResty's database drivers represent null.
+local ngx_null = (rawget(_G, "ngx") or {}).null
+
 function encode_value(value, out, depth)
     local kind = type(value)
-    if value == json.null or kind == "nil" then
+    if value == json.null or kind == "nil" or rawequal(value, ngx_null) then
         out[#out + 1] = "null"
     elseif kind == "string" then
         out[#out + 1] = out.quote and out.quote(value) or encode_string(value)
@@ -124,6 +127,14 @@ function encode_value(value, out, depth)
     else
         fail("cannot encode a %s as JSON", kind)
     end
+end
+
+--- Replaces json.null in a decoded value with `null`, in place. Returns the value.
+function json.replace_null(value, null)
+    if null == nil or type(value) ~= "table" then return value end
+    if value == json.null then return null end
+    for key, item in pairs(value) do value[key] = json.replace_null(item, null) end
+    return value
 end
 
 -- Runs the function; what fail() raised becomes nil, message.

@@ -21,7 +21,7 @@ local function as_kept(self, result)
     if type(result) == "string" then return result end
     local text, message = json.encode(result)
     if not text then error(message, 0) end
-    return self.backend.from_json(text)
+    return self.backend.from_json(text, self.client)
 end
 
 local function value_of(self, response)
@@ -78,7 +78,7 @@ local function fill(self, key, turn, compute, options)
     local function pass_on() -- to the next waiter
         if not is_used then self:call("cache.get", { key = key, fill_token = token }) end
     end
-    return versions.finally(pass_on, function()
+    return self.backend.finally(pass_on, function()
         local result, has_failed = compute()
         if result == nil then
             if turn.found and not has_failed then drop(self, key, turn) end
@@ -283,8 +283,9 @@ end
 
 local memoize = {}
 
---- Adds the methods to a cache class. backend: now(), from_json(text), encode_base64(bytes),
---- decode_base64(text), has_version(client, version) and wait_seconds_max. With retry_use(retry) and
+--- Adds the methods to a cache class. backend: now(), finally(done, run), from_json(text, client),
+--- encode_base64(bytes), decode_base64(text), has_version(client, version) and wait_seconds_max.
+--- With retry_use(retry) and
 --- retry_while_available, a call that has on_error does not wait for an unavailable cluster.
 function memoize.extend(class, backend)
     class.memoize, class.forget, class.backend = Cache.memoize, Cache.forget, backend

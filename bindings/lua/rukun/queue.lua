@@ -114,7 +114,7 @@ end
 function Job:reject(reason)
     handlers.flush_progress(self)
     self.may_ack = false
-    return settled(self, core.queue_reject(self.client.handle, self.id, reason))
+    return settled(self, core.queue_reject(self.client.handle, self.id, failures.reason(reason)))
 end
 
 --- Gives the message back as if it had not been handed out: it counts neither as a delivery nor
@@ -388,10 +388,11 @@ local function settle(job, ok, reason, on_error)
     if ok then finish(job) else job:nack(nil, reason) end
 end
 
--- Runs the handler, and settles its job. Returns whether the handler has ended the run.
+-- Runs the handler, and settles its job. Returns whether the handler has ended the run, and the
+-- reason if it has also failed.
 local function process(job, call, on_error)
     local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
-    local ok, result, reason = call(job)
+    local ok, result, reason, ends_run = call(job)
     if not ok and versions.is_interrupt(result) then
         core.retry_use(before)
         if not job.is_settled then job:release() end
@@ -401,6 +402,7 @@ local function process(job, call, on_error)
     stopping.finally(function() core.retry_use(before) end, stopping.within, job.client.deadline,
                      settle, job, ok, reason, on_error)
     if not ok and not keeps_ack then on_error(result, job) end
+    if ends_run then return true, reason end
     return ok and result == false
 end
 
@@ -427,7 +429,9 @@ local function work(self, call, admission, options)
         if may_start == nil then return nil, why, why_code end
         if job and may_start then
             job.stall = stall
-            if process(job, call, options.on_error or report) then break end
+            local has_ended, reason = process(job, call, options.on_error or report)
+            if reason then return nil, reason end
+            if has_ended then break end
         end
     end
     return true
@@ -438,7 +442,8 @@ local run_known = values.set("visibility", "timeout", "limit", "on_error")
 --- Calls handle(job) for each message, one after the other. It returns true when handle returned
 --- `false` or after SIGTERM, or nil, message, code at a failure that trying again will not mend.
 --- If handle raises an error or returns nil, message, the job is nacked with that reason, and
---- options.on_error(message, job) is called. The job's visibility is extended
+--- options.on_error(message, job) is called. So it is after false, message, which also ends the
+--- run with nil, message. The job's visibility is extended
 --- while handle runs. options.timeout (seconds) fails a longer attempt. options.limit is a rate
 --- limiter: each job takes a token, or stays in the topic until there is one.
 function Queue:run(handle, options)

@@ -13,6 +13,8 @@
 -- A lock has a lease of its own here, which extend() begins anew: no session stands behind it.
 
 local exit = require "rukun.resty_exit"
+local failures = require "rukun.failures"
+local from_json = require "rukun.resty_json"
 local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local memoize = require "rukun.memoize"
@@ -155,14 +157,15 @@ function Job:ack(result, options)
 end
 
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
---- reason: valid UTF-8 of up to 1024 bytes, which stays with the message.
+--- reason: any text or error value, whose first 1024 bytes stay with the message.
 function Job:nack(delay, reason)
-    return settle(self, "queue.nack", { delay_ms = milliseconds(delay, "delay"), reason = reason })
+    return settle(self, "queue.nack", { delay_ms = milliseconds(delay, "delay"),
+                                        reason = failures.valid_reason(reason) })
 end
 
 --- It can never be done: a dead letter at once, which keeps the reason.
 function Job:reject(reason)
-    return settle(self, "queue.nack", { dead = true, reason = reason })
+    return settle(self, "queue.nack", { dead = true, reason = failures.valid_reason(reason) })
 end
 
 --- Gives the message back as if it had not been handed out.
@@ -313,7 +316,10 @@ end
 
 memoize.extend(Cache, {
     now = leases.now,
-    from_json = require "rukun.resty_json",
+    finally = require "rukun.resty_finally",
+    from_json = function(text, client)
+        return json.replace_null(from_json(text), client.calls.null)
+    end,
     encode_base64 = ngx.encode_base64,
     decode_base64 = ngx.decode_base64,
     has_version = has_version,
@@ -473,12 +479,13 @@ local function nodes_of(endpoints)
 end
 
 local client_known = set("endpoints", "token", "deadline", "idle", "pool_size", "server_name",
-                         "token_file", "on_state", "on_call", "cluster")
+                         "token_file", "on_state", "on_call", "cluster", "null")
 
 --- A client. No I/O. options: endpoints (HTTP addresses: "host:port", "https://host:port", with
 --- commas or as a list; default 127.0.0.1:7400), token, deadline (10 seconds for a call, its own
 --- wait not counted), idle (60: how long an unused connection is kept), pool_size (32 connections
 --- a node), server_name (the name in the nodes' certificates, where addresses are numbers).
+--- null: what stands for JSON's null in results, such as ngx.null.
 --- cluster, token_file, on_state, on_call and a function as token: see rukun.connect.
 function resty.new(options)
     options = check(options, client_known)
@@ -488,6 +495,7 @@ function resty.new(options)
         token = token_of(options),
         on_state = options.on_state,
         on_call = options.on_call,
+        null = options.null,
         deadline_ms = milliseconds(options.deadline or 10, "deadline"),
         idle_ms = milliseconds(options.idle or 60, "idle"),
         pool_size = options.pool_size or 32,

@@ -4,6 +4,7 @@
 local decode = require "rukun.resty_json"
 local encode = require "rukun.resty_encode"
 local http = require "rukun.resty_http"
+local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local new_cluster = require "rukun.resty_cluster"
 
@@ -268,7 +269,7 @@ local function travel(self, route, name, next_body, ends)
                 return take_problem(answer, address, is_lost)
             end
             if not is_forwarding then learn(self, name, headers, address) end
-            return answer
+            return json.replace_null(answer, self.null)
         end
     end
     return failure(problem, is_lost and "unknown_outcome" or "connect", {
@@ -414,7 +415,7 @@ function Calls:get_entry(name, fields)
 end
 
 --- nodes: a list of "host:port". options: deadline_ms, idle_ms, pool_size, token (a string or a
---- function), is_tls, server_name, on_state, on_call, pin (a cluster ID).
+--- function), is_tls, server_name, on_state, on_call, pin (a cluster ID), null.
 return function(nodes, options)
     local get_token = type(options.token) == "function" and options.token or nil
     return setmetatable({
@@ -422,6 +423,7 @@ return function(nodes, options)
         turn = 1,
         cluster = new_cluster(nodes, options),
         on_call = options.on_call,
+        null = options.null,
         get_token = get_token,
         authorization = options.token and not get_token and
             "Authorization: Bearer " .. options.token .. "\r\n" or "",

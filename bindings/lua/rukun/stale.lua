@@ -72,7 +72,7 @@ function stale.refresh(cache, call)
         if not turn.fill_token then return end
         cache:call("cache.get", { key = retry_key, fill_token = turn.fill_token })
     end
-    return versions.finally(pass_on, function()
+    return cache.backend.finally(pass_on, function()
         local outcome = versions.pack(pcall(call.fill))
         old = call.failure and fallback(cache, key, options)
         if not old then

@@ -12,11 +12,6 @@ versions.type_of = math.type or function(number)
     return number % 1 == 0 and number >= -2 ^ 53 and number <= 2 ^ 53 and "integer" or "float"
 end
 
---- Tells what went wrong where nobody can be given an error.
-versions.warn = warn or function(...)
-    io.stderr:write("Lua warning: ", table.concat({ ... }), "\n")
-end
-
 --- Ends a coroutine that failed: what its closing variables raised, or nil.
 function versions.close(thread)
     if not coroutine.close then return nil end

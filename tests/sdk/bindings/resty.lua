@@ -16,7 +16,9 @@ local function refused(code, result, message, got, details)
     same(type(message) == "string" and details.outcome, "not_done")
 end
 
-local pages = setmetatable({}, { __index = require "resty_features" })
+local pages = setmetatable({}, { __index = function(_, name)
+    return require("resty_features")[name] or require("resty_endings")[name]
+end })
 
 function pages.locks()
     local lock = assert(client:lock("r", { wait = 5, lease = 10 }))

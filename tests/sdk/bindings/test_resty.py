@@ -59,6 +59,7 @@ class Nginx:
         shutil.copy(HERE / "resty.lua", folder / "resty_pages.lua")
         shutil.copy(HERE / "job_features.lua", folder)
         shutil.copy(HERE / "resty_features.lua", folder)
+        shutil.copy(HERE / "resty_endings.lua", folder)
         nodes = ",".join(node.http for node in cluster)
         guide = (ROOT / "docs/clients/openresty.md").read_text()
         module, example = re.findall(r"^```\w+\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
