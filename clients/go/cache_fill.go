@@ -35,6 +35,9 @@ type FillOptions struct {
 	// returns an error. That error goes to OnError, or else to the log, and compute then runs at most once
 	// per second in the whole cluster. It requires TTL, and a key of at most 485 bytes.
 	StaleIfError time.Duration
+	// Timeout ends the context of compute after this time. StaleIfError covers the error that compute
+	// then returns. Default: none.
+	Timeout time.Duration
 }
 
 // Fill decodes the value of key into the variable that target points to. On a miss, one caller in
@@ -61,6 +64,8 @@ func (c *Cache) Fill(ctx context.Context, key string, target any,
 	case o.StaleIfError > 0 && len(key) > staleKeySizeMax:
 		return newError(ErrOutOfBounds, "the key has %d bytes; with StaleIfError, use at most %d",
 			len(key), staleKeySizeMax)
+	case o.Timeout < 0:
+		return newError(ErrOutOfBounds, "Timeout %s is negative; use 0 for none", o.Timeout)
 	case o.Wait == 0:
 		o.Wait = 30 * time.Second
 	}
@@ -175,6 +180,11 @@ func (f *fill) waitForTurn(ctx context.Context, key, token string, wait time.Dur
 
 // run computes f.value.
 func (f *fill) run(ctx context.Context) error {
+	if f.options.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.options.Timeout)
+		defer cancel()
+	}
 	f.computeFailed = true // It may panic.
 	result, err := f.compute(ctx)
 	if err == nil {

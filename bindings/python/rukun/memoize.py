@@ -38,10 +38,13 @@ class Settings:
     """The options of one `memoize`, and the request fields that follow from them."""
 
     def __init__(self, cache: Cache, ttl: Duration, stale: Duration, wait: Duration | None,
-                 stale_if_error: Duration = 0):
+                 stale_if_error: Duration = 0, timeout: Duration | None = None):
         ttl_ms, stale_ms = values.milliseconds(ttl, "ttl"), values.milliseconds(stale, "stale")
         if ttl_ms == 0:
             raise ValueError(f"ttl: must be greater than 0, got {ttl}")
+        self.timeout_ms = None if timeout is None else values.milliseconds(timeout, "timeout")
+        if self.timeout_ms == 0:
+            raise ValueError(f"timeout: must be greater than 0, got {timeout}")
         wait_ms = _WAIT_MS_MAX if wait is None else values.milliseconds(wait, "wait")
         self._cache = cache
         self._space = Space(cache.name)

@@ -60,6 +60,22 @@ describe("caches", () => {
     assert.equal(await cache.getOrFill("k", () => 1, options), 1);
   });
 
+  it("fails a function at its timeout, and aborts its signal", prompt, async () => {
+    const cache = fixture.client.cache("timeouts");
+    const signals: AbortSignal[] = [];
+    const hang = (signal: AbortSignal): Promise<never> => new Promise(() => signals.push(signal));
+    await assert.rejects(cache.getOrFill("k", hang, { ...options, timeoutMs: 10 }),
+      { name: "TimeoutError" });
+    assert.deepEqual(signals.map((signal) => signal.aborted), [true]);
+
+    const errors: Error[] = [];
+    const covered = { ttlMs: 1, staleIfErrorMs: 600_000, onError: (error: Error) => errors.push(error) };
+    assert.equal(await cache.getOrFill("k", (...given) => given.length, covered), 0);
+    while (errors.length === 0) {
+      assert.equal(await cache.getOrFill("k", hang, { ...covered, timeoutMs: 10 }), 0);
+    }
+  });
+
   it("passes on a token that arrives after the abort", prompt, async () => {
     const client = await fixture.node.connect();
     const cache = client.cache("aborts");

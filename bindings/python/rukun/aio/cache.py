@@ -120,10 +120,14 @@ class Cache:
     def memoize(self, ttl: Duration, *, stale: Duration = 0, name: str | None = None,
                 wait: Duration | None = 30, key: Callable[..., str] | None = None,
                 on_error: Callable[[Any], object] | None = None, stale_if_error: Duration = 0,
+                timeout: Duration | None = None,
                 ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Awaitable[R]]]:
         """See `rukun.Cache.memoize`. The function, `key` and `on_error` run in the caller's task.
-        If that task is cancelled, the next waiting caller runs the function."""
-        settings = Settings(self._inner, ttl, stale, wait, stale_if_error)
+        If that task is cancelled, the next waiting caller runs the function.
+
+        timeout: cancels the function after this many seconds. It then fails with
+        `asyncio.TimeoutError`, which `stale_if_error` covers."""
+        settings = Settings(self._inner, ttl, stale, wait, stale_if_error, timeout)
 
         def decorate(function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:
             keys = memoize_keys.Keys(function, name, key, self._inner._codec.to_key)

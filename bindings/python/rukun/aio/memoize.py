@@ -14,6 +14,7 @@ from ..memoize_copies import READ, Copy
 from ..memoize_stale import MARK, log_failure, retry_key_of
 from .calls import awaited
 from .lock import Lock
+from .time_limit import time_limit
 
 if TYPE_CHECKING:
     from .cache import Cache
@@ -51,7 +52,8 @@ class Call:
             computation.result if computation.has_result else await self._compute())
 
     async def _compute(self) -> Any:
-        with self._computation.running(), retries.task_fallback(False):
+        with self._computation.running(), retries.task_fallback(False), \
+                time_limit(self._settings.timeout_ms):
             self._computation.result = await awaited(self._function())
         return self._computation.result
 

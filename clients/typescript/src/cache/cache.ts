@@ -129,8 +129,13 @@ export class Cache<T = unknown> {
    * the next caller runs its own. If the key is written or invalidated meanwhile, the function runs
    * again. Every caller gets the value as it is stored.
    */
-  async getOrFill(key: string, fill: () => T | Promise<T>, options: FillOptions): Promise<T> {
-    return await new Fill(this.core, { cache: this.name, key }, fill, options).run() as T;
+  getOrFill(key: string, fill: (signal: AbortSignal) => T | Promise<T>,
+    options: FillOptions & { timeoutMs: number }): Promise<T>;
+  getOrFill(key: string, fill: () => T | Promise<T>, options: FillOptions): Promise<T>;
+  async getOrFill(key: string, fill: (signal: AbortSignal) => T | Promise<T>,
+    options: FillOptions): Promise<T> {
+    const compute = fill as (signal?: AbortSignal) => unknown;
+    return await new Fill(this.core, { cache: this.name, key }, compute, options).run() as T;
   }
 
   /** Creates or replaces an entry, and returns its version. */

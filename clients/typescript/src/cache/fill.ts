@@ -30,6 +30,11 @@ export interface FillOptions extends CallOptions {
   /** How long to wait for another caller before one waiter computes too. Default: 30,000. */
   waitMs?: number | undefined;
   /**
+   * After this time, the function fails with a `TimeoutError`, which `staleIfErrorMs` covers. With
+   * this option, the function gets an `AbortSignal` that reports the timeout or the caller's abort.
+   */
+  timeoutMs?: number | undefined;
+  /**
    * If the cache fails, this receives the error, and the call returns the function's result. While
    * the client is unavailable, that happens at once.
    */
@@ -37,12 +42,14 @@ export interface FillOptions extends CallOptions {
 }
 
 const FILL_OPTIONS =
-  optionNames<FillOptions>("ttlMs", "staleMs", "staleIfErrorMs", "waitMs", "onError");
+  optionNames<FillOptions>("ttlMs", "staleMs", "staleIfErrorMs", "waitMs", "timeoutMs", "onError");
 /** If the key is invalidated during each of these runs, the last result is not cached. */
 const RUNS_MAX = 4;
 /** The range of how long one caller may compute before the next one starts too. */
 const FILL_MIN_MS = 10_000;
 const FILL_MAX_MS = 60_000;
+/** The longest delay of a timer. */
+const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 /** The machine version that added `takeover_ms`. */
 const TAKEOVER_VERSION = 16;
 /**
@@ -61,13 +68,15 @@ export class Fill {
   /** How long the entry outlives its TTL. */
   private readonly keepMs: number;
   private readonly waitMs: number;
+  private readonly timeoutMs: number | undefined;
   private readonly call: RequestOptions<unknown>;
   private result: Encoded | undefined;
   /** Stays true if the function fails, whose errors are not those of the cache. */
   private isComputing = false;
 
   constructor(private readonly core: Core, private readonly entry: { cache: string; key: string },
-    private readonly fill: () => unknown, private readonly options: FillOptions) {
+    private readonly fill: (signal?: AbortSignal) => unknown,
+    private readonly options: FillOptions) {
     requireFunction("fill", fill);
     checkOptions(options, FILL_OPTIONS);
     this.ttlMs = milliseconds("ttlMs", options.ttlMs, 1, Number.MAX_SAFE_INTEGER);
@@ -79,6 +88,8 @@ export class Fill {
         `key: with staleIfErrorMs, use at most ${STALE_KEY_BYTES_MAX} bytes`, { field: "key" });
     }
     this.waitMs = Math.min(waitMs("waitMs", options.waitMs, 30_000), WAIT_MAX_MS);
+    this.timeoutMs = options.timeoutMs === undefined ? undefined
+      : milliseconds("timeoutMs", options.timeoutMs, 1, TIMEOUT_MAX_MS);
     const { signal, deadlineMs, onError } = withHandlerSignal(options);
     this.call = { signal, deadlineMs, hasFallback: onError !== undefined };
   }
@@ -210,13 +221,26 @@ export class Fill {
     const { signal } = this.options;
     if (signal?.aborted) throw abortError(signal);
     this.isComputing = true;
+    const { timeoutMs } = this;
+    const limit = timeoutMs === undefined ? undefined : new AbortController();
     let removeListener = ignore;
+    let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       this.result = encodeValue(await new Promise((resolve, reject) => {
-        if (signal) removeListener = onAbort(signal, () => reject(abortError(signal)));
-        Promise.resolve(this.fill()).then(resolve, reject);
+        const end = (error: Error): void => {
+          reject(error);
+          limit?.abort(error);
+        };
+        if (signal) removeListener = onAbort(signal, () => end(abortError(signal)));
+        if (limit) {
+          const message = `the function exceeded its timeout of ${String(timeoutMs)} ms`;
+          timer = setTimeout(() => end(Object.assign(new Error(message), { name: "TimeoutError" })),
+            timeoutMs);
+        }
+        Promise.resolve(limit ? this.fill(limit.signal) : this.fill()).then(resolve, reject);
       }), "value");
     } finally {
+      clearTimeout(timer);
       removeListener();
     }
     this.isComputing = false;
