@@ -243,10 +243,13 @@ class BaseJob:
         """Its ack then releases its sets."""
         return self._sets is not None and self._sets.has_waited
 
-    def _wake_after(self, jobset: dict[str, str], snoozed_at: float, seconds: float) -> Snooze:
+    def _wake_after(self, jobset: dict[str, str], info: records.JobSetInfo, snoozed_at: float,
+                    seconds: float) -> Snooze:
         """Returns the exception that ends the handler of the snoozed job."""
+        # A rerun that polled as often as a first wait would never slow down.
+        since = snoozed_at - (nesting.age_seconds(info) if self._own_sets().is_rerun else 0)
         waker = nesting.Waker() if self._settler is None else self._settler.waker
-        waker.add(nesting.Waiter(self._client, self.topic, self.message_id, jobset, snoozed_at,
+        waker.add(nesting.Waiter(self._client, self.topic, self.message_id, jobset, since,
                                  snoozed_at + seconds))
         return Snooze(seconds)
 
@@ -520,7 +523,7 @@ class Job(BaseJob):
         paging.run(self._retain_sets(), self._client.call)
         snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
         self.snooze(seconds)
-        raise self._wake_after(jobset._key, snoozed_at, seconds)
+        raise self._wake_after(jobset._key, info, snoozed_at, seconds)
 
     def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds. A

@@ -160,7 +160,7 @@ class Job(BaseJob):
         await paging.run_async(self._retain_sets(), self._calls.call)
         snoozed_at, seconds = time.monotonic(), nesting.snooze_seconds(info)
         await self.snooze(seconds)
-        raise self._wake_after(jobset._inner._key, snoozed_at, seconds)
+        raise self._wake_after(jobset._inner._key, info, snoozed_at, seconds)
 
     async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,

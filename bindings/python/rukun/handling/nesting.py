@@ -25,10 +25,13 @@ _POLL_SHARE = 8  # a set is checked after this part of the time that it has been
 _CLOSE_SECONDS = 2.0
 
 
+def age_seconds(info: JobSetInfo) -> float:
+    return max(time.time() - info.created_at / 1000, 0.0)
+
+
 def snooze_seconds(info: JobSetInfo) -> float:
     """The job runs again after this time even if its worker has died, and then waits again."""
-    age = time.time() - info.created_at / 1000
-    return float(min(max(age / _SNOOZE_SHARE, _SNOOZE_SECONDS_MIN), _SNOOZE_SECONDS_MAX))
+    return min(max(age_seconds(info) / _SNOOZE_SHARE, _SNOOZE_SECONDS_MIN), _SNOOZE_SECONDS_MAX)
 
 
 @dataclasses.dataclass(eq=False)
@@ -37,8 +40,8 @@ class Waiter:
     topic: str
     message_id: str
     jobset: dict[str, str]
-    snoozed_at: float  # no later than the snooze began
-    until: float  # no later than it ends
+    since: float  # when the job began to wait, also in an earlier run
+    until: float  # no later than the snooze ends
     check_at: float = 0
 
 
@@ -98,7 +101,7 @@ class Waker:
 
 def _has_ended(waiter: Waiter) -> bool:
     """Also plans the next check. After a lasting error, the job's next run finds out more."""
-    age = time.monotonic() - waiter.snoozed_at
+    age = time.monotonic() - waiter.since
     waiter.check_at = time.monotonic() + min(max(age / _POLL_SHARE, _POLL_SECONDS_MIN),
                                              _POLL_SECONDS_MAX)
     try:

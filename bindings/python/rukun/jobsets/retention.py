@@ -24,12 +24,12 @@ class HandlerSets:
 
     is_rerun: an earlier delivery has ended without a failure, as a wait does."""
 
-    __slots__ = ("has_waited", "_owner", "_is_rerun", "_names")
+    __slots__ = ("has_waited", "_owner", "is_rerun", "_names")
 
     def __init__(self, message_id: str, is_rerun: bool):
         self.has_waited = False
         self._owner = message_id
-        self._is_rerun = is_rerun
+        self.is_rerun = is_rerun
         self._names: dict[tuple[str, str], None] = {}
 
     def add(self, key: dict[str, str]) -> None:
@@ -37,7 +37,7 @@ class HandlerSets:
 
     def has_submitted(self, name: str) -> bool:
         """Whether a set of this name that is no longer open comes from an earlier run."""
-        return self._is_rerun and self._owner in name
+        return self.is_rerun and self._owner in name
 
     def retain(self) -> Steps[None]:
         for topic, name in list(self._names):
