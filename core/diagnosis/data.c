@@ -29,6 +29,7 @@ static const struct {
     [SCAN_OUTBOXES] = {"outboxes", "outboxes", SCAN_RANKED_MAX},
     [SCAN_DEAD_LETTERS] = {"dead_letters", "dead letters", SCAN_WARNINGS_MAX},
     [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
+    [SCAN_WORKERS] = {"workers", "busy or hung workers", SCAN_WARNINGS_MAX},
     [SCAN_GROUPS] = {"groups", "blocked ordering groups", SCAN_WARNINGS_MAX},
     [SCAN_SCHEDULES] = {"schedules", "schedules", SCAN_WARNINGS_MAX},
     [SCAN_LOCKS] = {"locks", "lock waits", SCAN_WARNINGS_MAX},
@@ -295,8 +296,10 @@ static void look_up(struct rk_scan *scan, enum scan_check check,
     size_t at = lookups->count++;
     for (; at > 0 && items[at - 1].message_count > count; at--)
         items[at] = items[at - 1];
-    items[at] = (struct scan_lookup){
-        .check = check, .message_count = count, .oldest_ms = topic->oldest_ms};
+    items[at] = (struct scan_lookup){.check = check,
+                                     .message_count = count,
+                                     .in_flight_count = topic->stats.in_flight,
+                                     .oldest_ms = topic->oldest_ms};
     name_set(&items[at].topic, topic->name);
 }
 
@@ -374,9 +377,9 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
     if (dead > 0) report_dead(scan, topic->name, dead, holds_dead);
     if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);
     /* A consumer that is busy for long does not poll, but has a message in flight. */
-    if (topic->oldest_ms >= SCAN_STUCK_MS && stats->in_flight == 0 && !stats->paused &&
-        !is_dead_queue && !holds_dead)
-        look_up(scan, SCAN_BACKLOGS, topic);
+    if (topic->oldest_ms >= SCAN_STUCK_MS && !stats->paused && !is_dead_queue &&
+        !holds_dead)
+        look_up(scan, stats->in_flight == 0 ? SCAN_BACKLOGS : SCAN_WORKERS, topic);
     /* A message that waits for its group cannot be delivered, so it has no age here. */
     if (topic->oldest_ms < SCAN_STUCK_MS && stats->ready > 0 &&
         stats->in_flight + stats->delayed > 0 && !stats->paused && options->heads != NULL)
@@ -472,6 +475,23 @@ void rk_data_check_backlog(struct rk_scan *scan, const struct scan_lookup *looku
            " and no consumers; the oldest message has waited for %s",
            TEXT(topic), lookup->message_count,
            rk_span_text(span, (double)lookup->oldest_ms));
+}
+
+void rk_data_report_workers(struct rk_scan *scan, const struct scan_lookup *lookup)
+{
+    static const char advice[] =
+        "See the running jobs with rukun queue peek --state in_flight. If they hang, "
+        "restart "
+        "the workers and give their handlers a timeout. Otherwise, add workers.";
+    struct rk_slice topic = scan_name_slice(&lookup->topic);
+    char span[RK_FIGURE_TEXT_SIZE];
+    report(scan,
+           (struct finding){SCAN_WORKERS, (double)lookup->message_count, false, "topic",
+                            topic, advice},
+           "the workers of topic %.*s are busy or hung: they hold %" PRIu64
+           " job%s and take no more; the oldest of %" PRIu64 " ready has waited for %s",
+           TEXT(topic), lookup->in_flight_count, lookup->in_flight_count == 1 ? "" : "s",
+           lookup->message_count, rk_span_text(span, (double)lookup->oldest_ms));
 }
 
 void rk_data_end(struct rk_scan *scan)

@@ -44,7 +44,8 @@ static struct scan_lookup *next_lookup(struct rk_scan *scan)
 {
     struct scan_lookups *lookups = scan->outboxes.count > 0   ? &scan->outboxes
                                    : scan->backlogs.count > 0 ? &scan->backlogs
-                                                              : &scan->groups;
+                                   : scan->groups.count > 0   ? &scan->groups
+                                                              : &scan->workers;
     if (scan->list < LIST_COUNT || lookups->count == 0) return NULL;
     return &lookups->items[lookups->count - 1];
 }
@@ -198,6 +199,7 @@ bool rk_scan_next(struct rk_request *out, struct rk_scan *scan, uint64_t now_ms)
         skip_lookups(scan, &scan->outboxes, late);
         skip_lookups(scan, &scan->backlogs, late);
         skip_lookups(scan, &scan->groups, late);
+        skip_lookups(scan, &scan->workers, late);
     }
     if (scan->rankings[SCAN_BACKLOGS].count == SCAN_WARNINGS_MAX)
         skip_lookups(scan, &scan->backlogs, "only the largest were examined");
@@ -285,6 +287,8 @@ void rk_scan_take(struct rk_scan *scan, const struct rk_reply *reply)
         rk_data_check_outboxes(scan, reply);
     } else if (lookup->check == SCAN_GROUPS) {
         if (rk_groups_take(scan, lookup, reply)) return;
+    } else if (lookup->check == SCAN_WORKERS) {
+        if (reply->consumer_count == 0) rk_data_report_workers(scan, lookup);
     } else if (reply->consumer_count == 0) {
         lookup->is_unconsumed = true;
         return;

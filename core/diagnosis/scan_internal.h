@@ -23,11 +23,12 @@ enum scan_check {
     SCAN_OUTBOXES,
     SCAN_DEAD_LETTERS,
     SCAN_BACKLOGS,
+    SCAN_WORKERS,
     SCAN_GROUPS,
     SCAN_SCHEDULES,
     SCAN_LOCKS,
     SCAN_TOKENS,
-    SCAN_TOPICS, /* has no findings: the list from which four other checks start */
+    SCAN_TOPICS, /* has no findings: the list from which five other checks start */
     SCAN_CHECK_COUNT
 };
 
@@ -57,7 +58,7 @@ struct scan_ranking {
 struct scan_lookup {
     enum scan_check check;
     struct scan_name topic;
-    uint64_t message_count, oldest_ms;
+    uint64_t message_count, in_flight_count, oldest_ms;
     bool is_unconsumed; /* a backlog without consumers, whose first message is read next */
 };
 
@@ -84,7 +85,7 @@ struct rk_scan {
     struct rk_buf after;
     struct scan_name cache_prefix; /* whose caches are being listed; empty for all */
     bool is_on_redis;
-    struct scan_lookups outboxes, backlogs, groups;
+    struct scan_lookups outboxes, backlogs, workers, groups;
     struct scan_name
         waiting_group;  /* of the current lookup in `groups`, once it is known */
     uint64_t waited_ms; /* by its first ready message */
@@ -109,6 +110,7 @@ static inline struct scan_lookups *scan_lookups_of(struct rk_scan *scan,
 {
     return check == SCAN_OUTBOXES   ? &scan->outboxes
            : check == SCAN_BACKLOGS ? &scan->backlogs
+           : check == SCAN_WORKERS  ? &scan->workers
                                     : &scan->groups;
 }
 
@@ -136,6 +138,8 @@ void rk_data_check_outboxes(struct rk_scan *scan, const struct rk_reply *reply);
 /* For a topic without consumers. `first` is the response to queue.peek, or its error. */
 void rk_data_check_backlog(struct rk_scan *scan, const struct scan_lookup *lookup,
                            const struct rk_reply *first);
+/* For a topic with jobs in flight, which no consumer has polled lately. */
+void rk_data_report_workers(struct rk_scan *scan, const struct scan_lookup *lookup);
 /* Only a check's first reason is reported. */
 void rk_data_skip(struct rk_scan *scan, enum scan_check check, const char *reason,
                   const char *why);
