@@ -12,7 +12,8 @@ import weakref
 from collections.abc import Callable, Generator, Iterable
 from typing import Any, Literal
 
-from . import _rukun, errors, grants, greenlets, losses, paging, process, records, schedule, values
+from . import (_rukun, errors, grants, greenlets, losses, paging, process, records, schedule, urls,
+               values)
 from .cache import Cache
 from .election import Election
 from .handling import waits
@@ -76,6 +77,7 @@ class Client:
 
     endpoints: "host:port,host:port" or a list of such; by default RUKUN_ENDPOINTS, else
         127.0.0.1:7500 or, where nothing listens there, 7501 to 7503. The rest of the cluster is found from any of them.
+        The adapters' URLs work too: "rukun[s]://[:TOKEN@]HOST[:PORT]", separated by semicolons.
     cluster: a cluster ID; by default RUKUN_CLUSTER. The client uses only that cluster or a
         restore of it.
     name: what lists show for this client; by default program and pid.
@@ -120,6 +122,10 @@ class Client:
         self._unowned_sets = UnownedSets()
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
+        if endpoints is not None and endpoints.lstrip().startswith(urls.SCHEMES):
+            endpoints, token_in_url = urls.for_client(endpoints)
+            if token is None and token_file is None:
+                token = token_in_url
         self._options = values.options(
             endpoints=endpoints, name=name, token=None if callable(token) else token,
             forward=forward, lazy=not connect or connect == "background",
@@ -275,6 +281,7 @@ class Client:
         return Schedule(self, name)
 
     def schedules(self, prefix: str = "") -> list[records.Schedule]:
+        """Returns the schedules whose names start with the prefix."""
         return paging.run(schedule.listing(self._codec, prefix), self.call)
 
     def jobsets(self, prefix: str = "", *, state: str | None = None) -> list[records.JobSetInfo]:

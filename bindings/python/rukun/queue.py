@@ -331,6 +331,7 @@ class Queue(Consumer):
         self._client.call("queue.pause", topic=self._topic)
 
     def resume(self) -> None:
+        """Ends a `pause`."""
         self._client.call("queue.resume", topic=self._topic)
 
     def purge(self, *, dead: bool = False) -> int:
@@ -420,6 +421,7 @@ class Queue(Consumer):
         return self._client.call("queue.unsubscribe", topic=self._topic, to=to)["deleted"]
 
     def subscriptions(self) -> list[records.Subscription]:
+        """Returns the subscriptions to this topic."""
         return paging.run(paging.listing("queue.subscriptions", "subscriptions",
                                          topic=self._topic), self._client.call)
 

@@ -53,9 +53,11 @@ class Schedule:
         return paging.run(info(self._client._codec, self._name), self._client.call)
 
     def pause(self) -> None:
+        """Stops the schedule from firing until `resume`."""
         self._client.call("schedule.pause", name=self._name)
 
     def resume(self) -> None:
+        """Ends a `pause`."""
         self._client.call("schedule.resume", name=self._name)
 
     def run(self) -> None:

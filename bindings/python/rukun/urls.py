@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
+from . import notices
+
+SCHEMES = ("rukun://", "rukuns://")
 DEFAULT_PORT = 7500
 
 #: Celery's names for TLS files, and the corresponding options of `rukun.Client`.
@@ -45,6 +49,16 @@ def parse(urls: str | Iterable[str], ssl: object = None) -> Location:
     if tokens:
         options["token"] = tokens[0]
     return Location(options, next(filter(None, prefixes), ""))
+
+
+def for_client(urls: str) -> tuple[str | None, str | None]:
+    """Returns the endpoints and the token. `Client` also separates addresses with commas."""
+    location = parse(part.strip() for part in re.split("[;,]", urls))
+    if location.prefix:
+        notices.warn_once("rukun: Client does not apply the namespace of its URL; to reach the "
+                          "adapters' topics, caches and locks, start their names with %r",
+                          location.prefix, subject=location.prefix)
+    return location.options.get("endpoints"), location.options.get("token")
 
 
 def endpoint(host: str, port: int | None, is_secure: bool) -> str:

@@ -17,6 +17,8 @@ import types
 from collections.abc import Callable, Iterable
 from typing import Any
 
+import rukun
+
 from .. import client as _client
 from .. import near as _near
 from .. import paging, records, values
@@ -25,13 +27,14 @@ from ..hooks import Connection
 from ..jobsets import steps
 from ..queues import Order
 from ..values import Duration
+from . import docstrings
 from .cache import Cache, NearCache
 from .calls import Calls, in_loop, in_thread
 from .election import Election, Leadership
 from .jobset import JobSet
 from .limiter import Limiter
 from .lock import Lock
-from .queue import Job, Queue, Queues
+from .queue import Consumer, Job, Queue, Queues
 from .schedule import Schedule
 
 __all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Limiter", "Lock", "NearCache",
@@ -151,3 +154,8 @@ class Client:
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> None:
         await self.close()
+
+
+for _name in set(__all__) - {"connect"}:
+    docstrings.inherit(globals()[_name], getattr(rukun, _name))
+docstrings.inherit(Consumer, rukun.queue.Consumer)

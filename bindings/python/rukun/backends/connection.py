@@ -16,7 +16,7 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 def open_cache(url: str, name: str, options: dict[str, Any]) -> Cache:
     """Connects on first use in each process, so an application can start during an outage, and
     before its server forks. `options` are those of `Client`."""
-    if not url.startswith(("rukun://", "rukuns://")):
+    if not url.startswith(urls.SCHEMES):
         raise ValueError("the URL must start with rukun:// or rukuns://")
     location = urls.parse(url)
     lazy: dict[str, Any] = {**location.options, **options, "connect": False}
