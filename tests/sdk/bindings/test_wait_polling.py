@@ -1,7 +1,6 @@
 """How often a Python worker checks the job set of a waiting job."""
 
 import threading
-import time
 
 import rukun
 from harness.rukun_cluster import wait_until
@@ -29,6 +28,5 @@ def test_a_rerun_does_not_start_over_with_short_intervals(endpoint, name, monkey
             worker.join()
         first, rerun = waiters
         assert first.since - rerun.since > 900
-        began = time.monotonic()
         assert not nesting._has_ended(rerun)
-        assert rerun.check_at >= began + 5
+        assert rerun.check_at >= rerun.since + 1000 + 5
