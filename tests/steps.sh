@@ -120,8 +120,10 @@ node_tests=(tests/api tests/faults --ignore=tests/api/{redis,sqs,cli} --ignore=t
 redis_tests=(tests/api/redis tests/faults/redis)
 
 main_drivers=c,python,go,typescript
-# They share the core of librukun with C and Python. Only the step `matrix` adds OpenResty.
+# They share the core of librukun with C and Python. OpenResty replays the scripts, and only the step
+# `matrix` runs its other scenarios.
 other_drivers=asyncio,lua
+sdk_scripts=tests/sdk/conformance/scripts
 basic_conformance=(tests/sdk/conformance/test_{locks,queues,caches,late_grants}.py)
 
 step_build() {
@@ -164,7 +166,9 @@ step_api() {
 }
 
 step_sdk() {
-    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate
+    RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate \
+        --ignore "$sdk_scripts"
+    RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers,openresty run_on embedded "$sdk_scripts" -m gate
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers workers=3 \
         run_on redis "${basic_conformance[@]}" -m gate
     run_on embedded tests/sdk/bindings -m gate
@@ -309,8 +313,10 @@ step_matrix_deployments() {
 
 step_matrix_sdks() {
     local workers=$fewer_workers
-    RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/sdk/conformance -m gate
-    RUKUN_TEST_DRIVERS=openresty run_on embedded tests/sdk/conformance -m 'not slow'
+    RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/sdk/conformance -m gate \
+        --ignore "$sdk_scripts"
+    RUKUN_TEST_DRIVERS=openresty run_on embedded tests/sdk/conformance -m 'not slow' \
+        --ignore "$sdk_scripts"
 }
 
 # With the other steps, each scenario and each SDK meets both engines, and runs with and without

@@ -30,7 +30,8 @@ CAPABILITIES = frozenset("""
     cancel_outcome loss_notification shared upgrade semaphores multi_locks reentrant max_hold
     elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
     job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
-    duplicates stop_notice cancel_events jobsets worker_slots wait_for
+    duplicates stop_notice cancel_events jobsets worker_slots wait_for suspect_probe
+    failing_run
 """.split())
 
 Fields = dict[str, Any]

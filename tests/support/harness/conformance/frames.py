@@ -47,6 +47,10 @@ class RpcFraming:
                     yield Frame(data, None, rest[0])
 
     @staticmethod
+    def result(request: Frame, fields: Fields) -> bytes:
+        return bytes(msgpack.packb([1, request.key, None, fields]))
+
+    @staticmethod
     def error(request: Frame, problem: Fields) -> bytes:
         return bytes(msgpack.packb([1, request.key, problem, None]))
 
@@ -73,6 +77,12 @@ class HttpFraming:
                 yield Frame(head + body, 0, "cache.get", {"cache": cache, "key": key})
             else:
                 yield Frame(head + body, 0, second.strip("/").replace("/", "."), fields)
+
+    @staticmethod
+    def result(_: Frame, fields: Fields) -> bytes:
+        body = json.dumps(fields)
+        return ("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+                f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
 
     @staticmethod
     def error(_: Frame, problem: Fields) -> bytes:

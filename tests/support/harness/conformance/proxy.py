@@ -90,6 +90,24 @@ class HoldInTransit(HoldResponse):
     """Also delays what follows on the same connection, as a slow network would."""
 
 
+@dataclasses.dataclass
+class Intercepted:
+    """A request that waits in the proxy. Call one of its functions, on the relay's thread."""
+
+    exchange: Exchange
+    forward: Callable[[], None]
+    respond: Callable[[Fields], None]
+    fail: Callable[[Fields], None]
+
+
+class Intercept(Step):
+    """Passes every request to `receive`, on the relay's thread. See `scripts.script`."""
+
+    def __init__(self, receive: Callable[[Intercepted], None]):
+        super().__init__(float("inf"))
+        self.receive = receive
+
+
 class Proxy:
     def __init__(self, deployment: Deployment):
         contexts = (deployment.certificates.server_context,
@@ -186,18 +204,30 @@ class Proxy:
             else:
                 deliver()
 
+        def pass_on(frame: Frame, exchange: Exchange, step: Step | None = None) -> None:
+            if frame.key is not None:
+                pending[frame.key] = exchange
+            forward(frame, server, step)
+
+        def intercepted(frame: Frame, exchange: Exchange) -> Intercepted:
+            def send(data: bytes) -> None:
+                forward(Frame(data, frame.key), client, None)
+            return Intercepted(exchange, lambda: pass_on(frame, exchange),
+                               lambda fields: send(framing.result(frame, fields)),
+                               lambda problem: send(framing.error(frame, problem)))
+
         async def requests() -> None:
             async for frame in framing.read(client[0]):
                 await self._flowing[node].wait()
                 exchange = Exchange(node, connection, frame.method, frame.fields)
                 self._exchanges.append(exchange)
-                step = self._step(frame.method, frame.fields, (Reject, HoldRequest))
+                step = self._step(frame.method, frame.fields, (Reject, HoldRequest, Intercept))
                 if isinstance(step, Reject):
                     client[1].write(framing.error(frame, step.problem))
-                    continue
-                if frame.key is not None:
-                    pending[frame.key] = exchange
-                forward(frame, server, step)
+                elif isinstance(step, Intercept):
+                    step.receive(intercepted(frame, exchange))
+                else:
+                    pass_on(frame, exchange, step)
 
         async def responses() -> None:
             blocker: Step | None = None

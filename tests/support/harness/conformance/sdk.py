@@ -133,6 +133,8 @@ class Sdk:
         self._clients: list[Command] = []
         self._proxies: list[Proxy] = []
         self._processes: list[Process] = []
+        #: Runs when the scenario has ended, before its clients are closed.
+        self.cleanup = contextlib.ExitStack()
 
     def has(self, capability: str) -> bool:
         return capability not in self.driver.lacks
@@ -243,6 +245,7 @@ class Sdk:
 
     def close(self) -> str:
         """Returns what the drivers logged."""
+        self.cleanup.close()
         for proxy in self._proxies:
             proxy.thaw()
         closing = [self.process.start("close", client=command.id) for command in self._clients

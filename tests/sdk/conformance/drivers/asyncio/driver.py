@@ -6,7 +6,8 @@ import sys
 from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
-LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError"}
+LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError",
+         "failing_run": "queue.run repeats a poll after any error"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

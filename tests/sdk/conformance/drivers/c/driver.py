@@ -10,6 +10,7 @@ LACKS = {
     "consume": "C has no iterators",
     "handler_timeout": "C cannot abandon a function that runs in the caller's thread",
     "worker_slots": "a slot is the caller's thread, which waits for its own ack",
+    "suspect_probe": "a pool always polls for all of its idle threads",
     "wait_for": "librukun has no wait_for",
 }
 

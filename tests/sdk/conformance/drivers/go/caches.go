@@ -33,7 +33,9 @@ var cacheHandlers = map[string]handler{
 		options := rukun.FillOptions{TTL: c.TTLMs.duration(), Stale: c.StaleMs.duration(),
 			StaleIfError: c.StaleIfErrorMs.duration()}
 		if c.WaitMs != nil {
-			options.Wait = c.WaitMs.duration()
+			if options.Wait = c.WaitMs.duration(); options.Wait == 0 {
+				options.Wait = -1 // Zero selects the default.
+			}
 		}
 		err := c.cache().Fill(ctx, c.Key, &filled, func(ctx context.Context) (any, error) {
 			return c.callback(ctx, "", fields{})

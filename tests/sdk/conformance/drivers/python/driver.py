@@ -6,7 +6,7 @@ import sys
 from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
-LACKS: dict[str, str] = {}
+LACKS = {"failing_run": "queue.run repeats a poll after any error"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -1,0 +1,154 @@
+"""The requests of a worker for a job that cannot simply start: blocked, suspect or rate-limited."""
+
+import pytest
+from harness.conformance.scripts.worker import Worker
+
+needs = pytest.mark.needs
+pytestmark = needs("worker")
+ALLOWED = {"allowed": True, "remaining": 0, "retry_after_ms": 0}
+
+
+def beside_a_handler(sdk, **fields):
+    script = Worker(sdk, concurrency=3)
+    script.deliver(first := script.job("first", **fields))
+    return script, first, *script.starts("first")
+
+
+def limited(sdk):
+    script = Worker(sdk, limit={"name": sdk.name("limit"), "rate": 1000, "per_ms": 1000})
+    script.deliver(script.job("a"))
+    return script
+
+
+@needs("worker_concurrency")
+class TestBlockedJobs:
+    @pytest.mark.parametrize("field, is_last", [
+        ("message_id", True), ("group", True), ("group", False)])
+    def test_a_blocked_job_is_postponed(self, sdk, field, is_last):
+        script, first, _ = beside_a_handler(sdk, **{"group": "g"} if field == "group" else {})
+        script.deliver(script.job("blocked", last_attempt=is_last, **{field: first[field]}))
+        postponement = script.expect("queue.return", jobs=["blocked"])
+        assert 1000 <= postponement.fields["delay_ms"] <= 10_000
+        postponement.forward()
+        script.completes("first")
+        script.stops()
+
+    @pytest.mark.parametrize("group", [{}, {"group": "other"}], ids=["none", "other"])
+    def test_another_group_is_not_blocked(self, sdk, group):
+        script, _, _ = beside_a_handler(sdk, **{"group": "g"} if group else {})
+        script.deliver(script.job("second", last_attempt=True, **group))
+        script.starts("second")
+        script.completes("second")
+        script.completes("first")
+        script.stops()
+
+    def test_a_handler_that_has_settled_its_job_frees_its_group(self, sdk):
+        script, _, job = beside_a_handler(sdk, group="g")
+        own = job.start("job.ack")
+        script.expect("queue.ack", jobs=["first"]).forward()
+        own.result()
+        script.deliver(script.job("second", group="g", last_attempt=True))
+        script.starts("second")
+        script.completes("second")
+        script.handler_ends("first")
+        script.stops()
+
+    def test_a_job_that_cannot_be_returned_waits_in_its_slot(self, sdk):
+        script, _, _ = beside_a_handler(sdk, group="g")
+        script.deliver(script.job("blocked", group="g", last_attempt=True))
+        script.expect("queue.return", jobs=["blocked"]).reject("forbidden", detail="no such rule")
+        sdk.wait(lambda: "no such rule" in sdk.process.read_log(), "the report")
+        script.forbid("queue.nack")
+        assert not script.run.take_events()
+        script.completes("first")
+        script.starts("blocked")
+        script.completes("blocked")
+        script.stops()
+
+
+@needs("worker_concurrency")
+class TestSuspects:
+    @pytest.mark.parametrize("is_last", [False, True])
+    def test_a_suspect_runs_alone_and_is_followed_by_a_single_job(self, sdk, is_last):
+        script = Worker(sdk, concurrency=3)
+        script.deliver(script.job("before"), script.suspect("suspect", last_attempt=is_last),
+                       script.job("after"))
+        script.expect_returned("before", "after")
+        script.starts("suspect")
+        script.forbid()
+        script.completes("suspect")
+        if sdk.has("suspect_probe"):
+            script.expect("queue.consume", max=1, wait_ms=None).reply(messages=[])
+        script.poll(3).reply(messages=[])
+        script.stops()
+
+    def test_a_suspect_is_held_until_the_running_jobs_end(self, sdk):
+        script, _, _ = beside_a_handler(sdk)
+        script.deliver(script.suspect("suspect"), script.job("other"))
+        script.expect_returned("other")
+        script.completes("first")
+        script.starts("suspect")
+        script.completes("suspect")
+        script.stops()
+
+    def test_a_last_attempt_is_returned_while_other_jobs_run(self, sdk):
+        script, _, _ = beside_a_handler(sdk)
+        script.deliver(script.suspect("suspect", last_attempt=True))
+        script.expect_returned("suspect")
+        script.completes("first")
+        poll = script.poll()
+        assert poll.fields["max"] == 1 or not sdk.has("suspect_probe")
+        poll.reply(messages=[script.suspect("again", last_attempt=True)])
+        script.starts("again")
+        script.completes("again")
+        script.stops()
+
+
+@needs("handler_limit")
+class TestRateLimits:
+    def test_a_job_starts_once_it_has_a_token(self, sdk):
+        script = limited(sdk)
+        take = script.expect("limit.take")
+        script.forbid()
+        assert not script.run.take_events()
+        take.reply(**ALLOWED)
+        script.starts("a")
+        script.completes("a")
+        script.stops()
+
+    def test_a_denied_job_is_returned(self, sdk):
+        script = limited(sdk)
+        script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
+        postponement = script.expect("queue.return", jobs=["a"])
+        script.ignored.add("limit.take")  # A worker may wait for a token before it polls.
+        postponement.forward()
+        script.stops()
+
+    def test_a_failing_limiter_postpones_the_job_for_a_second(self, sdk):
+        script = limited(sdk)
+        script.expect("limit.take").reject("forbidden")
+        postponement = script.expect("queue.return", jobs=["a"])
+        assert postponement.fields.get("delay_ms", 1000) == 1000  # C pauses its thread instead.
+        script.ignored.add("limit.take")
+        postponement.forward()
+        script.stops()
+
+    def test_a_denied_job_that_cannot_be_returned_waits_for_its_token(self, sdk):
+        script = limited(sdk)
+        script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
+        script.expect("queue.return", jobs=["a"]).reject("forbidden")
+        take = script.expect("limit.take")
+        assert not script.run.take_events()
+        take.reply(**ALLOWED)
+        script.starts("a")
+        script.completes("a")
+        script.stops()
+
+    @pytest.mark.parametrize("code", ["stale_delivery", "gone"])
+    def test_a_denied_job_that_is_lost_does_not_start(self, sdk, code):
+        script = limited(sdk)
+        script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
+        postponement = script.expect("queue.return", jobs=["a"])
+        script.ignored.add("limit.take")
+        postponement.reject(code)
+        script.stops()

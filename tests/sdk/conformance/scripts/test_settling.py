@@ -1,0 +1,172 @@
+"""The requests with which a worker polls for jobs and settles them."""
+
+import pytest
+from harness.conformance.drivers import encode
+from harness.conformance.scripts.worker import Worker
+from harness.conformance.sdk import LONG_MS
+
+needs = pytest.mark.needs
+pytestmark = needs("worker")
+
+
+def running(sdk, concurrency=1):
+    script = Worker(sdk, concurrency)
+    script.deliver(script.job("a"))
+    return script, *script.starts("a")
+
+
+def follow_ups(sdk):
+    return [{"topic": sdk.name("parts"), "data": encode(1)}]
+
+
+@needs("worker_concurrency")
+def test_one_poll_asks_for_as_many_jobs_as_there_are_free_slots(sdk):
+    script = Worker(sdk, concurrency=3)
+    poll = script.poll(3)
+    assert poll.fields["max"] == 3
+    script.forbid()
+    poll.reply(messages=[script.job("a"), script.job("b")])
+    script.starts("a", "b")
+    script.expect("queue.consume", max=1).reply(messages=[script.job("c")])
+    script.starts("c")
+    script.forbid()
+    for name in "abc":
+        script.completes(name)
+    script.stops()
+
+
+def test_a_worker_with_one_slot_waits_for_each_ack(sdk):
+    script, _ = running(sdk)
+    script.handler_ends("a")
+    ack = script.expect("queue.ack", jobs=["a"])
+    script.forbid()
+    ack.forward()
+    script.stops()
+
+
+@needs("worker_concurrency", "worker_slots")
+def test_an_ack_in_flight_lends_its_slot(sdk):
+    script = Worker(sdk, concurrency=2)
+    script.deliver(script.job("a"), script.job("b"))
+    script.starts("a", "b")
+    script.handler_ends("a")
+    ack = script.expect("queue.ack", jobs=["a"])
+    script.expect("queue.consume", max=1).reply(messages=[script.job("c")])
+    script.starts("c")
+    script.completes("b")
+    script.completes("c")
+    ack.forward()
+    script.stops()
+
+
+@needs("worker_concurrency", "worker_slots")
+def test_an_ack_that_is_held_back_gives_up_its_slot(sdk):
+    script = Worker(sdk, concurrency=2)
+    script.deliver(script.job("a"), script.job("b"))
+    script.starts("a", "b")
+    script.handler_ends("a", publish=follow_ups(sdk))
+    ack = script.expect("queue.ack", jobs=["a"])
+    script.expect("queue.consume", max=1).reply(messages=[])
+    ack.forward()
+    script.completes("b")
+    script.stops()
+
+
+@pytest.mark.parametrize("code", ["unavailable", "busy", "full"])
+@pytest.mark.parametrize("method", ["queue.ack", "queue.nack"])
+def test_an_outage_or_backpressure_repeats_the_request(sdk, method, code):
+    script, _ = running(sdk)
+    script.handler_ends("a", **{"fail": "no paper"} if method == "queue.nack" else {})
+    script.expect(method, jobs=["a"]).reject(code)
+    request = script.expect(method, jobs=["a"])
+    assert method == "queue.ack" or "no paper" in request.fields["reason"]
+    request.forward()
+    script.stops()
+
+
+@pytest.mark.parametrize("code", ["stale_delivery", "gone"])
+@pytest.mark.parametrize("method", ["queue.ack", "queue.nack"])
+def test_a_lost_delivery_is_not_settled_again(sdk, method, code):
+    script, _ = running(sdk)
+    script.handler_ends("a", **{"fail": "no paper"} if method == "queue.nack" else {})
+    script.expect(method, jobs=["a"]).reject(code)
+    script.stops()
+
+
+@pytest.mark.parametrize("end", [{}, {"fail": "no paper"}], ids=["returns", "fails"])
+@pytest.mark.parametrize("op, fields, method", [
+    ("job.ack", {}, "queue.ack"), ("job.nack", {"delay_ms": LONG_MS}, "queue.nack"),
+    ("job.snooze", {"delay_ms": LONG_MS}, "queue.return")], ids=["ack", "nack", "snooze"])
+def test_a_job_that_its_handler_has_settled_is_left_alone(sdk, op, fields, method, end):
+    script, job = running(sdk)
+    own = job.start(op, **fields)
+    script.expect(method, jobs=["a"], **fields).forward()
+    own.result()
+    script.handler_ends("a", **end)
+    script.stops()
+
+
+def test_a_rejected_snooze_nacks_with_its_reason(sdk):
+    script, _ = running(sdk)
+    script.handler_ends("a", snooze_ms=LONG_MS)
+    script.expect("queue.return", delay_ms=LONG_MS).reject("forbidden", detail="no such rule")
+    nack = script.expect("queue.nack", jobs=["a"])
+    assert "no such rule" in nack.fields["reason"]
+    nack.forward()
+    script.stops()
+
+
+@pytest.mark.parametrize("on_full, method, is_repeated", [
+    ("ack", "queue.ack", False), ("ignore", "queue.ack", True), ("raise", "queue.ack", True),
+    ("wrap", "queue.ack", True), ("fail", "queue.nack", False)])
+def test_the_handler_decides_about_follow_ups_that_never_fit(sdk, on_full, method, is_repeated):
+    script, _ = running(sdk)
+    script.handler_ends("a", publish=follow_ups(sdk), on_full=on_full)
+    (first := script.expect("queue.ack")).reject("full", field="publish")
+    script.expect(method, publish=first.fields["publish"] if is_repeated else None).forward()
+    script.stops()
+
+
+def test_follow_ups_that_may_fit_later_wait_inside_the_handler(sdk):
+    script, _ = running(sdk)
+    script.handler_ends("a", publish=follow_ups(sdk), on_full="fail")
+    (first := script.expect("queue.ack")).reject("full")
+    script.expect("queue.ack", publish=first.fields["publish"]).forward()
+    script.stops()
+
+
+def test_a_progress_report_that_does_not_fit_is_dropped(sdk):
+    script, job = running(sdk)
+    report = job.start("job.progress", value=10)
+    script.expect("queue.progress", value=10).reject("full")
+    report.result()
+    script.completes("a")
+    script.stops()
+
+
+@needs("failing_run")
+def test_a_rejected_first_poll_fails_the_run(sdk):
+    script = Worker(sdk)
+    script.poll().reject("invalid")
+    assert script.run.error().code == "invalid"
+    script.forbid()
+
+
+def test_a_later_poll_is_repeated_after_an_outage(sdk):
+    script, _ = running(sdk)
+    script.completes("a")
+    script.poll().reject("unavailable")
+    script.deliver(script.job("b"))
+    script.starts("b")
+    script.completes("b")
+    script.stops()
+
+
+def test_a_stopping_worker_acks_its_job_and_polls_no_more(sdk):
+    script, job = running(sdk)
+    script.run.control("stop")
+    if sdk.has("stop_notice"):
+        sdk.wait(lambda: job.do("job.state")["stopping"], "the handler sees the shutdown")
+    script.completes("a")
+    script.run.result()
+    script.forbid()

@@ -1,0 +1,1 @@
+"""Scripts that state which requests an SDK sends, and in which order."""

@@ -1,0 +1,126 @@
+"""Runs one client in lockstep with a script.
+
+The proxy holds every request of the scripted methods. The script claims each one with `expect`, and
+decides when and how the client gets a response. The order of events therefore depends on no race.
+"""
+
+from __future__ import annotations
+
+import functools
+import threading
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from .. import relay
+from ..drivers import Fields
+from ..proxy import Intercept, Intercepted, Reject
+from ..sdk import Sdk
+
+
+class Request:
+    """A request that stays without a response until the script calls one of these methods."""
+
+    def __init__(self, name: str, fields: Fields, held: Intercepted):
+        self.name = name
+        self.fields = fields
+        self.is_open = True
+        self._held = held
+        self._arrived_at = time.monotonic()
+
+    def __repr__(self) -> str:
+        return f"{self.name} {self.fields}"[:400]
+
+    def forward(self) -> None:
+        """Lets the node respond."""
+        self.is_open = False
+        relay.run_function(self._held.forward)
+
+    def reply(self, **fields: Any) -> None:
+        """Responds in place of the node."""
+        self.is_open = False
+        relay.run_function(functools.partial(self._held.respond, fields))
+
+    def reject(self, code: str, **details: Any) -> None:
+        self.is_open = False
+        relay.run_function(functools.partial(self._held.fail, Reject(code).problem | details))
+
+    def after(self, milliseconds: int) -> Request:
+        """Holds the request for at least this long, as a node does whose wait expires."""
+        time.sleep(max(self._arrived_at + milliseconds / 1000 - time.monotonic(), 0))
+        return self
+
+
+class Script:
+    """A client whose requests of `methods` must be exactly those that the script expects."""
+
+    def __init__(self, sdk: Sdk, methods: Iterable[str]):
+        self.sdk = sdk
+        #: The names of requests that go to the node without being checked.
+        self.ignored: set[str] = set()
+        #: The names of requests that must be expected, but may arrive out of order.
+        self.unordered: set[str] = set()
+        self._requests: list[Request] = []
+        self._unclaimed: list[Request] = []
+        self._changed = threading.Condition()
+        self._has_ended = False
+        proxy = sdk.proxy()
+        self.client = sdk.connect(proxy)
+        for method in methods:
+            proxy.script(method, Intercept(self._receive))
+        sdk.cleanup.callback(self.end)
+
+    def describe(self, method: str, fields: Fields) -> tuple[str, Fields]:
+        """The name and the fields by which a script knows a request."""
+        return method, fields
+
+    def expect(self, name: str, /, **fields: Any) -> Request:
+        """Claims the next request. A field that is given as None must be absent, zero or empty."""
+        request = self.expect_any(name)
+        actual = {field: request.fields.get(field) if value is not None
+                  else request.fields.get(field) or None for field, value in fields.items()}
+        assert actual == fields, f"wrong fields in {request}"
+        return request
+
+    def expect_any(self, *names: str) -> Request:
+        """Claims the next request, where the specification leaves the SDK a choice."""
+        def find() -> Request | None:
+            return next((it for it in self._unclaimed if it.name in names or
+                         self.unordered.isdisjoint([it.name, *names])), None)
+
+        with self._changed:
+            request = self._changed.wait_for(find, self.sdk.process.patience)
+            assert request is not None and request.name in names, \
+                f"expected {' or '.join(names)}, got {request}{self._history()}"
+            self._unclaimed.remove(request)
+        return request
+
+    def forbid(self, *names: str) -> None:
+        """Fails if the client has sent an unclaimed request with one of these names, or with any.
+
+        A round trip through the client first flushes the requests that it has queued."""
+        self.client.call("lock.info", resource=self.sdk.name("flush"))
+        with self._changed:
+            sent = [it for it in self._unclaimed if it.name in names or not names]
+            assert not sent, f"forbidden: {sent}{self._history()}"
+
+    def end(self) -> None:
+        """Forwards the requests that are held, and all later ones."""
+        with self._changed:
+            self._has_ended = True
+        for request in self._requests:
+            if request.is_open:
+                request.forward()
+
+    def _receive(self, held: Intercepted) -> None:
+        with self._changed:
+            name, fields = self.describe(held.exchange.method, held.exchange.request)
+            if self._has_ended or name in self.ignored:
+                held.forward()
+                return
+            self._requests.append(Request(name, fields, held))
+            self._unclaimed.append(self._requests[-1])
+            self._changed.notify_all()
+
+    def _history(self) -> str:
+        return "".join(f"\n  {request}" for request in self._requests)
