@@ -13882,6 +13882,12 @@ components:
                   required:
                     - "data_json"
           description: "Message to publish once, when the set is cancelled or has expired and its pending jobs are removed. It has the same fields as `on_complete`."
+        origin:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 4294967295
+          description: "A hash of the input from which the creator derives the jobs. A new set stores it, so that a later run can tell whether its input has changed. A migration drops it."
         client:
           type: "string"
           minLength: 1
@@ -13986,6 +13992,10 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14161,6 +14171,10 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14320,6 +14334,10 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14479,6 +14497,10 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14765,6 +14787,10 @@ components:
               shrunk:
                 type: "boolean"
                 description: "True if the results were evicted to free memory."
+              origin:
+                type: "integer"
+                format: "int64"
+                description: "The `origin` that the set was created with, if any."
               idle_ms:
                 type: "integer"
                 format: "int64"

@@ -76,10 +76,17 @@ type JobSetOptions struct {
 // next steps. Add jobs with PublishOptions.JobSet.
 func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
-	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep)}
-	if err == nil {
-		request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
+	if err != nil {
+		return JobSetInfo{}, err
 	}
+	return s.open(ctx, o, 0)
+}
+
+func (s *JobSet) open(ctx context.Context, o JobSetOptions, origin int64) (JobSetInfo, error) {
+	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep),
+		Origin: origin}
+	var err error
+	request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
 	if err == nil {
 		request.OnSuccess, err = s.client.newNextStep(ctx, "OnSuccess", o.OnSuccess)
 	}

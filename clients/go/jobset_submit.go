@@ -17,7 +17,8 @@ const submitShrink = 8
 // jobs that are missing. Without keys, it fails unless the list begins with the set's jobs. After the
 // seal, it fails unless it has the same jobs. It fails with ErrGone if the set was cancelled or has expired.
 // When a job runs again after WaitFor, its Submit of a set whose name contains its MessageID only
-// returns the state, unless the set is still open. Pass the handler's context for that.
+// returns the state, unless the set is still open or the job's data has changed. So does the first
+// such Submit after a failure, if the list is shorter. Pass the handler's context for that.
 func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -30,10 +31,10 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 	if o.Key != nil && o.KeyByData {
 		return JobSetInfo{}, newError(ErrInvalid, "set either Key or KeyByData, not both")
 	}
-	if info, exists, err := s.earlierSubmit(ctx); exists || err != nil {
+	u := submission{set: s, options: o, requestMax: batchMax}
+	if info, exists, err := u.earlierSubmit(ctx); exists || err != nil {
 		return info, err
 	}
-	u := submission{set: s, options: o, requestMax: batchMax}
 	if o.Key != nil || o.KeyByData {
 		u.keys = &memberKeys{key: o.Key, occurrences: map[[keyHashSize]byte]int{}}
 	}
@@ -63,6 +64,9 @@ type submission struct {
 	isKeyed, isSealed           bool
 	hasStoredPrefix             bool // The list has had the set's checksum at its position.
 	isCreated, hasAdded         bool
+	origin                      int64
+	retry                       *handlerSets // Set for a job's first Submit of its set after a failure.
+	opened                      JobSetInfo
 }
 
 type submittedJob struct {
@@ -74,6 +78,10 @@ type submittedJob struct {
 func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 	if err := u.open(ctx); err != nil {
 		return JobSetInfo{}, err
+	}
+	// A live query returns less once the set's jobs have run.
+	if u.retry != nil && u.retry.hasSubmitted(&u.opened) && int64(len(jobs)) < u.storedCount {
+		return u.opened, nil
 	}
 	checksum, size := crc32.NewIEEE(), 0
 	for i, data := range jobs {
@@ -107,7 +115,7 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 }
 
 func (u *submission) open(ctx context.Context) error {
-	info, err := u.set.Open(ctx, u.options)
+	info, err := u.set.open(ctx, u.options, u.origin)
 	if codeOf(err) == ErrExists && u.options.SkipVerify {
 		info, err = u.set.Info(ctx) // It keeps its steps.
 	}
@@ -121,6 +129,7 @@ func (u *submission) open(ctx context.Context) error {
 	case u.incarnation == 0:
 		u.incarnation, u.isCreated = info.Incarnation, info.Created
 	}
+	u.opened = info
 	u.storedCount, u.storedChecksum, u.isSealed = info.Added, info.Checksum, info.State != "open"
 	if u.keys != nil {
 		u.isKeyed, u.digest = info.Keyed, info.Digest

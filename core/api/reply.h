@@ -159,7 +159,7 @@ struct rk_jobset_line { /* times are ms since 1970 in calendar time; 0: none */
     uint64_t added, checksum;
     uint64_t created_at, ended_at, expires_at;
     uint64_t bytes;
-    uint64_t digest;
+    uint64_t digest, origin;
     bool keyed, shrunk;
     uint64_t idle_ms;                         /* only in reads */
     struct rk_slice steps[3], step_topics[3]; /* only in jobset.info; by rk_jobset_step */

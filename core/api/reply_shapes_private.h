@@ -182,7 +182,8 @@ GROWN_SHAPE(jobset_line, rk_jobset_line, 10, JOBSET(TEXT, topic, ALWAYS),
             JOBSET(U64, created_at, ALWAYS), JOBSET(U64, ended_at, SET),
             JOBSET(U64, expires_at, SET), JOBSET(U64, bytes, ALWAYS),
             JOBSET(BOOL, keyed, SET), JOBSET(U64, digest, SET), JOBSET(BOOL, shrunk, SET),
-            JOBSET(U64, idle_ms, SET), JOBSET_STEP(RK_ON_COMPLETE, "on_complete"),
+            JOBSET(U64, origin, SET), JOBSET(U64, idle_ms, SET),
+            JOBSET_STEP(RK_ON_COMPLETE, "on_complete"),
             JOBSET_STEP(RK_ON_SUCCESS, "on_success"), JOBSET_STEP(RK_ON_ABORT, "on_abort"));
 
 #define MEMBER(kind, member, when) PART_OF(rk_member_line, kind, member, #member, when)

@@ -269,7 +269,7 @@ struct rk_request {
     uint64_t cost;
     uint64_t added;       /* also jobset_offset */
     uint64_t incarnation; /* also jobset_incarnation */
-    uint64_t checksum;    /* also digest */
+    uint64_t checksum;    /* also digest and origin */
     int64_t delta;
     int64_t initial;
     int32_t priority;

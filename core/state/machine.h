@@ -14,7 +14,7 @@
 enum {
     RK_MACHINE_VERSION_FIRST = 1,     /* with which every history begins, for ever */
     RK_MACHINE_VERSION = 22,          /* the newest behaviour that this build knows */
-    RK_SET_OWNERS_VERSION = 22,       /* a retained job set lists the jobs that need it */
+    RK_SET_OWNERS_VERSION = 22,       /* a job set has an origin, and lists its owners */
     RK_IDLE_NAMES_VERSION = 22,       /* the Redis engine may store format 9 */
     RK_PUBLISHED_RIGHTS_VERSION = 21, /* permission changes are stored in Redis too */
     RK_NEWEST_GRANT_VERSION = 21,     /* lock lists report the age of the newest grant */

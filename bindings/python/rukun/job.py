@@ -225,7 +225,8 @@ class BaseJob:
 
     def _own_sets(self) -> retention.HandlerSets:
         if self._sets is None:
-            self._sets = retention.HandlerSets(self.message_id, self.attempt > self.failures + 1)
+            self._sets = retention.HandlerSets(self.message_id, self.attempt, self.failures,
+                                               self.raw)
         return self._sets
 
     def _note_wait(self, jobset: dict[str, str]) -> None:

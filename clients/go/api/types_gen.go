@@ -884,6 +884,8 @@ type JobsetCancelResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -963,6 +965,8 @@ type JobsetInfoResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1060,6 +1064,8 @@ type JobsetSummary struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1108,6 +1114,9 @@ type JobsetOpenRequest struct {
 	// Message to publish once, when the set is cancelled or has expired and its pending jobs are
 	// removed. It has the same fields as `on_complete`.
 	OnAbort *NextStep `msgpack:"on_abort,omitempty"`
+	// A hash of the input from which the creator derives the jobs. A new set stores it, so that a
+	// later run can tell whether its input has changed. A migration drops it.
+	Origin int64 `msgpack:"origin,omitempty"`
 }
 
 // Method returns "jobset.open".
@@ -1196,6 +1205,8 @@ type JobsetOpenResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1363,6 +1374,8 @@ type JobsetSealResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.

@@ -80,7 +80,9 @@ struct rk_jobset {
     };
     uint64_t topic_id; /* 0: it is deleted, and its pages are being freed */
     uint64_t incarnation, fingerprint;
-    uint64_t added, checksum, digest;
+    uint32_t added;
+    uint32_t origin; /* of jobset.open, or 0 */
+    uint64_t checksum, digest;
     uint64_t ttl_ms, keep_ms;
     uint64_t created_ms, ended_ms, expires_ms; /* group time; the last two may be 0 */
     uint64_t retained_ms; /* group time until which it is not evicted, or 0 */

@@ -77,7 +77,9 @@ static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
         if (content.jobset.steps[step].size == 0) return RK_ENOMEM;
     }
     if (status == RK_OK) status = rk_jobset_enter(out, machine, &content, topic, 0);
-    return status == RK_OK ? rk_jobset_settle(machine, apply, *out) : status;
+    if (status != RK_OK) return status;
+    (*out)->origin = (uint32_t)request->checksum;
+    return rk_jobset_settle(machine, apply, *out);
 }
 
 static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *apply)

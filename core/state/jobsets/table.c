@@ -164,7 +164,7 @@ static struct rk_jobset *set_new(const struct rk_content *content, struct rk_sli
         .topic_hash = (uint32_t)rk_hash(content->name),
         .incarnation = from->incarnation,
         .fingerprint = from->fingerprint,
-        .added = from->added,
+        .added = (uint32_t)from->added,
         .checksum = from->checksum,
         .digest = from->digest,
         .is_shrunk = from->is_shrunk,
@@ -241,6 +241,7 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
 /* --- the record */
 
 enum { FLAG_SHRUNK = 1, FLAG_RELEASED = 2, STATE_BITS = 2 };
+enum { ORIGIN_MARK = 0 }; /* in place of the time of a retention, which is never 0 */
 
 static uint8_t flags_of(const struct rk_jobset *set)
 {
@@ -255,7 +256,8 @@ static uint8_t flags_of(const struct rk_jobset *set)
 static bool is_extended(const struct rk_jobset *set)
 {
     return set->steps[RK_ON_ABORT].size != 0 || flags_of(set) != 0 || set->digest != 0 ||
-           set->shrunk_total != 0 || set->letters_from != 0 || set->retained_ms != 0;
+           set->shrunk_total != 0 || set->letters_from != 0 || set->retained_ms != 0 ||
+           set->origin != 0;
 }
 
 static void set_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -279,6 +281,10 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, set->digest);
     rk_buf_varint(out, set->shrunk_total);
     rk_buf_varint(out, set->letters_from);
+    if (set->origin != 0) {
+        rk_buf_varint(out, ORIGIN_MARK);
+        rk_buf_varint(out, set->origin);
+    }
     if (set->retained_ms == 0) return;
     rk_buf_varint(out, set->retained_ms);
     rk_buf_varint(out, set->retainer);
@@ -313,6 +319,12 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     }
     bool is_retained = rk_reader_left(body) != 0;
     uint64_t retained_ms = is_retained ? rk_read_varint(body) : 0;
+    uint32_t origin = 0;
+    if (is_retained && retained_ms == ORIGIN_MARK) {
+        if ((origin = rk_record_u32(body)) == 0) return RK_EPROTO;
+        is_retained = rk_reader_left(body) != 0;
+        retained_ms = is_retained ? rk_read_varint(body) : 0;
+    }
     uint32_t retainer = is_retained ? rk_record_u32(body) : 0;
     bool has_owners = rk_reader_left(body) != 0;
     const struct rk_slice owners = has_owners ? rk_read_blob(body) : RK_SLICE_EMPTY;
@@ -328,6 +340,7 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     set->letters_from = letters_from;
     set->retained_ms = retained_ms;
     set->retainer = retainer;
+    set->origin = origin;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         set->step_states[step] = flags >> STATE_BITS * (step + 1) & 3;
     if (has_more != is_extended(set)) return RK_EPROTO;

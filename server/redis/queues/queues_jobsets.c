@@ -25,6 +25,7 @@ bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *li
         .ended_at = rk_answer_number(line, RK_SET_OUT_ENDED_AT),
         .expires_at = rk_answer_number(line, RK_SET_OUT_EXPIRES_AT),
         .digest = rk_answer_number(line, RK_SET_MORE_DIGEST),
+        .origin = rk_answer_number(line, RK_SET_MORE_ORIGIN),
         .keyed = rk_answer_number(line, RK_SET_MORE_KEYED) != 0,
         .shrunk = rk_answer_number(line, RK_SET_MORE_SHRUNK) != 0,
         .idle_ms = rk_answer_number(line, RK_SET_MORE_IDLE_MS),
@@ -107,6 +108,8 @@ void rk_jobset_open_start(struct rk_ask *call)
     rk_args_number(&args, RK_OPEN_FINGERPRINT, rk_jobset_fingerprint(request));
     rk_args_number(&args, RK_OPEN_TTL_MS, request->ttl_ms);
     rk_args_number(&args, RK_OPEN_KEEP_MS, request->keep_ms);
+    if (request->checksum != 0 && call->store->format >= RK_STORE_FORMAT_IDLE_NAMES)
+        rk_args_number(&args, RK_OPEN_ORIGIN, request->checksum);
     rk_args_allowance(&args, RK_OPEN_SPARE_ALLOWANCE, call, RK_RESERVE_SPARE);
     rk_args_allowance(&args, RK_OPEN_SHRUNK_ALLOWANCE, call, RK_RESERVE_SHRUNK);
     for (int step = 0; step < RK_JOBSET_STEPS; step++)

@@ -394,6 +394,11 @@ static void do_set(struct dice *dice)
         if (is_new && once_in(dice, 2)) request.on_abort = &steps[2];
         request.ttl_ms = 100 + pick(dice, 1500);
         request.keep_ms = 100 + pick(dice, 600);
+        if (rk_machine_version(dice->bench->machine) >= RK_SET_OWNERS_VERSION &&
+            request.ttl_ms % 2 == 0) {
+            request.checksum = UINT32_MAX - request.keep_ms;
+            RK_SET(&request, ORIGIN);
+        }
     } else if (request.op == RK_OP_JOBSET_SEAL) {
         MAYBE(added, ADDED, pick(dice, 2));
         if (is_new) MAYBE(checksum, DIGEST, 1 + pick(dice, 9));

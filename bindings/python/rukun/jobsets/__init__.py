@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
-from .. import paging, values
+from .. import _rukun, paging, values
 from ..handling import waits
 from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
@@ -58,7 +58,8 @@ class JobSet:
             self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
             keys_of(key, key_by_data))
-        if (earlier := paging.run(submission.begin(), self._client.call)) is not None:
+        if (earlier := paging.run(submission.begin(self._machine_version),
+                                  self._client.call)) is not None:
             return earlier
         for data in jobs:
             if submission.add(data):
@@ -80,6 +81,9 @@ class JobSet:
         keep: how long the set and its results last after its end. Default: 7 days."""
         return JobSetInfo._of(self._client.call(
             "jobset.open", **self._opening(on_complete, on_success, on_abort, ttl, keep)))
+
+    def _machine_version(self) -> int:
+        return int(_rukun.client_machine_version(self._client._handle()))
 
     def _opening(self, on_complete: Message | None, on_success: Message | None,
                  on_abort: Message | None, ttl: Duration | None,

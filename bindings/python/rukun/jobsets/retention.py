@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import zlib
 
 from .. import errors, notices
 from ..paging import Steps
@@ -13,6 +14,8 @@ RELEASE_SECONDS = 2
 _TTL_MS_MIN = 100
 _UNOWNED_MAX = 256
 _ANY_OWNER = "*"
+#: The two lowest bits of an origin name its SDK, because each hashes its own form of the data.
+_SDK_MASK, _SDK = 3, 1
 
 #: Those of the job whose handler or `with` block is running.
 current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
@@ -24,20 +27,32 @@ class HandlerSets:
 
     is_rerun: an earlier delivery has ended without a failure, as a wait does."""
 
-    __slots__ = ("has_waited", "_owner", "is_rerun", "_names")
+    __slots__ = ("has_waited", "_owner", "is_rerun", "has_failed", "_data", "_names")
 
-    def __init__(self, message_id: str, is_rerun: bool):
+    def __init__(self, message_id: str, attempt: int, failures: int, data: bytes):
         self.has_waited = False
         self._owner = message_id
-        self.is_rerun = is_rerun
+        self.is_rerun = attempt > failures + 1
+        self.has_failed = failures > 0
+        self._data = data
         self._names: dict[tuple[str, str], None] = {}
 
-    def add(self, key: dict[str, str]) -> None:
+    def add(self, key: dict[str, str]) -> bool:
+        """Returns whether the set is new to this run."""
+        is_new = (key["topic"], key["name"]) not in self._names
         self._names[key["topic"], key["name"]] = None
+        return is_new
 
-    def has_submitted(self, name: str) -> bool:
-        """Whether a set of this name that is no longer open comes from an earlier run."""
-        return self.is_rerun and self._owner in name
+    def owns(self, name: str) -> bool:
+        """Whether a set of this name can only come from a run of this job."""
+        return self._owner in name
+
+    def origin(self) -> int:
+        return zlib.crc32(self._data) & ~_SDK_MASK | _SDK
+
+    def has_changed_since(self, origin: int) -> bool:
+        """Whether the job has other data than when it created a set with this origin."""
+        return origin & _SDK_MASK == _SDK and origin != self.origin()
 
     def retain(self) -> Steps[None]:
         for topic, name in list(self._names):

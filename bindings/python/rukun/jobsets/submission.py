@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import zlib
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .. import _rukun, errors, values
@@ -18,6 +19,7 @@ _BATCH_MAX = 1000
 _BATCH_BYTES = 512 << 10
 #: Divides a request that does not fit. It is large because `busy` takes a deadline each time.
 _SHRINK = 8
+_ORIGIN_VERSION = 22
 
 
 class _Job(NamedTuple):
@@ -53,20 +55,31 @@ class Submission:
         self._stored_count = self._stored_checksum = self._incarnation = self._digest = 0
         self._is_keyed = self._is_sealed = self._is_created = self._has_added = False
         self._has_stored_prefix = False  # the list has had the set's checksum at its position
+        self._before_failure: Fields | None = None  # the sealed set of a failed run
 
-    def begin(self) -> Steps[JobSetInfo | None]:
+    def begin(self, machine_version: Callable[[], int]) -> Steps[JobSetInfo | None]:
         """Opens the set. Returns its state instead if an earlier run of the calling job has
-        submitted it, because the list and the next steps may have changed since."""
-        if (sets := retention.current.get()) is not None:
-            sets.add(self._key)
-            if sets.has_submitted(self._key["name"]):
-                with contextlib.suppress(errors.NotFound, errors.Forbidden):
-                    if (info := (yield "jobset.info", self._key))["state"] != "open":
-                        return JobSetInfo._of(info | {"created": False})
-        yield from self.open()
+        submitted it from the same data, because the list and the next steps may have changed."""
+        sets = retention.current.get()
+        is_first = sets is not None and sets.add(self._key)
+        if sets is None or not sets.owns(self._key["name"]):
+            yield from self.open()
+            return None
+
+        def is_earlier(info: Fields) -> bool:
+            return info["state"] != "open" and not sets.has_changed_since(info.get("origin", 0))
+
+        if sets.is_rerun:
+            with contextlib.suppress(errors.NotFound, errors.Forbidden):
+                if is_earlier(info := (yield "jobset.info", self._key)):
+                    return JobSetInfo._of(info | {"created": False})
+        if machine_version() >= _ORIGIN_VERSION:
+            self._opening = self._opening | {"origin": sets.origin()}
+        if is_earlier(info := (yield from self.open())) and sets.has_failed and is_first:
+            self._before_failure = info
         return None
 
-    def open(self) -> Steps[None]:
+    def open(self) -> Steps[Fields]:
         info = yield from self._open()
         if info["state"] in ("cancelled", "expired"):
             raise self._error(_rukun.EGONE, f"is {info['state']}; use another name")
@@ -78,6 +91,7 @@ class Submission:
         self._is_sealed = info["state"] != "open"
         if self._keys is not None:
             self._is_keyed, self._digest = info.get("keyed", False), info.get("digest", 0)
+        return info
 
     def _open(self) -> Steps[Fields]:
         try:
@@ -135,6 +149,9 @@ class Submission:
 
     def seal(self) -> Steps[JobSetInfo]:
         yield from self.flush()
+        # A live query returns less once the set's jobs have run.
+        if self._before_failure is not None and self._count < self._stored_count:
+            return JobSetInfo._of(self._before_failure | {"created": False})
         while True:
             if self._digest:
                 self._compare()

@@ -923,6 +923,8 @@ export interface JobsetCancelResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1013,6 +1015,8 @@ export interface JobsetInfoResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1120,6 +1124,8 @@ export interface JobsetSummary {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1184,6 +1190,11 @@ export interface JobsetOpenRequest {
    * removed. It has the same fields as `on_complete`.
    */
   on_abort?: NextStep | undefined;
+  /**
+   * A hash of the input from which the creator derives the jobs. A new set stores it, so that a
+   * later run can tell whether its input has changed. A migration drops it.
+   */
+  origin?: number | undefined;
 }
 
 /** `on_complete` in JobsetOpenRequest. */
@@ -1291,6 +1302,8 @@ export interface JobsetOpenResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1470,6 +1483,8 @@ export interface JobsetSealResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**

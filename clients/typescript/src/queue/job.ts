@@ -14,6 +14,7 @@ import { checkDeadlock } from "./deadlock";
 import type { JobSet } from "./job-set";
 import { Keepalive, Loss } from "./keepalive";
 import { nestingSnoozeMs, wakeAfter } from "./nesting";
+import { Origin } from "./origin";
 import { ProgressSender } from "./progress";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
@@ -99,6 +100,7 @@ export class Job<T = unknown> {
   private waitError: RukunError | undefined;
   /** The job sets that its ack releases. */
   private sets: HandlerSets | undefined;
+  private readonly origin: Origin;
   private settled = false;
   private settlementsInFlight = 0;
   /** Called when no settlement is in flight any more. */
@@ -122,6 +124,7 @@ export class Job<T = unknown> {
     this.messageId = delivery.message_id;
     this.topic = delivery.topic ?? topic;
     this.data = delivery.message as T;
+    this.origin = new Origin(delivery.message);
     this.attempt = delivery.attempt;
     this.failures = delivery.failures ?? 0;
     this.priority = delivery.priority ?? 0;
@@ -259,7 +262,8 @@ export class Job<T = unknown> {
 
   /** @internal */
   handlerSets(): HandlerSets {
-    return this.sets ??= new HandlerSets(this.core, this.messageId, this.attempt > this.failures + 1);
+    return this.sets ??= new HandlerSets(this.core, this.messageId, this.attempt > this.failures + 1,
+      this.failures > 0, this.origin);
   }
 
   /** @internal Whether a handler that throws this error has ended because of `waitFor`. */

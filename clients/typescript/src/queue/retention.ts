@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions, Core } from "../core/core";
 import { isRukunError } from "../errors";
 import { jobSetKey } from "./awaited";
+import type { Origin } from "./origin";
 
 /** @internal */
 export interface SetName { topic: string; name: string }
@@ -72,16 +73,24 @@ export class HandlerSets {
 
   /** @param isRerun An earlier delivery has ended without a failure, as a wait does. */
   constructor(private readonly core: Core, private readonly owner: string,
-    private readonly isRerun: boolean) {}
+    readonly isRerun: boolean, readonly hasFailed: boolean, readonly origin: Origin) {}
 
-  add({ topic, name }: SetName): void {
+  /** Returns whether the set is new to this run. */
+  add({ topic, name }: SetName): boolean {
+    const isNew = !this.sets.has(jobSetKey(topic, name));
     this.sets.set(jobSetKey(topic, name), { topic, name });
     unownedSets.get(this.core)?.delete(jobSetKey(topic, name));
+    return isNew;
   }
 
-  /** Whether a set of this name that is no longer open comes from an earlier run. */
-  hasSubmitted(name: string): boolean {
-    return this.isRerun && name.includes(this.owner);
+  /** Whether a set of this name can only come from a run of this job. */
+  owns(name: string): boolean {
+    return name.includes(this.owner);
+  }
+
+  /** Whether an earlier run has submitted this set of the job from the same data. */
+  hasSubmitted({ state, origin }: { state: string; origin?: number | undefined }): boolean {
+    return state !== "open" && !this.origin.differsFrom(origin);
   }
 
   async retain(options: CallOptions): Promise<void> {

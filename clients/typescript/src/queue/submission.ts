@@ -13,6 +13,7 @@ import { BATCH_MAX } from "./source";
 const BATCH_BYTES = 512 << 10;
 /** Divides a request that does not fit. It is large because `busy` takes a deadline each time. */
 const SHRINK = 8;
+const ORIGIN_VERSION = 22;
 const FNV_BASIS = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
@@ -38,6 +39,7 @@ export class Submission<T> {
   private isSealed = false;
   private isCreated = false;
   private hasAdded = false;
+  private origin: number | undefined;
 
   constructor(private readonly core: Core, private readonly opening: api.JobsetOpenRequest,
     private readonly verify: boolean,
@@ -50,9 +52,14 @@ export class Submission<T> {
     const optionsBytes = JSON.stringify(each).length;
     let size = 0;
     try {
-      const earlier = await this.earlierSubmit();
-      if (earlier) return { ...earlier, created: false };
-      await this.open();
+      const sets = currentJob.getStore()?.handlerSets();
+      const isFirst = sets?.add(this.opening);
+      const own = sets?.owns(this.opening.name) ? sets : undefined;
+      const earlier = own?.isRerun ? await this.info() : undefined;
+      // The list and the next steps may have changed since the earlier run.
+      if (earlier && own?.hasSubmitted(earlier)) return { ...earlier, created: false };
+      if (this.core.hasVersion(ORIGIN_VERSION)) this.origin = own?.origin.value;
+      const opened = await this.open();
       for await (const data of jobs) {
         size += this.add(data, messageFields(data, `jobs[${this.count}]`, each)) + optionsBytes;
         if (this.batch.length < BATCH_MAX && size < BATCH_BYTES) continue;
@@ -61,6 +68,10 @@ export class Submission<T> {
         size = 0;
       }
       await this.flush();
+      // A live query returns less once the set's jobs have run.
+      if (isFirst && own?.hasFailed && own.hasSubmitted(opened) && this.count < opened.added) {
+        return opened;
+      }
       const info = await this.seal();
       noteSubmit(this.core, this.opening);
       return { ...info, created: this.isCreated };
@@ -69,26 +80,20 @@ export class Submission<T> {
     }
   }
 
-  /**
-   * Adds the set to the job whose handler is calling. Returns its state if an earlier run of that
-   * job has submitted it, because the list and the next steps may have changed since.
-   */
-  private async earlierSubmit(): Promise<api.JobsetInfoResponse | undefined> {
-    const [sets, { topic, name }] = [currentJob.getStore()?.handlerSets(), this.opening];
-    sets?.add({ topic, name });
-    if (!sets?.hasSubmitted(name)) return undefined;
+  private async info(): Promise<api.JobsetInfoResponse | undefined> {
+    const { topic, name } = this.opening;
     try {
-      const info = await this.core.request("jobset.info", { topic, name }, this.options);
-      return info.state === "open" ? undefined : info;
+      return await this.core.request("jobset.info", { topic, name }, this.options);
     } catch (error) {
       if (isRukunError(error, "not_found") || isRukunError(error, "forbidden")) return undefined;
       throw error;
     }
   }
 
-  private async open(): Promise<void> {
-    const { core, options, opening: { topic, name } } = this;
-    const info = await core.request("jobset.open", this.opening, options).catch(async (error) => {
+  private async open(): Promise<api.JobsetOpenResponse> {
+    const { core, options, origin, opening: { topic, name } } = this;
+    const opening = { ...this.opening, origin };
+    const info = await core.request("jobset.open", opening, options).catch(async (error) => {
       if (this.verify || !isRukunError(error, "exists")) throw error;
       // It keeps its steps.
       return { ...await core.request("jobset.info", { topic, name }, options), created: false };
@@ -102,6 +107,7 @@ export class Submission<T> {
     this.stored = info;
     this.isSealed = info.state !== "open";
     if (this.keys) [this.isKeyed, this.digest] = [info.keyed === true, info.digest];
+    return info;
   }
 
   /** Returns the size of the job's data and key. */

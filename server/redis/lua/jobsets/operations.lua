@@ -40,6 +40,7 @@ function operations.open(topic, jobset)
     end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
     jobset = jobset_create(topic, math.max((topic.sets_last or 0) + 1, now_us), RK_OPEN_END)
+    jobset.origin = tonumber(ARGV[RK_OPEN_ORIGIN])
     sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms)
     return answer_of(1, jobset_show(jobset))
 end

@@ -11,6 +11,7 @@ local function jobset_show(jobset, is_read)
     line[RK_SET_MORE_KEYED] = jobsets().is_keyed(jobset) and 1 or 0
     line[RK_SET_MORE_SHRUNK] = jobset.shrunk
     line[RK_SET_MORE_IDLE_MS] = is_idle and math.max(now + jobset.ttl_ms - jobset.expires_at, 0) or 0
+    line[RK_SET_MORE_ORIGIN] = jobset.origin or 0
     return line
 end
 
