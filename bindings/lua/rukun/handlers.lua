@@ -137,7 +137,7 @@ local Admission = {}
 Admission.__index = Admission
 
 function Admission:report(what, message, job)
-    if self.on_error then self.on_error(what .. ": " .. message, job) end
+    self.on_error(what .. ": " .. message, job)
 end
 
 function Admission:wait()
@@ -194,8 +194,8 @@ function Admission:admit(job)
 end
 
 --- Returns a function of a job, with the results of failures.call, and an Admission if there is a
---- limit. options: timeout, limit, on_error.
-function handlers.new(handle, options)
+--- limit. options: timeout, limit.
+function handlers.new(handle, options, on_error)
     local timeout, limiter = options.timeout, options.limit
     if values.milliseconds(timeout, "timeout", 2) == 0 then error("timeout: must be above 0", 3) end
     if limiter ~= nil and (getmetatable(limiter) or {}).__name ~= "rukun.Limiter" then
@@ -204,7 +204,7 @@ function handlers.new(handle, options)
     return function(job)
         if timeout then return call_with_timeout(handle, job, timeout) end
         return failures.call(handle, job)
-    end, limiter and setmetatable({ limiter = limiter, on_error = options.on_error }, Admission)
+    end, limiter and setmetatable({ limiter = limiter, on_error = on_error }, Admission)
 end
 
 return handlers

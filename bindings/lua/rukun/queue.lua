@@ -454,7 +454,7 @@ function Queue:run(handle, options)
             io.stderr:write("rukun: run: ignoring the unknown option ", tostring(name), "\n")
         end
     end
-    local call, admission = handlers.new(handle, options)
+    local call, admission = handlers.new(handle, options, options.on_error or report)
     return stopping.guard(function()
         local ok, message, code, details = work(self, call, admission, options)
         if ok or code == "cancelled" and stopping.is_stopping() then return true end
