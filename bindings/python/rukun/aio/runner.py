@@ -282,6 +282,10 @@ class Runner:
             _uncancel()
             job.check()
             raise RuntimeError(f"the handler raised {error!r}") from error
+        except (Exception, KeyboardInterrupt, SystemExit, GeneratorExit):
+            raise
+        except BaseException as error:  # a release would repeat the job forever
+            raise RuntimeError(f"the handler raised {error!r}") from error
         finally:
             job._interrupt = None
             self._scheduler.leave(job)
