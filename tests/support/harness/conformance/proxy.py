@@ -98,6 +98,7 @@ class Intercepted:
     forward: Callable[[], None]
     respond: Callable[[Fields], None]
     fail: Callable[[Fields], None]
+    is_disconnected: Callable[[], bool]
 
 
 class Intercept(Step):
@@ -214,7 +215,8 @@ class Proxy:
                 forward(Frame(data, frame.key), client, None)
             return Intercepted(exchange, lambda: pass_on(frame, exchange),
                                lambda fields: send(framing.result(frame, fields)),
-                               lambda problem: send(framing.error(frame, problem)))
+                               lambda problem: send(framing.error(frame, problem)),
+                               lambda: client[0].at_eof() or client[1].is_closing())
 
         async def requests() -> None:
             async for frame in framing.read(client[0]):

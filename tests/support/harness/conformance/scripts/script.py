@@ -6,16 +6,24 @@ decides when and how the client gets a response. The order of events therefore d
 
 from __future__ import annotations
 
-import functools
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from .. import relay
 from ..drivers import Fields
 from ..proxy import Intercept, Intercepted, Reject
 from ..sdk import Sdk
+
+#: The fields that can differ when a client resends a request.
+_PER_ATTEMPT = {"deadline_ms", "wait_ms", "first_unanswered", "forward", "position"}
+
+
+def _identity(held: Intercepted, ignores_id: bool) -> tuple[str, Fields]:
+    ignored = _PER_ATTEMPT | {"seq"} if ignores_id else _PER_ATTEMPT
+    return held.exchange.method, {name: value for name, value in held.exchange.request.items()
+                                  if name not in ignored}
 
 
 class Request:
@@ -24,31 +32,55 @@ class Request:
     def __init__(self, name: str, fields: Fields, held: Intercepted):
         self.name = name
         self.fields = fields
-        self.is_open = True
+        #: The SDK may then report any error with an unknown outcome.
+        self.was_resent = False
         self._held = held
+        self._is_forbidden = False
+        self._answer: Callable[[Intercepted], None] | None = None
         self._arrived_at = time.monotonic()
 
     def __repr__(self) -> str:
         return f"{self.name} {self.fields}"[:400]
 
+    @property
+    def is_open(self) -> bool:
+        return self._answer is None
+
     def forward(self) -> None:
         """Lets the node respond."""
-        self.is_open = False
-        relay.run_function(self._held.forward)
+        self._resolve(lambda held: held.forward())
 
     def reply(self, **fields: Any) -> None:
         """Responds in place of the node."""
-        self.is_open = False
-        relay.run_function(functools.partial(self._held.respond, fields))
+        self._resolve(lambda held: held.respond(fields))
 
     def reject(self, code: str, **details: Any) -> None:
-        self.is_open = False
-        relay.run_function(functools.partial(self._held.fail, Reject(code).problem | details))
+        self._is_forbidden = code == "forbidden"
+        self._resolve(lambda held: held.fail(Reject(code).problem | details))
 
     def after(self, milliseconds: int) -> Request:
         """Holds the request for at least this long, as a node does whose wait expires."""
         time.sleep(max(self._arrived_at + milliseconds / 1000 - time.monotonic(), 0))
         return self
+
+    def adopt(self, held: Intercepted) -> bool:
+        """Takes over a request if it repeats this one, whose connection has closed.
+
+        After the unknown outcome, a worker may even repeat a forbidden request with a new ID."""
+        is_retry = self.was_resent and self._is_forbidden
+        if not (is_retry or self._held.is_disconnected()) or \
+                _identity(held, is_retry) != _identity(self._held, is_retry):
+            return False
+        self._held, self.was_resent = held, True
+        if self._answer is not None:
+            self._answer(held)
+        return True
+
+    def _resolve(self, answer: Callable[[Intercepted], None]) -> None:
+        def send() -> None:
+            self._answer = answer
+            answer(self._held)
+        relay.run_function(send)
 
 
 class Script:
@@ -117,10 +149,18 @@ class Script:
             name, fields = self.describe(held.exchange.method, held.exchange.request)
             if self._has_ended or name in self.ignored:
                 held.forward()
-                return
-            self._requests.append(Request(name, fields, held))
-            self._unclaimed.append(self._requests[-1])
-            self._changed.notify_all()
+            elif not self._is_resent(held):
+                self._requests.append(Request(name, fields, held))
+                self._unclaimed.append(self._requests[-1])
+                self._changed.notify_all()
+
+    def _is_resent(self, held: Intercepted) -> bool:
+        """After a stall of the machine, a client reconnects and resends its pending requests.
+
+        Without a request ID, only an open request or the latest one can still be pending."""
+        latest = [it for it in self._requests if it.name not in self.unordered][-1:]
+        return any(it.adopt(held) for it in reversed(self._requests)
+                   if "seq" in it.fields or it.is_open or it in latest or it.name in self.unordered)
 
     def _history(self) -> str:
         return "".join(f"\n  {request}" for request in self._requests)
