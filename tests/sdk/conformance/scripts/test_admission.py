@@ -2,6 +2,7 @@
 
 import pytest
 from harness.conformance.scripts.worker import Worker
+from harness.conformance.sdk import LONG_MS
 
 needs = pytest.mark.needs
 pytestmark = needs("worker")
@@ -14,8 +15,8 @@ def beside_a_handler(sdk, **fields):
     return script, first, *script.starts("first")
 
 
-def limited(sdk):
-    script = Worker(sdk, limit={"name": sdk.name("limit"), "rate": 1000, "per_ms": 1000})
+def limited(sdk, per_ms=1):
+    script = Worker(sdk, limit={"name": sdk.name("limit"), "rate": 1, "per_ms": per_ms})
     script.deliver(script.job("a"))
     return script
 
@@ -51,6 +52,17 @@ class TestBlockedJobs:
         script.starts("second")
         script.completes("second")
         script.handler_ends("first")
+        script.stops()
+
+    @needs("handler_timeout")
+    def test_a_handler_that_has_timed_out_frees_its_group(self, sdk):
+        script = Worker(sdk, concurrency=3, timeout_ms=20)
+        for name in "first", "second":
+            script.deliver(script.job(name, group="g", last_attempt=True))
+            script.starts(name)
+            script.expect("queue.nack", jobs=[name]).forward()
+        script.handler_ends("first")
+        script.handler_ends("second")
         script.stops()
 
     def test_a_job_that_cannot_be_returned_waits_in_its_slot(self, sdk):
@@ -126,23 +138,37 @@ class TestRateLimits:
 
     def test_a_failing_limiter_postpones_the_job_for_a_second(self, sdk):
         script = limited(sdk)
-        script.expect("limit.take").reject("forbidden")
+        script.expect("limit.take").reject("forbidden", detail="no such rule")
         postponement = script.expect("queue.return", jobs=["a"])
         assert postponement.fields.get("delay_ms", 1000) == 1000  # C pauses its thread instead.
         script.ignored.add("limit.take")
         postponement.forward()
+        sdk.wait(lambda: "no such rule" in sdk.process.read_log(), "the report")
         script.stops()
 
     def test_a_denied_job_that_cannot_be_returned_waits_for_its_token(self, sdk):
         script = limited(sdk)
         script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
-        script.expect("queue.return", jobs=["a"]).reject("forbidden")
+        script.expect("queue.return", jobs=["a"]).reject("forbidden", detail="no such rule")
         take = script.expect("limit.take")
+        sdk.wait(lambda: "no such rule" in sdk.process.read_log(), "the report")
         assert not script.run.take_events()
         take.reply(**ALLOWED)
         script.starts("a")
         script.completes("a")
         script.stops()
+
+    def test_a_stop_requeues_a_job_that_waits_for_its_token(self, sdk):
+        script = limited(sdk, per_ms=LONG_MS)
+        script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=LONG_MS)
+        postponement = script.expect("queue.return", jobs=["a"])
+        sdk.admin("limit.take", name=sdk.name("limit"), rate=1, per_ms=LONG_MS)
+        script.ignored |= {"limit.take", "queue.return"}
+        postponement.reject("forbidden")
+        script.run.control("stop")
+        script.run.result()
+        sdk.wait_for_stats(script.topic, in_flight=0, failed=0)
+        assert not script.run.take_events()
 
     @pytest.mark.parametrize("code", ["stale_delivery", "gone"])
     def test_a_denied_job_that_is_lost_does_not_start(self, sdk, code):

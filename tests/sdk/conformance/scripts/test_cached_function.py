@@ -116,3 +116,28 @@ def test_a_stale_entry_does_not_cover_for_a_failure(sdk):
     script.function_fails()
     script.expect("release key", fill_token="T").reply(found=False)
     script.fails("callback")
+
+
+@pytest.mark.needs("empty_fill")
+@pytest.mark.parametrize("has_token", [False, True])
+def test_a_function_without_a_value_stores_nothing(sdk, has_token):
+    script = CachedFunction(sdk)
+    script.expect("ask key").reply(found=False, **{"fill_token": "T"} if has_token else {})
+    script.call.event()
+    script.call.control("resume")
+    if has_token:
+        script.expect("release key", fill_token="T").reply(found=False)
+    assert script.call.result() == {}
+    script.forbid()
+
+
+@pytest.mark.needs("empty_fill")
+def test_a_function_without_a_value_deletes_the_stale_entry(sdk):
+    script = CachedFunction(sdk, given="stale", stale_ms=LONG_MS)
+    script.expect("ask key").reply(**script.stale(), fill_token="T")
+    script.call.event()
+    script.call.control("resume")
+    script.expect("delete key", if_version=script.version).forward()
+    script.expect("release key", fill_token="T").reply(found=False)
+    assert script.call.result() == {}
+    script.forbid()

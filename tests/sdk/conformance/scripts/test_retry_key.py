@@ -73,6 +73,16 @@ def test_a_cancellation_is_marked_before_the_token_is_released(sdk):
     script.forbid("release retry")
 
 
+@pytest.mark.needs("fill_timeout")
+def test_a_timeout_counts_as_a_failure(sdk):
+    script = refreshing(sdk, timeout_ms=20)
+    script.expect("release key", fill_token="T").reply(found=False)
+    script.expect("reread key").reply(**script.stale())
+    script.ignored.add("release retry")
+    script.expect("put retry", **MARK).reply(version=1)
+    script.returns("old")
+
+
 @pytest.mark.parametrize("entry", ["deleted", "too old", "unreadable"])
 def test_a_failure_that_no_entry_covers_is_not_marked(sdk, entry):
     script = refreshing(sdk, stale_ms=KEEP_MS, stale_if_error_ms=LONG_MS)

@@ -106,6 +106,27 @@ def test_a_job_that_its_handler_has_settled_is_left_alone(sdk, op, fields, metho
     script.stops()
 
 
+def test_a_handler_that_ends_abnormally_fails_its_job(sdk):
+    script, _ = running(sdk, concurrency=2)  # C loses the handler's thread.
+    script.handler_ends("a", crash=True)
+    script.expect("queue.nack", jobs=["a"]).forward()
+    script.stops()
+
+
+@needs("handler_timeout")
+@pytest.mark.parametrize("timeout_ms, method", [(20, "queue.nack"), (LONG_MS, "queue.ack")])
+def test_only_a_handler_that_exceeds_its_timeout_fails_its_job(sdk, timeout_ms, method):
+    script = Worker(sdk, timeout_ms=timeout_ms)
+    script.deliver(script.job("a"))
+    script.starts("a")
+    if method == "queue.ack":
+        script.handler_ends("a")
+    script.expect(method, jobs=["a"]).forward()
+    if method == "queue.nack":
+        script.handler_ends("a")
+    script.stops()
+
+
 def test_a_rejected_snooze_nacks_with_its_reason(sdk):
     script, _ = running(sdk)
     script.handler_ends("a", snooze_ms=LONG_MS)

@@ -7,7 +7,8 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError",
-         "failing_run": "queue.run repeats a poll after any error"}
+         "failing_run": "queue.run repeats a poll after any error",
+         "empty_fill": "None is a value"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -78,6 +78,7 @@ static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
         .request =
             call_harness(command, job_describe(work->deliveries, work->index), work->id)};
     job->work = NULL;
+    if (flag_of(&resume, "crash")) pthread_exit(NULL);
     if (field_of(&resume, "fail") != NULL) return fail_with(err, text_of(&resume, "fail"));
     if (field_of(&resume, "snooze_ms") != NULL)
         return rukun_queue_snooze(work->client, work->id,
@@ -131,6 +132,7 @@ static rukun_status compute(rukun_filling *filling, void *context, rukun_error *
     const struct command resume = {.request = call_harness(context, json_object(), "")};
     if (resume.request == NULL) return RUKUN_ECANCELLED;
     if (field_of(&resume, "fail") != NULL) return fail_with(err, text_of(&resume, "fail"));
+    if (field_of(&resume, "value") == NULL) return RUKUN_OK;
     rukun_message value = message_of(field_of(&resume, "value"));
     return rukun_filling_set(filling, &value, err);
 }
@@ -148,7 +150,7 @@ static rukun_status cache_fill(struct command *command)
         rukun_cache_fill(&value, command->client, text_of(command, "cache"),
                          text_of(command, "key"), compute, command, &opts, &command->err);
     if (status == RUKUN_EIO) command->code = "callback";
-    if (status != RUKUN_OK) return status;
+    if (status != RUKUN_OK || value == NULL) return status;
     size_t size = 0;
     const void *data = rukun_value_data(value, &size);
     result_set(command, "value", value_new(data, size, rukun_value_encoding(value)));

@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD, ROOT
 
 PROTOCOL = "rpc"
 LACKS = {
+    "fill_timeout": "a cached function has no option timeout",
     "consume": "C has no iterators",
     "handler_timeout": "C cannot abandon a function that runs in the caller's thread",
     "worker_slots": "a slot is the caller's thread, which waits for its own ack",

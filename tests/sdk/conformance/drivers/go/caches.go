@@ -31,7 +31,7 @@ var cacheHandlers = map[string]handler{
 	"cache.fill": func(ctx context.Context, c *command) (fields, error) {
 		var filled rukun.Value
 		options := rukun.FillOptions{TTL: c.TTLMs.duration(), Stale: c.StaleMs.duration(),
-			StaleIfError: c.StaleIfErrorMs.duration()}
+			StaleIfError: c.StaleIfErrorMs.duration(), Timeout: c.TimeoutMs.duration()}
 		if c.WaitMs != nil {
 			if options.Wait = c.WaitMs.duration(); options.Wait == 0 {
 				options.Wait = -1 // Zero selects the default.

@@ -61,6 +61,8 @@ type command struct {
 	}
 
 	Deaf, Detailed, Quick, Echo bool
+	Crash                       bool
+	HungHandlersMax             int    `json:"hung_handlers_max"`
 	KeyField                    string `json:"key_field"`
 	KeyByData                   bool   `json:"key_by_data"`
 	AbortTo                     string `json:"abort_to"`

@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 
 PROTOCOL = "rpc"
-LACKS = {"near": "the Go SDK has no near cache"}
+LACKS = {"near": "the Go SDK has no near cache", "empty_fill": "nil is a value"}
 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:

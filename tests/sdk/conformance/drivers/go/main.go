@@ -110,6 +110,8 @@ func errorFields(err error) fields {
 	case errors.As(err, &failure):
 	case errors.As(err, new(callbackError)):
 		failure.Code = "callback"
+	case errors.Is(err, rukun.ErrHungHandlers):
+		failure.Code = "hung_handlers"
 	case errors.Is(err, context.Canceled): // from a callback
 		failure.Code = rukun.ErrCancelled
 	}

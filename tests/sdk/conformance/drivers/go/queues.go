@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 
 	"rukun.invalid/rukun"
 	"rukun.invalid/rukun/api"
@@ -127,7 +128,7 @@ func consume(ctx context.Context, c *command) (fields, error) {
 
 func run(ctx context.Context, c *command) (fields, error) {
 	options := rukun.WorkerOptions{Concurrency: c.Concurrency, Visibility: c.VisibilityMs.duration(),
-		Timeout: c.TimeoutMs.duration()}
+		Timeout: c.TimeoutMs.duration(), MaxHungHandlers: c.HungHandlersMax}
 	if rate := c.Limit.rate; rate != nil {
 		rate.Client = c.Client
 		options.Limiter = rate.limiter()
@@ -147,6 +148,8 @@ func run(ctx context.Context, c *command) (fields, error) {
 		switch {
 		case err != nil:
 			return err
+		case message.Crash:
+			runtime.Goexit()
 		case message.WaitFor != nil:
 			status, err := c.client().Queue(message.WaitFor.Topic).Wait(ctx, message.WaitFor.MessageID, rukun.Forever)
 			if err != nil {

@@ -236,11 +236,13 @@ function common.add_fill(call_harness)
         local read = clients[command.client]:cache(command.cache):memoize(function()
             local resume = call_harness(command, {})
             if resume.fail then protocol.fail("callback", resume.fail) end
-            return (decode(resume.value))
+            return resume.value and (decode(resume.value))
         end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
                stale = seconds(command.stale_ms),
                stale_if_error = seconds(command.stale_if_error_ms) })
-        return { value = encode(check(read(command.key))) }
+        local value, message, code, details = read(command.key)
+        if value == nil and message == nil then return {} end
+        return { value = encode(check(value, message, code, details)) }
     end
 end
 

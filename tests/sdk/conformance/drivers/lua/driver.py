@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
+    "fill_timeout": "a cached function has no option timeout",
     "wait_for": "the Lua SDK has no wait_for",
     "uint64": "Lua integers are signed",
     "worker_concurrency": "Lua has no threads, so queue:run handles one job at a time",

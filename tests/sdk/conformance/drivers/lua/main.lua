@@ -150,6 +150,7 @@ operations["queue.run"] = function(command)
         end
         local resume = call_harness(command, common.received(job))
         if resume.fail then return nil, resume.fail end
+        if resume.crash then error({}) end
         if resume.snooze_ms then job:snooze(seconds(resume.snooze_ms)) end
         if resume.publish then
             local _, why, ack_code = job:ack(nil, common.follow_ups(resume.publish))

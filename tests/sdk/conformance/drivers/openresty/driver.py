@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "http"
 LACKS = {
+    "fill_timeout": "a cached function has no option timeout",
     **dict.fromkeys(("jobsets", "wait_for"), "it has only the plain operations"),
     "sessions": "rukun.resty has only leases",
     "eager_connect": "new() sends no request",

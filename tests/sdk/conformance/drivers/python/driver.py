@@ -6,7 +6,9 @@ import sys
 from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
-LACKS = {"failing_run": "queue.run repeats a poll after any error"}
+LACKS = {"failing_run": "queue.run repeats a poll after any error",
+         "fill_timeout": "a function in the caller's thread cannot be cancelled",
+         "empty_fill": "None is a value"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -24,6 +24,10 @@ class CallbackError(Exception):
     """The failure that a `resume` asked for."""
 
 
+class Crash(BaseException):
+    """Passes `except Exception`, as gevent.Timeout does."""
+
+
 def write(**message: Any) -> None:
     with _OUTPUT:
         sys.stdout.write(json.dumps(message) + "\n")
@@ -92,6 +96,8 @@ def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     if "fail" in message:
         raise CallbackError(message["fail"])
+    if message.get("crash"):
+        raise Crash
     if "snooze_ms" in message:
         raise rukun.Snooze(message["snooze_ms"] / 1000)
     if "wait_for" in message:
@@ -301,7 +307,8 @@ class Commands:
     def run_options(self, command: Fields) -> Fields:
         limit = command.get("limit")
         return {"limit": limit and self._limiter(command | limit),
-                **options(command, "concurrency", "visibility_ms", "timeout_ms")}
+                **options(command, "concurrency", "visibility_ms", "timeout_ms",
+                          "hung_handlers_max")}
 
     async def queue_cancel(self, command: Fields) -> Fields:
         return {"existed": await done(self.queue(command).cancel(command["message_id"]))}
@@ -419,7 +426,7 @@ class Commands:
         return self.client(command).cache(command["cache"], near=command.get("near", False))
 
     def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
-        times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms")
+        times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms", "timeout_ms")
         return self.cache(command).memoize(name="fill", key=lambda: command["key"],
                                            **times)(function)
 

@@ -30,7 +30,7 @@ export const cacheHandlers: Handlers = {
     const compute = () => task.unlessCancelled(task.callback({}));
     const options = {
       ttlMs: c.ttl_ms, waitMs: c.wait_ms, staleMs: c.stale_ms, staleIfErrorMs: c.stale_if_error_ms,
-      signal: task.signal,
+      timeoutMs: c.timeout_ms, signal: task.signal,
     };
     return { value: encode(await task.client.cache(c.cache).getOrFill(c.key, compute, options)) };
   },

@@ -7,7 +7,8 @@ from harness.rukun_cluster import ROOT
 
 PROTOCOL = "rpc"
 LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1",
-         "near": "the TypeScript SDK has no near cache"}
+         "near": "the TypeScript SDK has no near cache",
+         "empty_fill": "a function must return a value"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -63,7 +63,8 @@ export const queueHandlers: Handlers = {
       if (c.quick) return;
       if (c.echo) return job.ack({ result: job.data });
       const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other,
-        wait_for_set: set } = await task.untilResumed(keep(job), job.id);
+        wait_for_set: set, crash } = await task.untilResumed(keep(job), job.id);
+      if (crash) throw Object.create(null); // It cannot be converted to a string.
       if (set) {
         const parts = task.client.queue(set.topic);
         for (const { name, count } of set.submit ?? []) {
@@ -90,6 +91,7 @@ export const queueHandlers: Handlers = {
     }, {
       concurrency: c.concurrency, visibilityMs: c.visibility_ms, timeoutMs: c.timeout_ms,
       limiter: limit && task.client.limiter(limit.name, { rate: limit.rate, perMs: limit.per_ms }),
+      hungHandlersMax: c.hung_handlers_max,
       nonBlocking: c.quick === true || c.echo === true, signal: task.signal,
     });
   },
