@@ -96,11 +96,14 @@ class Script:
         self._unclaimed: list[Request] = []
         self._changed = threading.Condition()
         self._has_ended = False
-        proxy = sdk.proxy()
-        self.client = sdk.connect(proxy)
-        for method in methods:
-            proxy.script(method, Intercept(self._receive))
+        self._proxy = sdk.proxy()
+        self.client = sdk.connect(self._proxy)
+        self.intercept(*methods)
         sdk.cleanup.callback(self.end)
+
+    def intercept(self, *methods: str) -> None:
+        for method in methods:
+            self._proxy.script(method, Intercept(self._receive))
 
     def describe(self, method: str, fields: Fields) -> tuple[str, Fields]:
         """The name and the fields by which a script knows a request."""
