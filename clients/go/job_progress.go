@@ -2,6 +2,7 @@ package rukun
 
 import (
 	"context"
+	"log"
 	"sync"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 
 // progressWait is how long a handler waits for a report before it continues in the background.
 const progressWait = 2 * time.Second
+
+var droppedProgressWarning sync.Once
 
 // progressSender sends the reports of a worker's job in order, and skips the outdated ones.
 type progressSender struct {
@@ -64,6 +67,9 @@ func (s *progressSender) run(job *Job, request *api.QueueProgressRequest) {
 	for request != nil {
 		err := job.client.Call(job.ctx, request, nil)
 		if codeOf(err) == ErrFull { // The handler must go on, because finished jobs free memory.
+			droppedProgressWarning.Do(func() {
+				log.Printf("rukun: %s: dropping the progress reports that do not fit: %v", job.Topic, err)
+			})
 			err = nil
 		}
 		mustRepeat := isOutage(err) && job.client.sleep(job.ctx, tokenPause) == nil

@@ -101,7 +101,7 @@ local function send_progress(job, fields, retry)
         function() return job.client:call("queue.progress", fields) end)
     job.late_progress = not ok and shared.outages[code] and fields or nil
     if code == "full" then
-        notices.once(job.topic .. ": dropping progress reports that do not fit: " .. message,
+        notices.once(job.topic .. ": dropping the progress reports that do not fit: " .. message,
                      "progress " .. job.topic)
     end
     if ok or job.late_progress or code == "full" then return true end

@@ -51,4 +51,4 @@ def test_a_dropped_progress_report_is_reported_once(cluster, queue):  # noqa: F8
             return false
         end))""") as process:
         _, errors, status = outcome(process)
-    assert status == 0 and errors.count("dropping progress reports") == 1
+    assert status == 0 and errors.count("dropping the progress reports") == 1

@@ -10,6 +10,8 @@ import { QueueProgressRequest } from "../generated/api";
 /** How long a handler waits for a report before it continues in the background. */
 const WAIT_MS = 2000;
 
+let hasWarned = false;
+
 export class ProgressSender {
   private latest: QueueProgressRequest | undefined;
   /** Undefined if nothing is left to send. */
@@ -52,6 +54,10 @@ export class ProgressSender {
             await pauseOrThrow(core, error, Infinity, signal);
             continue;
           }
+          if (!hasWarned) {
+            console.warn(`rukun: dropping the progress reports that do not fit: ${error.message}`);
+          }
+          hasWarned = true;
         }
         if (this.latest === fields) this.latest = undefined;
       }
