@@ -1,8 +1,12 @@
 """What workers may still write when their backlog has filled a quota, a node or Redis."""
 
+import functools
+import itertools
+
 import pytest
 from sdk.conformance.shortages import PARAMETERS, SHORTAGES, site_for
 from harness.conformance.deployment import Certificates
+from harness.rukun_cluster import wait_until
 from api.limits.test_quotas import accepted, new_quota, rejection, rpc, usage  # noqa: F401
 
 
@@ -63,12 +67,20 @@ def test_a_forwarded_publish_keeps_its_reserve(tmp_path):
     shortage = next(one for one in SHORTAGES if one.name == "memory")
     with site_for(shortage, Certificates(tmp_path / "ca"), size=3) as site:
         shortage.fill(site, [])
-        for number in range(100):  # Each leader judges on its own, so fill every data group.
-            site.accepts("cache.put", cache="ballast", key=f"more/{number}", value="x" * 20_000)
+        keys = (f"more/{number}" for number in itertools.count())
+
+        def is_full_for(connection, fields):
+            """Each leader judges on its own, and one that is not yet full can free its buffers."""
+            if not accepted(connection, connection.send("queue.publish", **fields)):
+                return True
+            for key in itertools.islice(keys, 100):
+                site.accepts("cache.put", cache="ballast", key=key, value="x" * 20_000)
+            return False
+
         for node in site.deployment.nodes:
             with node.connect(token=site.deployment.admin_token) as connection:
                 for number in range(3):
                     fields = {"topic": f"{node.name}-{number}", "data": "x" * 100_000,
                               "forward": True}
-                    rejection(connection, "queue.publish", **fields)
+                    wait_until(functools.partial(is_full_for, connection, fields))
                     connection.call("queue.publish", **fields, use_reserve=True)
