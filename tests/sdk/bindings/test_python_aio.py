@@ -18,6 +18,8 @@ def run(coroutine, seconds=20):
 
 #: These pass their options on to the blocking class.
 FORWARDING = {"Client.lock", "Client.locks", "Client.semaphore", "Queue.publish_many"}
+#: Further parameters. A blocking function cannot be cancelled.
+ONLY_IN_AIO = {"memoize": [("timeout", inspect.Parameter.KEYWORD_ONLY, None)]}
 
 
 def parameters(function):
@@ -34,7 +36,7 @@ def test_same_names_and_signatures(kind):
             continue
         twin = getattr(aio, name)
         if inspect.isfunction(member) and f"{kind}.{name}" not in FORWARDING:
-            assert parameters(twin) == parameters(member), name
+            assert parameters(twin) == parameters(member) + ONLY_IN_AIO.get(name, []), name
 
 
 def test_lock_queue_cache(node):
