@@ -21,7 +21,8 @@ def run(*command, **options):
 @pytest.mark.parametrize("name", ["endings", "conveniences"])
 def test_a_program(fresh, name):
     (node,) = fresh(size=1).wait_ready()
-    done = run(PROGRAMS / f"client_{name}", node.rpc)
+    pid = [str(node.process.pid)] if name == "conveniences" else []
+    done = run(PROGRAMS / f"client_{name}", node.rpc, *pid)
     assert (done.returncode, done.stderr) == (0, "")
 
 

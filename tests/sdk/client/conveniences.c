@@ -1,11 +1,12 @@
 /* conveniences.c - failed settlements, the time limit of a drain, and the small functions
  * that spare a program its own helpers.
  *
- *     client_conveniences ENDPOINTS */
+ *     client_conveniences ENDPOINT NODE_PID */
 #include "check.h"
 
 #include <pthread.h>
 #include <semaphore.h>
+#include <signal.h>
 
 static const char *endpoints;
 static rukun_client *other;
@@ -110,6 +111,21 @@ static void test_a_drain_requeues_at_its_limit(void)
     take_job(other, "slow", 0, NULL);
     CHECK(sem_post(&released) == 0 && pthread_join(thread, NULL) == 0);
     CHECK(rukun_client_drain_wait(client, NULL) == RUKUN_OK);
+    rukun_client_free(client);
+}
+
+/* The client's deadline is longer than this program may take. */
+static void test_a_frozen_node_does_not_prolong_a_drain(pid_t node)
+{
+    rukun_client *client = open_client(endpoints);
+    pthread_t thread;
+    publish_job(client, "slow", "2");
+    CHECK(pthread_create(&thread, NULL, run_hanging, client) == 0);
+    CHECK(sem_wait(&started) == 0 && kill(node, SIGSTOP) == 0);
+    rukun_client_drain_within(client, 10);
+    CHECK(rukun_client_drain_wait(client, NULL) == RUKUN_ETIMEOUT);
+    CHECK(kill(node, SIGCONT) == 0);
+    CHECK(sem_post(&released) == 0 && pthread_join(thread, NULL) == 0);
     rukun_client_free(client);
 }
 
@@ -227,7 +243,7 @@ static void test_the_version_of_a_filled_value(void)
 int main(int argc, char **argv)
 {
     _Static_assert(RUKUN_VERSION_NUMBER >= 700, "the macros exist since 0.7.0");
-    CHECK(argc == 2 && sem_init(&started, 0, 0) == 0 && sem_init(&released, 0, 0) == 0);
+    CHECK(argc == 3 && sem_init(&started, 0, 0) == 0 && sem_init(&released, 0, 0) == 0);
     CHECK(strcmp(rukun_version(), RUKUN_VERSION_STRING) == 0);
     endpoints = argv[1];
     other = open_client(endpoints);
@@ -237,6 +253,7 @@ int main(int argc, char **argv)
     test_values_end_in_nul();
     test_invalidation();
     test_the_version_of_a_filled_value();
+    test_a_frozen_node_does_not_prolong_a_drain((pid_t)strtol(argv[2], NULL, 10));
     rukun_client_free(other);
     return 0;
 }

@@ -14,6 +14,27 @@ template <class Call> static void expect_exception(Call call)
     CHECK(false);
 }
 
+struct Held {
+    rukun_lock *lock = nullptr;
+    ~Held()
+    {
+        CHECK(rukun_lock_release(lock, nullptr) == RUKUN_OK);
+        rukun_lock_free(lock);
+    }
+};
+
+static void *release_when_cancelled(void *client)
+{
+    {
+        Held held;
+        CHECK(rukun_lock_acquire(&held.lock, static_cast<rukun_client *>(client), "scoped",
+                                 nullptr, nullptr) == RUKUN_OK);
+        CHECK(pthread_cancel(pthread_self()) == 0);
+    }
+    pthread_testcancel();
+    return nullptr;
+}
+
 int main(int, char **argv)
 {
     rukun_client *client = open_client(argv[1]);
@@ -42,5 +63,10 @@ int main(int, char **argv)
                                 nullptr);
     });
     await_fill_token(client, "thrown");
+
+    pthread_t thread;
+    void *result = nullptr;
+    CHECK(pthread_create(&thread, nullptr, release_when_cancelled, client) == 0);
+    CHECK(pthread_join(thread, &result) == 0 && result == PTHREAD_CANCELED);
     rukun_client_free(client);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "util/unwind.h"
 
 struct rk_request rk_lock_release_request(const char *resource, const char *owner,
                                           const char *session, uint64_t fence)
@@ -428,7 +429,11 @@ rukun_status rukun_lock_release(rukun_lock *lock, rukun_error *err)
     struct rk_call *call = NULL;
     enum rk_status status = rk_release_call(&call, lock, err);
     if (status != RK_OK) return (rukun_status)status;
-    return (rukun_status)rk_call_wait_status(call, err);
+    /* C++ programs call this in destructors, where a cancellation ends the process. */
+    int state = rk_cancel_disable();
+    status = rk_call_wait_status(call, err);
+    rk_cancel_restore(state);
+    return (rukun_status)status;
 }
 
 bool rk_lock_let_go(struct rukun_lock *lock, rk_call_done done, void *context)

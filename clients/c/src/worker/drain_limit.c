@@ -9,7 +9,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { WAIT_SLICE_MS = 200 };
+enum {
+    WAIT_SLICE_MS = 200,
+    REQUEUE_MS = 1000, /* how long a waiter stays for the requeues after the limit */
+};
 
 void rukun_client_drain_within(rukun_client *client, uint64_t limit_ms)
 {
@@ -72,6 +75,14 @@ void rk_drain_limit_tick(struct rukun_client *client, uint64_t now)
     }
 }
 
+/* (lock) */
+static bool has_expired(const struct rk_workers *workers)
+{
+    return workers->is_overdue &&
+           (workers->requeue_count == 0 ||
+            rk_now_ms() - atomic_load(&workers->drain_end_ms) >= REQUEUE_MS);
+}
+
 rukun_status rukun_client_drain_wait(rukun_client *client, rukun_error *err)
 {
     enum rk_status status = rk_client_check(client, err);
@@ -83,7 +94,7 @@ rukun_status rukun_client_drain_wait(rukun_client *client, rukun_error *err)
             rukun_client_is_draining(client) && rk_list_is_empty(&workers->pools);
         if (client->is_closing)
             status = rk_error_set(err, RK_ECLOSED, "client is closed");
-        else if (!is_drained && workers->is_overdue && workers->requeue_count == 0)
+        else if (!is_drained && has_expired(workers))
             status = rk_error_set(err, RK_ETIMEOUT,
                                   "%u jobs were still running at the drain's time limit",
                                   atomic_load(&workers->work_count));
