@@ -45,6 +45,17 @@ function pages.slow_fill(client)
     assert(read() == 1 and select(2, ngx.thread.wait(other)) == 1 and runs == 1)
 end
 
+-- nginx accepts the first timer, and then drops it.
+function pages.dropped_timer(client)
+    local at = ngx.timer.at
+    ngx.timer.at = function() return true end -- luacheck: ignore 122
+    local ok = pcall(pages.fill, client)
+    ngx.timer.at = at -- luacheck: ignore 122
+    assert(ok)
+    ngx.sleep(1.1)
+    pages.killed_in_fill(client)
+end
+
 function pages.nulls(client)
     local own = resty.new({ endpoints = ngx.var.arg_nodes, null = ngx.null })
     local text = '[null,{"a":null},9007199254740]'

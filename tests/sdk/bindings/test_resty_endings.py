@@ -25,6 +25,12 @@ def test_the_next_caller_runs_the_function(nginx, page, stale):  # noqa: F811
     assert nginx.get(f"fill{query}&value=new") == "new\ndone\n"
 
 
+def test_a_dropped_timer_is_replaced(nginx):  # noqa: F811
+    time.sleep(0.5)  # An earlier test's timer ends.
+    assert nginx.get("dropped_timer?name=dropped&value=old") == "old\ndone\n"
+    assert nginx.get("fill?name=dropped&value=new") == "new\ndone\n"
+
+
 @pytest.mark.parametrize("page", ["slow_fill", "nulls", "long_reason"])
 def test_page(nginx, cluster, page):  # noqa: F811
     run(nginx, f"{page}?nodes={cluster['n1'].http}")
