@@ -1,6 +1,7 @@
 """The option `timeout` of an asyncio cache's `memoize`."""
 
 import asyncio
+import contextlib
 
 import pytest
 from test_python_memoize import endpoint, in_loop, name  # noqa: F401
@@ -37,6 +38,21 @@ def test_the_old_value_covers_for_it(endpoint, name):  # noqa: F811
         while not errors:
             assert await hangs_later() == "old"
         assert isinstance(errors[0], asyncio.TimeoutError)
+    in_loop(endpoint, test)
+
+
+def test_a_partial_result_is_not_cached(endpoint, name):  # noqa: F811
+    async def test(client):
+        @client.cache(name).memoize(ttl=600, timeout=0.01, name="f")
+        async def gives_up():
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
+            return "partial"
+
+        for _ in range(2):
+            with pytest.raises(asyncio.TimeoutError):
+                await gives_up()
+        assert asyncio.current_task().cancelling() == 0
     in_loop(endpoint, test)
 
 
