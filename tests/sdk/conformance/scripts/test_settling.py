@@ -173,10 +173,12 @@ def test_a_rejected_first_poll_fails_the_run(sdk):
     script.forbid()
 
 
-def test_a_later_poll_is_repeated_after_an_outage(sdk):
+@pytest.mark.parametrize("code", [
+    "unavailable", pytest.param("forbidden", marks=needs("lasting_run"))])
+def test_a_later_poll_is_repeated_after_an_error(sdk, code):
     script, _ = running(sdk)
     script.completes("a")
-    script.poll().reject("unavailable")
+    script.poll().reject(code)
     script.deliver(script.job("b"))
     script.starts("b")
     script.completes("b")

@@ -31,7 +31,7 @@ CAPABILITIES = frozenset("""
     elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
     job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
     duplicates stop_notice cancel_events jobsets worker_slots wait_for suspect_probe
-    failing_run fill_timeout empty_fill
+    failing_run lasting_run fill_timeout empty_fill
 """.split())
 
 Fields = dict[str, Any]

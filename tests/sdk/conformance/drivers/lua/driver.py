@@ -7,6 +7,7 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
+    "lasting_run": "queue:run returns every error of a poll that is not temporary",
     "fill_timeout": "a cached function has no option timeout",
     "wait_for": "the Lua SDK has no wait_for",
     "uint64": "Lua integers are signed",
