@@ -4,6 +4,7 @@
 #include "check.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <unistd.h>
 
@@ -28,8 +29,11 @@ static rukun_status end_thread(const char *name)
 {
     CHECK(sem_post(&started) == 0);
     if (strstr(name, "exit") != NULL) pthread_exit(NULL);
-    for (;;)
-        (void)pause();
+    /* After a cancellation in a blocking call, TSan no longer sees the thread's mutexes. */
+    for (;;) {
+        pthread_testcancel();
+        (void)sched_yield();
+    }
 }
 
 static rukun_status handle(rukun_work *work, void *name, rukun_error *err)
