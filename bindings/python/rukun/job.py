@@ -244,7 +244,7 @@ class BaseJob:
         """Its ack then releases its sets."""
         return self._sets is not None and self._sets.has_waited
 
-    def _wake_after(self, jobset: dict[str, str], info: records.JobSetInfo, snoozed_at: float,
+    def _wake_after(self, jobset: dict[str, str], info: JobSetInfo, snoozed_at: float,
                     seconds: float) -> Snooze:
         """Returns the exception that ends the handler of the snoozed job."""
         # A rerun that polled as often as a first wait would never slow down.

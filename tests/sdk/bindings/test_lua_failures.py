@@ -31,16 +31,17 @@ def test_any_reason_rejects_the_job(cluster, queue):  # noqa: F811
 
 
 def test_a_failing_callback_is_reported_once(cluster, queue):  # noqa: F811
-    with lua(cluster, queue, """
+    script = """
         local own = assert(require("rukun").connect({
             endpoints = arg[1], on_call = function() error("a typo", 0) end }))
-        for _ = 1, 3 do assert(own:cache(arg[2]):put("k", 1)) end""") as process:
+        for _ = 1, 3 do assert(own:cache(arg[2]):put("k", 1)) end"""
+    with lua(cluster, queue, script) as process:
         assert outcome(process) == ("", "rukun: on_call failed: a typo\n", 0)
 
 
 def test_a_dropped_progress_report_is_reported_once(cluster, queue):  # noqa: F811
     queue.publish(1)
-    with lua(cluster, queue, """
+    script = """
         local call = client.call
         function client.call(self, operation, fields)
             if operation == "queue.progress" then return nil, "no space", "full" end
@@ -49,6 +50,7 @@ def test_a_dropped_progress_report_is_reported_once(cluster, queue):  # noqa: F8
         assert(queue:run(function(job)
             assert(job:progress(1) and job:progress(2))
             return false
-        end))""") as process:
+        end))"""
+    with lua(cluster, queue, script) as process:
         _, errors, status = outcome(process)
     assert status == 0 and errors.count("dropping the progress reports") == 1

@@ -8,7 +8,7 @@ from rukun.handling import nesting
 from test_python_memoize import endpoint, name  # noqa: F401
 
 
-def test_a_rerun_does_not_start_over_with_short_intervals(endpoint, name, monkeypatch):  # noqa: F811
+def test_a_rerun_keeps_the_long_intervals(endpoint, name, monkeypatch):  # noqa: F811
     waiters, stop = [], threading.Event()
     monkeypatch.setattr(nesting.Waker, "add", lambda _, waiter: waiters.append(waiter))
     monkeypatch.setattr(nesting, "age_seconds", lambda info: 1000.0)

@@ -12,10 +12,11 @@ from collections.abc import Iterator
 def time_limit(milliseconds: int | None) -> Iterator[None]:
     """Cancels the block when the time is up, and turns that into `asyncio.TimeoutError`. So it
     does if the block suppresses the cancellation, because its result may be incomplete."""
-    task = asyncio.current_task()
-    if milliseconds is None or task is None:
+    current = asyncio.current_task()
+    if milliseconds is None or current is None:
         yield
         return
+    task = current
     has_expired = False
     earlier_cancellations = task.cancelling() if sys.version_info >= (3, 11) else 0
 

@@ -42,7 +42,8 @@ def is_first_timeout(job: BaseJob) -> bool:
 class Ramp:
     """How many suspects with a single timeout may run at once. One kill of a worker makes
     suspects of all its jobs, and each one that returns makes an innocent cause more likely. Short
-    jobs do not widen it: running them one by one costs little, and protects them from each other."""
+    jobs do not widen it: running them one by one costs little, and protects them from each
+    other."""
 
     def __init__(self) -> None:
         self.width = 1

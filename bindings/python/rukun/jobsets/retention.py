@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import zlib
+from typing import Any
 
 from .. import errors, notices
 from ..paging import Steps
@@ -50,9 +51,11 @@ class HandlerSets:
     def origin(self) -> int:
         return zlib.crc32(self._data) & ~_SDK_MASK | _SDK
 
-    def has_changed_since(self, origin: int) -> bool:
-        """Whether the job has other data than when it created a set with this origin."""
-        return origin & _SDK_MASK == _SDK and origin != self.origin()
+    def has_submitted(self, info: dict[str, Any]) -> bool:
+        """Whether an earlier run has submitted this set of the job from the same data."""
+        origin = info.get("origin", 0)
+        has_changed = origin & _SDK_MASK == _SDK and origin != self.origin()
+        return info["state"] != "open" and not has_changed
 
     def retain(self) -> Steps[None]:
         for topic, name in list(self._names):

@@ -65,17 +65,13 @@ class Submission:
         if sets is None or not sets.owns(self._key["name"]):
             yield from self.open()
             return None
-
-        def is_earlier(info: Fields) -> bool:
-            return info["state"] != "open" and not sets.has_changed_since(info.get("origin", 0))
-
         if sets.is_rerun:
             with contextlib.suppress(errors.NotFound, errors.Forbidden):
-                if is_earlier(info := (yield "jobset.info", self._key)):
+                if sets.has_submitted(info := (yield "jobset.info", self._key)):
                     return JobSetInfo._of(info | {"created": False})
         if machine_version() >= _ORIGIN_VERSION:
             self._opening = self._opening | {"origin": sets.origin()}
-        if is_earlier(info := (yield from self.open())) and sets.has_failed and is_first:
+        if sets.has_submitted(info := (yield from self.open())) and sets.has_failed and is_first:
             self._before_failure = info
         return None
 

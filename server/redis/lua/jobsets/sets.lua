@@ -52,7 +52,7 @@ function jobsets()
             is_extended = more[1] or sets.may_extend}
         for i = 1, #FIELDS do jobset[FIELDS[i]] = values[i] end
         for i = 1, #MORE do jobset[MORE[i]] = more[i] or 0 end
-        at = more[#MORE + 1] or #record + 1 -- the origin, and a retention's time and owner, may follow
+        at = more[#MORE + 1] or #record + 1 -- an origin and a retention may follow
         if (#record + 1 - at) % 16 == 4 then jobset.origin, at = struct.unpack('<I4', record, at) end
         jobset.retained = 0
         if at <= #record then
