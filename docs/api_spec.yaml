@@ -13992,10 +13992,6 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
-        origin:
-          type: "integer"
-          format: "int64"
-          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14018,6 +14014,10 @@ components:
         on_abort_topic:
           type: "string"
           description: "In `jobset.info`: the destination of a waiting step."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
         created:
           type: "boolean"
           description: "False if the set already existed."
@@ -14171,10 +14171,6 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
-        origin:
-          type: "integer"
-          format: "int64"
-          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14197,6 +14193,10 @@ components:
         on_abort_topic:
           type: "string"
           description: "In `jobset.info`: the destination of a waiting step."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -14334,10 +14334,6 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
-        origin:
-          type: "integer"
-          format: "int64"
-          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14360,6 +14356,10 @@ components:
         on_abort_topic:
           type: "string"
           description: "In `jobset.info`: the destination of a waiting step."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -14497,10 +14497,6 @@ components:
         shrunk:
           type: "boolean"
           description: "True if the results were evicted to free memory."
-        origin:
-          type: "integer"
-          format: "int64"
-          description: "The `origin` that the set was created with, if any."
         idle_ms:
           type: "integer"
           format: "int64"
@@ -14523,6 +14519,10 @@ components:
         on_abort_topic:
           type: "string"
           description: "In `jobset.info`: the destination of a waiting step."
+        origin:
+          type: "integer"
+          format: "int64"
+          description: "The `origin` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -14787,10 +14787,6 @@ components:
               shrunk:
                 type: "boolean"
                 description: "True if the results were evicted to free memory."
-              origin:
-                type: "integer"
-                format: "int64"
-                description: "The `origin` that the set was created with, if any."
               idle_ms:
                 type: "integer"
                 format: "int64"
@@ -14813,6 +14809,10 @@ components:
               on_abort_topic:
                 type: "string"
                 description: "In `jobset.info`: the destination of a waiting step."
+              origin:
+                type: "integer"
+                format: "int64"
+                description: "The `origin` that the set was created with, if any."
             required:
               - "topic"
               - "name"

@@ -173,7 +173,8 @@ SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWA
 #define JOBSET_STEP(step, wire)                                                            \
     PART_OF(rk_jobset_line, TEXT, steps[step], wire, SET),                                 \
         PART_OF(rk_jobset_line, TEXT, step_topics[step], wire "_topic", SET)
-GROWN_SHAPE(jobset_line, rk_jobset_line, 10, JOBSET(TEXT, topic, ALWAYS),
+/* Also the log form, so new parts go at the end. */
+GROWN_SHAPE(jobset_line, rk_jobset_line, 11, JOBSET(TEXT, topic, ALWAYS),
             JOBSET(TEXT, name, ALWAYS), JOBSET(TEXT, state, ALWAYS),
             JOBSET(U64, total, ALWAYS), JOBSET(U64, pending, ALWAYS),
             JOBSET(U64, done, ALWAYS), JOBSET(U64, dead, ALWAYS),
@@ -182,9 +183,9 @@ GROWN_SHAPE(jobset_line, rk_jobset_line, 10, JOBSET(TEXT, topic, ALWAYS),
             JOBSET(U64, created_at, ALWAYS), JOBSET(U64, ended_at, SET),
             JOBSET(U64, expires_at, SET), JOBSET(U64, bytes, ALWAYS),
             JOBSET(BOOL, keyed, SET), JOBSET(U64, digest, SET), JOBSET(BOOL, shrunk, SET),
-            JOBSET(U64, origin, SET), JOBSET(U64, idle_ms, SET),
-            JOBSET_STEP(RK_ON_COMPLETE, "on_complete"),
-            JOBSET_STEP(RK_ON_SUCCESS, "on_success"), JOBSET_STEP(RK_ON_ABORT, "on_abort"));
+            JOBSET(U64, idle_ms, SET), JOBSET_STEP(RK_ON_COMPLETE, "on_complete"),
+            JOBSET_STEP(RK_ON_SUCCESS, "on_success"), JOBSET_STEP(RK_ON_ABORT, "on_abort"),
+            JOBSET(U64, origin, SET));
 
 #define MEMBER(kind, member, when) PART_OF(rk_member_line, kind, member, #member, when)
 SHAPE(member_line, rk_member_line, MEMBER(TEXT, id, ALWAYS), MEMBER(I32, index, ALWAYS),

@@ -884,8 +884,6 @@ type JobsetCancelResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
-	// The `origin` that the set was created with, if any.
-	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -903,6 +901,8 @@ type JobsetCancelResponse struct {
 	OnAbort string `msgpack:"on_abort,omitempty"`
 	// In `jobset.info`: the destination of a waiting step.
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -965,8 +965,6 @@ type JobsetInfoResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
-	// The `origin` that the set was created with, if any.
-	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -984,6 +982,8 @@ type JobsetInfoResponse struct {
 	OnAbort string `msgpack:"on_abort,omitempty"`
 	// In `jobset.info`: the destination of a waiting step.
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -1064,8 +1064,6 @@ type JobsetSummary struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
-	// The `origin` that the set was created with, if any.
-	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1083,6 +1081,8 @@ type JobsetSummary struct {
 	OnAbort string `msgpack:"on_abort,omitempty"`
 	// In `jobset.info`: the destination of a waiting step.
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 }
 
 // JobsetOpenRequest is the request of `jobset.open`.
@@ -1205,8 +1205,6 @@ type JobsetOpenResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
-	// The `origin` that the set was created with, if any.
-	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1224,6 +1222,8 @@ type JobsetOpenResponse struct {
 	OnAbort string `msgpack:"on_abort,omitempty"`
 	// In `jobset.info`: the destination of a waiting step.
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// False if the set already existed.
 	Created bool `msgpack:"created"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1374,8 +1374,6 @@ type JobsetSealResponse struct {
 	Digest int64 `msgpack:"digest,omitempty"`
 	// True if the results were evicted to free memory.
 	Shrunk bool `msgpack:"shrunk,omitempty"`
-	// The `origin` that the set was created with, if any.
-	Origin int64 `msgpack:"origin,omitempty"`
 	// In a read: milliseconds since the last addition to an open set.
 	IdleMs int64 `msgpack:"idle_ms,omitempty"`
 	// In `jobset.info`: `waiting`, `published`, `finished` (acknowledged or removed) or `skipped`.
@@ -1393,6 +1391,8 @@ type JobsetSealResponse struct {
 	OnAbort string `msgpack:"on_abort,omitempty"`
 	// In `jobset.info`: the destination of a waiting step.
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
+	// The `origin` that the set was created with, if any.
+	Origin int64 `msgpack:"origin,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

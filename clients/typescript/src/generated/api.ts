@@ -923,8 +923,6 @@ export interface JobsetCancelResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
-  /** The `origin` that the set was created with, if any. */
-  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -948,6 +946,8 @@ export interface JobsetCancelResponse {
   on_abort?: string;
   /** In `jobset.info`: the destination of a waiting step. */
   on_abort_topic?: string;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1015,8 +1015,6 @@ export interface JobsetInfoResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
-  /** The `origin` that the set was created with, if any. */
-  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1040,6 +1038,8 @@ export interface JobsetInfoResponse {
   on_abort?: string;
   /** In `jobset.info`: the destination of a waiting step. */
   on_abort_topic?: string;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1124,8 +1124,6 @@ export interface JobsetSummary {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
-  /** The `origin` that the set was created with, if any. */
-  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1149,6 +1147,8 @@ export interface JobsetSummary {
   on_abort?: string;
   /** In `jobset.info`: the destination of a waiting step. */
   on_abort_topic?: string;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
 }
 
 /**
@@ -1302,8 +1302,6 @@ export interface JobsetOpenResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
-  /** The `origin` that the set was created with, if any. */
-  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1327,6 +1325,8 @@ export interface JobsetOpenResponse {
   on_abort?: string;
   /** In `jobset.info`: the destination of a waiting step. */
   on_abort_topic?: string;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** False if the set already existed. */
   created: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1483,8 +1483,6 @@ export interface JobsetSealResponse {
   digest?: number;
   /** True if the results were evicted to free memory. */
   shrunk?: boolean;
-  /** The `origin` that the set was created with, if any. */
-  origin?: number;
   /** In a read: milliseconds since the last addition to an open set. */
   idle_ms?: number;
   /**
@@ -1508,6 +1506,8 @@ export interface JobsetSealResponse {
   on_abort?: string;
   /** In `jobset.info`: the destination of a waiting step. */
   on_abort_topic?: string;
+  /** The `origin` that the set was created with, if any. */
+  origin?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
