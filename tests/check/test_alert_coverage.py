@@ -24,6 +24,7 @@ COVERED = {
     ("disk", "error"): "RukunDiskNearlyFull",
     ("disk", "warning"): "RukunBacklogFillsDisk",
     ("tls", "error"): "RukunTlsFilesUnusable",
+    ("workers", "warning"): "RukunBacklogOld",
 }
 NEEDS_NO_PERSON = {
     ("quorum", "warning"): "The number of voters is the operator's choice.",
