@@ -161,6 +161,7 @@ static const struct workload_shape data_shapes[] = {
                         "\"on_complete\":{\"topic\":\"u\",\"data\":1},"
                         "\"on_success\":{\"topic\":\"u\",\"data\":2}}"},
     {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"all\"}"},
+    {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"origin\":1$N}"},
     {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"all\",\"data\":$n}"},
     {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"s$n\",\"data\":$n,"
                           "\"jobset_offset\":0,\"jobset_checksum\":$N}"},
