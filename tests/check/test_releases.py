@@ -48,7 +48,7 @@ def test_the_released_versions_do_not_change_in_place() -> None:
     commit = releases.RELEASES[-1]
     _, machine_version, redis_format = releases.TABLE[commit]
     assert gates.added_uses(commit, machine_version, redis_format) == {}, (
-        "new behavior needs a new version; see Formats and versions in CONTRIBUTING.md")
+        "new behavior needs a new version; see docs/internals/formats.md")
 
 
 def test_a_change_in_place_is_found() -> None:
@@ -58,8 +58,8 @@ def test_a_change_in_place_is_found() -> None:
 
 
 def test_every_documented_format_constant_is_watched():
-    table = (ROOT / "CONTRIBUTING.md").read_text().split("## Formats and versions")[1]
-    documented = set(re.findall(r"`([A-Z_]{8,})`", table.split("###")[0]))
+    table = (ROOT / "docs/internals/formats.md").read_text()
+    documented = set(re.findall(r"`([A-Z_]{8,})`", table.split("\n## ")[0]))
     assert len(documented) > 10
     assert documented <= {line.split()[0] for line in releases.format_versions()}
     assert releases.format_versions(releases.RELEASES[-1]) != releases.format_versions("e5ec8546")

@@ -1,4 +1,4 @@
-# Recorded by releases, replayed by every later build: CONTRIBUTING.md, "Before a release".
+# Recorded by releases, replayed by every later build: docs/internals/releasing.md.
 if(NOT RK_TESTS)
     return()
 endif()

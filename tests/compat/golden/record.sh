@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Records what this release writes: tests/compat/golden/record.sh [VERSION]. Only for a version that
-# is not released yet; CONTRIBUTING.md says when.
+# is not released yet; docs/internals/releasing.md says when.
 set -euo pipefail
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../.." && pwd)

@@ -5,7 +5,7 @@ import subprocess
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-#: The constants of CONTRIBUTING.md, "Formats and versions", and others that are named like them.
+#: The constants of docs/internals/formats.md, and others that are named like them.
 FORMAT_CONSTANT = r"\b[A-Z_]*(VERSION|FORMAT[A-Z_]*|PROTOCOL) = [0-9]+"
 
 
