@@ -18,9 +18,9 @@ PAGES = ["caches", "fairness", "fan-out", "guarantees", "locks", "moving-over", 
          "queues", "quotas", "rate-limiter", "schedules", "several-topics"]
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", ["README", *(f"concepts/{name}" for name in PAGES)])
 def test_examples(fresh: Callable[..., Cluster], page: str) -> None:
-    text = (ROOT / f"docs/concepts/{page}.md").read_text()
+    text = (ROOT / f"docs/{page}.md").read_text()
     program = "\n".join(re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
     documented = re.findall(r"# Output: (.*)", program)
     assert documented, "the page shows no output"

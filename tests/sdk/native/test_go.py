@@ -7,14 +7,14 @@ from collections.abc import Callable
 import pytest
 
 from commands import VERSION, assert_reports_empty_variable, copy_sdk, run
-from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
-                      run_example)
+from examples import (PROGRAMS, TABBED, UNTIL_STOPPED, Example, assert_first_program_ran,
+                      examples_of, run_example)
 from harness.rukun_cluster import ROOT, Node
 from harness.waiting import SCALE
 
 SDK = ROOT / "clients/go"
 MODULE = "rukun.invalid/rukun"
-PAGES = [PROGRAMS, "README.md", "docs/clients/go.md", "docs/concepts/job-sets.md"]
+PAGES = [PROGRAMS, "README.md", "docs/clients/go.md", *TABBED]
 EXAMPLES = examples_of("go", *PAGES)
 FUZZ_TARGETS = sorted((name, str(path.parent.relative_to(SDK))) for path in SDK.rglob("*_test.go")
                       for name in re.findall(r"^func (Fuzz\w+)", path.read_text(), re.MULTILINE))

@@ -8,15 +8,15 @@ from collections.abc import Callable
 import pytest
 
 from commands import VERSION, assert_reports_empty_variable, copy_sdk, run
-from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
-                      run_example)
+from examples import (PROGRAMS, TABBED, UNTIL_STOPPED, Example, assert_first_program_ran,
+                      examples_of, run_example)
 from harness.rukun_cluster import ROOT, Node
 
 SDK = ROOT / "clients/typescript"
 BUILD_TYPESCRIPT = ROOT / "tests/sdk/build-typescript"
 NODE_TYPES = ROOT / "node_modules/@types"
 PAGES = [PROGRAMS, "README.md", "clients/typescript/README.md", "docs/clients/typescript.md",
-         "docs/concepts/job-sets.md"]
+         *TABBED]
 EXAMPLES = examples_of("ts", *PAGES)
 IMPORT = re.compile(r'^import [^;]*?"([^"]+)";', re.MULTILINE)
 TSC = ["tsc", "--strict", "--target", "es2022", "--pretty", "false"]
