@@ -1,6 +1,7 @@
 """The Python examples of the concept pages print what their `# Output:` comments show.
 
-The blocks of a page run in order, as one program, on an empty node."""
+The blocks of a page run in order, as one program, on an empty node. A worker is stopped once it
+has printed its output."""
 
 import os
 import re
@@ -13,20 +14,26 @@ import pytest
 from harness.paths import BUILD, ROOT
 from harness.rukun_cluster import Cluster
 
-#: The example of job-sets.md runs until it is stopped, so the SDKs' tests run it.
-PAGES = ["caches", "fairness", "fan-out", "guarantees", "locks", "moving-over", "overview",
-         "queues", "quotas", "rate-limiter", "schedules", "several-topics"]
+DOCS = ROOT / "docs"
+BLOCK = re.compile(r"^```python\n(.*?)^```", re.DOTALL | re.MULTILINE)
+PAGES = ["README.md", "recipes/changing-a-topic.md",
+         *(f"concepts/{path.name}" for path in sorted(DOCS.glob("concepts/*.md"))
+           if BLOCK.search(path.read_text()))]
 
 
-@pytest.mark.parametrize("page", ["README", *(f"concepts/{name}" for name in PAGES)])
+@pytest.mark.parametrize("page", PAGES)
 def test_examples(fresh: Callable[..., Cluster], page: str) -> None:
-    text = (ROOT / f"docs/{page}.md").read_text()
-    program = "\n".join(re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
-    documented = re.findall(r"# Output: (.*)", program)
+    program = "\n".join(BLOCK.findall((DOCS / page).read_text()))
+    documented = re.findall(r"# Output: (.*\n)", program)
     assert documented, "the page shows no output"
     (node,) = fresh(size=1).wait_ready()
     environment = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python"),
                                 "RUKUN_ENDPOINTS": node.rpc}
-    done = subprocess.run([sys.executable, "-B", "-c", program], env=environment, text=True,
-                          capture_output=True, timeout=120)
-    assert (done.returncode, done.stdout.splitlines()) == (0, documented), done.stderr
+    with subprocess.Popen(["timeout", "--foreground", "120", sys.executable, "-Buc", program],
+                          env=environment, text=True, stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        printed = [process.stdout.readline() for _ in documented]
+        if "app.run()" in program:
+            process.terminate()
+        printed += process.stdout
+    assert (process.returncode, printed) == (0, documented)

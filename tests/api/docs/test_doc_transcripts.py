@@ -1,4 +1,4 @@
-"""The curl transcripts (`console` blocks) of the concept pages and the HTTP guide are accurate.
+"""The curl transcripts (`console` blocks) of the manual are accurate.
 
 Each command runs, and its output must match the page. Whitespace is ignored and `...` matches
 anything. IDs, tokens and versions differ from run to run, so the first response that shows an
@@ -12,18 +12,18 @@ import pytest
 
 from harness.rukun_cluster import ROOT
 
-PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
-         "concepts/fan-out", "concepts/schedules", "clients/http",
-         "concepts/rate-limiter", "concepts/quotas", "concepts/several-topics",
-         "reference/queue-rules", "reference/cache-rules"]
+#: Each section of this page starts with an empty cluster.
+BY_FEATURE = (ROOT / "docs/reference/http-examples.md").read_text().split("\n## ")[1:]
+PAGES = {page: (ROOT / "docs" / f"{page}.md").read_text() for page in (
+    "concepts/locks", "clients/http", "reference/queue-rules", "reference/cache-rules")}
+PAGES |= {section.partition("\n")[0].replace(" ", "-"): section for section in BY_FEATURE}
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 
 
 def steps(page):
     """Pairs of a command and its documented output."""
-    text = (ROOT / "docs" / f"{page}.md").read_text()
-    for block in re.findall(r"^```console\n(.*?)^```", text, re.DOTALL | re.MULTILINE):
+    for block in re.findall(r"^```console\n(.*?)^```", PAGES[page], re.DOTALL | re.MULTILINE):
         for step in re.split(r"^\$ ", block.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
             yield step.split("\n", 1)
 

@@ -12,7 +12,9 @@ from harness.rukun_cluster import ROOT, SLOW, Node, wait_until
 #: The programs that show how the SDKs are meant to be used.
 PROGRAMS = "tests/sdk/native/README.md"
 #: The pages whose examples have a tab for each language.
-TABBED = ["docs/README.md", "docs/concepts/job-sets.md"]
+TABBED = [str(path.relative_to(ROOT)) for pattern in ("README.md", "concepts/*.md", "clients/*.md")
+          for path in sorted((ROOT / "docs").glob(pattern))
+          if "<summary>Go</summary>" in path.read_text()]
 BLOCK = re.compile(r"(?:<!-- example: (?P<mode>[^\n]*) -->\n+)?"
                    r"^```(?P<language>\w*)\n(?P<code>.*?)^```", re.DOTALL | re.MULTILINE)
 COMPILE_ONLY, UNTIL_STOPPED = "compile only", "until stopped"
