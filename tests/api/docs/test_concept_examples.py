@@ -16,7 +16,7 @@ from harness.rukun_cluster import Cluster
 
 DOCS = ROOT / "docs"
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.DOTALL | re.MULTILINE)
-PAGES = ["README.md", "recipes/changing-a-topic.md",
+PAGES = ["README.md", "clients/workers.md", "recipes/changing-a-topic.md",
          *(f"concepts/{path.name}" for path in sorted(DOCS.glob("concepts/*.md"))
            if BLOCK.search(path.read_text()))]
 
