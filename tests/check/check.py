@@ -20,6 +20,7 @@ import layers
 import links
 import lint
 import lint_sdks
+import manual
 import style
 import timers
 from tree import Tree
@@ -36,6 +37,7 @@ RULES = {
     "timers": timers.check_timers,
     "pins": downloads.check_pins,
     "links": links.check_links,
+    "manual": manual.check_manual,
     "headers": headers.check_headers,
     "lint": lint.check_lint,
     "go": lint_sdks.check_go,
