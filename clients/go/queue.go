@@ -123,7 +123,7 @@ type RedriveOptions struct {
 	To string
 	// Limit moves only this many of the oldest dead letters.
 	Limit int64
-	// ID moves only this job, if it is a dead letter.
+	// ID moves only this job, if it is a dead letter. A delayed job becomes ready at once.
 	ID string
 	// Data replaces the data of that job, which keeps its ID and its job set. For null, pass a Value.
 	Data any

@@ -386,7 +386,7 @@ class Queue(Consumer):
         number. It stops early if the destination is full.
 
         to: any topic. By default, each dead letter returns to the topic that it came from.
-        ids: requeues only these jobs, and skips those that are not dead letters.
+        ids: requeues only these dead letters. A delayed job among them becomes ready at once.
         data: replaces the data of the one job in `ids`, which keeps its ID and its job set."""
         return paging.run(self._redrive(to, limit, ids, data), self._client.call)
 

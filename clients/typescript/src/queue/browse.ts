@@ -22,7 +22,7 @@ export interface RedriveOptions extends CallOptions {
   to?: string | undefined;
   /** Moves only the oldest dead letters, up to this number. */
   limit?: number | undefined;
-  /** Moves only this job, if it is a dead letter. */
+  /** Moves only this job, if it is a dead letter. A delayed job becomes ready at once. */
   id?: string | undefined;
   /** Replaces the data of that job, which keeps its ID and its job set. */
   data?: unknown;
