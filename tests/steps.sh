@@ -353,8 +353,8 @@ step_matrix_frameworks() {
     RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/deploy/frameworks --deselect "$celery_suite"
 }
 
-# Prints each run of pytest and ctest instead of starting it. A step that calls a run_ function
-# must therefore do nothing else, apart from the functions that are replaced here.
+# Prints each step, and its runs of pytest and ctest instead of starting them. A step that calls a
+# run_ function must therefore do nothing else, apart from the functions that are replaced here.
 list_runs() (
     run_ctest() { (IFS=$'\t' && printf 'ctest\t%s\n' "$*"); }
     run_pytest() {
@@ -365,9 +365,10 @@ list_runs() (
         eval "$name() { :; }"
     done
     RUKUN_TEST_ENGINE=embedded RUKUN_TEST_DRIVERS=
-    for name in $(steps | awk '{print $1}' | tr / _); do
-        [[ $(declare -f "step_$name") != *' run_'* ]] || ("step_$name")
-    done
+    while read -r name tier _; do
+        printf 'step\t%s\t%s\n' "$name" "$tier"
+        [[ $(declare -f "step_${name/\//_}") != *' run_'* ]] || ("step_${name/\//_}")
+    done < <(steps)
 )
 
 step_matrix_inventory() {
@@ -492,6 +493,13 @@ run_step() {
     [[ $1 =~ $disk_steps || -n ${RUKUN_KEEP:-} ]] || keep_data_in_memory
     "step_${1/\//_}"
     ((${#failed_variants[@]} == 0)) || die "failed:$(printf ' "%s"' "${failed_variants[@]}")"
+}
+
+cmd_where() {
+    (($# == 1)) || die "where: name one test, as in ./dev where tests/api/locks/test_locks.py"
+    [[ -e $build/CTestTestfile.cmake ]] || die "where: Rukun is not built yet; run ./dev up"
+    eval "$(print_env)"
+    list_runs | PYTHONPATH=$root/tests/support:$PYTHONPATH "$python" -B tests/check/where.py "$1"
 }
 
 cmd_test() {

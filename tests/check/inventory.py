@@ -20,6 +20,7 @@ from collections.abc import Iterator
 import pytest
 
 from harness.engine_markers import ENGINES, reason_to_skip
+from harness.kinds import KIND
 from harness.paths import BUILD
 
 ON_BOTH_ENGINES = re.compile(r"tests/(api|faults)/(?!redis/|sqs/|cli/)")
@@ -30,13 +31,14 @@ class Test:
     name: str  # the node ID
     engines: set[str]  # those that its markers allow
     driver: str | None  # of a conformance scenario
+    kind: tuple[str, str] | None  # with its reason
 
     @classmethod
     def of(cls, item: pytest.Item) -> "Test":
         parameters = item.callspec.params if hasattr(item, "callspec") else {}
         engines = {engine for engine in ENGINES if not reason_to_skip(item, engine)}
         return cls(item.nodeid, set() if item.get_closest_marker("skip") else engines,
-                   getattr(parameters.get("sdk"), "name", None))
+                   getattr(parameters.get("sdk"), "name", None), item.stash.get(KIND, None))
 
 
 @dataclasses.dataclass
@@ -122,7 +124,7 @@ def main() -> int:
     files = sorted(pathlib.Path("tests").rglob("test_*.py"))
     findings += [finding for path in files for finding in check_conditions(path)]
     findings += check_pytest(files, runs)
-    print(*findings, f"inventory: {len(files)} files, {len(rows)} runs, {len(findings)} findings",
+    print(*findings, f"inventory: {len(files)} files, {len(runs)} runs of pytest, {len(findings)} findings",
           sep="\n")
     return 1 if findings else 0
 

@@ -15,15 +15,29 @@ import pytest
 
 from harness import gate, races
 
-EXPLICIT_KINDS = {"smoke", "slow"}
+KIND = pytest.StashKey[tuple[str, str]]()
+ACTIONS = {races.Race.FAULT: "injects a fault or depends on memory use",
+           races.Race.TIMER: "sleeps or reads a clock"}
 #: In these files, about access control and the Redis scripts, the marker `full` has no effect.
 ESSENTIAL = re.compile(r"tls|rights|auth|secret|permission|script")
 
 
-def has_race(item: pytest.Function) -> bool:
+def kind_of(item: pytest.Function) -> tuple[str, str]:
+    """The kind, and the reason for it."""
+    markers = {mark.name for mark in item.iter_markers()}
+    for kind in "smoke", "slow":
+        if kind in markers:
+            return kind, f"is marked `{kind}`"
+    if "nightly" in markers:
+        return "faults", "is marked `nightly`"
+    if "full" in markers and not ESSENTIAL.search(item.path.name):
+        return "faults", "is marked `full`, the older name of `nightly`"
     function = inspect.unwrap(item.function)
     source = races.source(pathlib.Path(function.__code__.co_filename))
-    return bool(source.races(function.__qualname__))
+    for cause in source.causes(function.__qualname__):
+        return "faults", f"{ACTIONS[cause.race]}, at {cause.text}"
+    return "gate", "injects no fault and uses no timer" + (
+        "; `full` has no effect in files about access control or scripts" * ("full" in markers))
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -33,11 +47,8 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.hookimpl(tryfirst=True)  # before -m deselects
 def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
     for item in items:
-        markers = {mark.name for mark in item.iter_markers()}
-        if not markers & EXPLICIT_KINDS:
-            is_marked = "nightly" in markers or \
-                "full" in markers and not ESSENTIAL.search(item.path.name)
-            item.add_marker("faults" if is_marked or has_race(item) else "gate")
+        item.stash[KIND] = kind_of(item)
+        item.add_marker(item.stash[KIND][0])
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -5,8 +5,11 @@ own file and of other test files. It skips cleanup code. harness/gate.py stops a
 search has missed."""
 
 import ast
+import dataclasses
 import enum
 import functools
+import operator
+import os
 import pathlib
 import re
 from collections.abc import Iterator
@@ -36,6 +39,12 @@ class Race(enum.Flag):
     NONE = 0
     FAULT = enum.auto()
     TIMER = enum.auto()  # a sleep or a clock read
+
+
+@dataclasses.dataclass(frozen=True)
+class Cause:
+    race: Race
+    text: str  # PATH:LINE and the expression there
 
 
 def without_cleanup(root: ast.AST) -> Iterator[ast.AST]:
@@ -73,18 +82,18 @@ class Source:
         self._path = path
         #: By name. A method's name is "Class.method".
         self.definitions: dict[str, ast.AST] = {}
-        self._imports: dict[str, tuple[str, str]] = {}
+        self._imports: dict[str, tuple[ast.ImportFrom, str]] = {}
         self._autouse: list[str] = []
-        self._direct: dict[str, tuple[Race, set[str]]] = {}
+        self._direct: dict[str, tuple[list[Cause], set[str]]] = {}
         for node in ast.parse(path.read_text()).body:
             self._add(node)
         self._tests_scripts = "script" in path.name or \
-            any(module == "api.redis.script_bench" for module, _ in self._imports.values())
+            any(node.module == "api.redis.script_bench" for node, _ in self._imports.values())
 
     def _add(self, node: ast.AST, prefix: str = "") -> None:
         if isinstance(node, ast.ImportFrom):
             for alias in node.names:
-                self._imports[alias.asname or alias.name] = (node.module or "", alias.name)
+                self._imports[alias.asname or alias.name] = (node, alias.name)
         elif isinstance(node, ast.Assign):
             for target in node.targets:
                 self.definitions[prefix + ast.unparse(target)] = node.value
@@ -98,8 +107,11 @@ class Source:
 
     def races(self, name: str) -> Race:
         """What a test or helper does, together with everything that it uses."""
+        return functools.reduce(operator.or_, (it.race for it in self.causes(name)), Race.NONE)
+
+    def causes(self, name: str) -> Iterator[Cause]:
         prefix = name[:name.find(".") + 1]
-        found, seen, waiting = Race.NONE, set(), [name, *self._autouse]
+        seen, waiting = set(), [*self._autouse, name]
         while waiting:
             name = waiting.pop()
             name = prefix + name if prefix + name in self.definitions else name
@@ -109,37 +121,40 @@ class Source:
             if name == "sdk":  # This fixture of the conformance tests uses that one.
                 waiting.append("deployment")
             if name in self.definitions:
-                races, names = self._scan(name)
-                found |= races
-                waiting += names
+                causes, names = self._scan(name)
+                yield from causes
+                waiting += sorted(names)
             elif name in self._imports:
-                found |= self._races_of_import(*self._imports[name])
-        return found
+                yield from self._causes_of_import(*self._imports[name])
 
-    def _scan(self, name: str) -> tuple[Race, set[str]]:
+    def _cause(self, race: Race, node: ast.AST) -> Cause:
+        return Cause(race, f"{os.path.relpath(self._path)}:{node.lineno}: {ast.unparse(node)}")
+
+    def _scan(self, name: str) -> tuple[list[Cause], set[str]]:
         if name not in self._direct:
-            races, names = Race.NONE, set()
+            causes, names = [], set()
             for node in without_cleanup(self.definitions[name]):
                 if isinstance(node, ast.Name):
                     names.add(node.id)
                 elif isinstance(node, ast.arg):
                     names.add(node.arg)
                 elif isinstance(node, ast.Attribute) and (race := race_of_attribute(node)):
-                    races |= race
+                    causes.append(self._cause(race, node))
                 elif is_about_memory(node) and not self._tests_scripts:
-                    races |= Race.FAULT
-            self._direct[name] = races, names
+                    causes.append(self._cause(Race.FAULT, node))
+            self._direct[name] = causes, names
         return self._direct[name]
 
-    def _races_of_import(self, module: str, name: str) -> Race:
+    def _causes_of_import(self, node: ast.ImportFrom, name: str) -> Iterator[Cause]:
+        module = node.module or ""
         package, _, last = module.rpartition(".")
         file = (TESTS / package.replace(".", "/") if package else self._path.parent) / f"{last}.py"
         if last.startswith("test_") and file.exists():
-            return source(file).races(name)
-        origin = name if module == "harness" else last
-        if origin in FAULT_MODULES or name in FAULT_NAMES:
-            return Race.FAULT
-        return Race.TIMER if name in TIMER_NAMES else Race.NONE
+            yield from source(file).causes(name)
+        elif (name if module == "harness" else last) in FAULT_MODULES or name in FAULT_NAMES:
+            yield self._cause(Race.FAULT, node)
+        elif name in TIMER_NAMES:
+            yield self._cause(Race.TIMER, node)
 
 
 source = functools.cache(Source)
