@@ -1,99 +1,65 @@
-"""docs/tutorial.md works as written, in each of its languages.
+"""docs/tutorial.md works as written with ./dev up, in each of its languages.
 
-The tests save the page's files, and replay its transcripts in two terminals."""
+tests/deploy/docker/test_tutorial_with_docker.py follows it with Docker."""
 
-import contextlib
-import json
 import os
 import pathlib
-import re
+import shutil
 import subprocess
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 
 import pytest
 
 from harness.paths import BUILD, ROOT
 from harness.rukun_cluster import Cluster
 from harness.terminal import Terminal
-from harness.waiting import wait_until
-
-PAGE = (ROOT / "docs/tutorial.md").read_text()
-SECTIONS = dict(re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", PAGE, re.DOTALL | re.MULTILINE))
-LANGUAGES = ["Python", "C", "Lua"]
-TAB = re.compile(r"<details.*?<summary>(.*?)</summary>(.*?)</details>", re.DOTALL)
-BLOCK = re.compile(r"(?:Save as `([\w.]+)`:\n\n)?^```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
+from harness.tutorial import LANGUAGES, SECTIONS, SETUPS, TAB, Reader
 
 pytestmark = pytest.mark.embedded("the tutorial uses the cluster of ./dev up")
 
 
-class Reader:
-    """Works in a directory that stands in for the checkout, with a cluster of its own."""
+class DebianReader(Reader):
+    setup = "Debian"
 
-    def __init__(self, checkout: pathlib.Path) -> None:
-        self.checkout = checkout
+    def __init__(self, checkout: pathlib.Path, language: str) -> None:
         self.run_directory = checkout / "build/run"
         self.run_directory.mkdir(parents=True)
-        (checkout / "dev").symlink_to(ROOT / "dev")
+        for name in "dev", "clients", "node_modules":
+            (checkout / name).symlink_to(ROOT / name)
+        (checkout / "tutorial").mkdir()
+        for name in "run", "go.mod":
+            shutil.copy(ROOT / "tutorial" / name, checkout / "tutorial")
+        if language == "TypeScript":
+            subprocess.run([ROOT / "tests/sdk/build-typescript"], check=True)
         # Nothing else is inherited, so that the page's own setup must find the SDKs.
-        self.environment = {
+        super().__init__(checkout, {
             "PATH": os.environ["PATH"], "HOME": str(checkout), "PYTHONDONTWRITEBYTECODE": "1",
+            "GOCACHE": subprocess.check_output(["go", "env", "GOCACHE"], text=True).strip(),
             "RUKUN_BUILD": str(BUILD), "RUKUN_RUN_DIR": str(self.run_directory),
-            "RUKUN_SKIP_BUILD": "1", "RUKUN_SKIP_PACKAGES": "1"}
+            "RUKUN_SKIP_BUILD": "1", "RUKUN_SKIP_PACKAGES": "1"})
 
-    def shell(self, command: str) -> str:
-        done = subprocess.run(["bash", "-ec", command], cwd=self.checkout, env=self.environment,
-                              text=True, capture_output=True, timeout=300)
-        assert done.returncode == 0, f"{command}\n{done.stdout}\n{done.stderr}"
-        return done.stdout
+    def set_up(self, commands: str, terminals: Iterable[Terminal]) -> None:
+        if commands != "./dev up\n":  # Each test starts its cluster, on free ports.
+            for terminal in terminals:
+                self.replay(terminal, [f"$ {line}" for line in commands.splitlines()], True)
 
-    def has_settled(self) -> bool:
+    def rukun(self, arguments: str) -> str:
         endpoints = ",".join((self.run_directory / "rpc").read_text().split())
-        stats = self.shell(f"{BUILD}/clients/cli/rukun queue stats orders -o json "
-                           f"--endpoints {endpoints}")
-        return bool(json.loads(stats)["in_flight"] == 0)
-
-    def follow(self, language: str, titles: Iterable[str]) -> None:
-        with contextlib.ExitStack() as stack:
-            terminals = {f"# Terminal {number}": stack.enter_context(contextlib.closing(
-                Terminal(self.checkout, self.environment))) for number in (1, 2)}
-            for name, kind, text in blocks(language, titles):
-                if name:
-                    (self.checkout / "build/tutorial" / name).write_text(text)
-                elif kind == "console":
-                    heading, *lines = text.splitlines()
-                    self.replay(terminals[heading], lines, is_short=heading == "# Terminal 2")
-                elif text != "./dev up\n":  # Each test starts its cluster, on free ports.
-                    for terminal in terminals.values():
-                        self.replay(terminal, [f"$ {line}" for line in text.splitlines()], True)
-
-    def replay(self, terminal: Terminal, lines: list[str], is_short: bool) -> None:
-        """`is_short` says that the last command exits by itself."""
-        for line in lines:
-            terminal.replay(line)
-            if line.startswith("order "):  # A person is slower than the worker's ack or nack.
-                wait_until(self.has_settled, 120, "the worker settles its job")
-        if is_short:
-            terminal.await_prompt()
-
-
-def blocks(language: str, titles: Iterable[str]) -> Iterator[tuple[str, str, str]]:
-    """The file name, if any, the kind and the text of each code block in that language."""
-    for title in titles:
-        yield from BLOCK.findall(
-            TAB.sub(lambda tab: tab[2] if tab[1] == language else "", SECTIONS[title]))
+        return self.shell(f"{BUILD}/clients/cli/rukun {arguments} --endpoints {endpoints}")
 
 
 def test_each_chapter_has_every_language_and_a_transcript() -> None:
     chapters = [text for title, text in SECTIONS.items() if title[0].isdigit()]
     assert len(chapters) == 6
     for text in chapters:
-        assert [title for title, _ in TAB.findall(text)] == LANGUAGES and "```console" in text
+        assert [title for title, _ in TAB.findall(text) if title not in SETUPS] == LANGUAGES
+        assert "```console" in text
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_chapters_without_kills(fresh: Callable[..., Cluster], tmp_path: pathlib.Path,
                                     language: str) -> None:
-    reader = Reader(tmp_path)
+    reader = DebianReader(tmp_path, language)
     (node,) = fresh(size=1).wait_ready()
     (reader.run_directory / "rpc").write_text(node.rpc + "\n")
     reader.follow(language, [title for title in SECTIONS
@@ -103,9 +69,12 @@ def test_the_chapters_without_kills(fresh: Callable[..., Cluster], tmp_path: pat
 @pytest.mark.nightly
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_whole_tutorial(tmp_path: pathlib.Path, language: str) -> None:
-    reader = Reader(tmp_path)
+    reader = DebianReader(tmp_path, language)
     try:
         reader.shell("./dev up --ports auto")
         reader.follow(language, SECTIONS)
     finally:
         reader.shell("./dev down")
+    if language == "TypeScript":  # ./run does not check types.
+        reader.shell("tsc --noEmit --strict --target es2022 --module es2022 "
+                     "--moduleResolution node --skipLibCheck tutorial/*.ts")

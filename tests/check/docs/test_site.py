@@ -13,6 +13,7 @@ import urllib.parse
 import pytest
 from harness.browser import CHROMIUM, Browser
 from harness.paths import ROOT
+from harness.tutorial import LANGUAGES, SETUPS
 
 SITE = ROOT / "build/site"
 sys.path.insert(0, str(ROOT / "docs/site"))
@@ -96,16 +97,18 @@ def test_a_wrapped_number_starts_no_list():
 def test_the_tutorial_has_tabs(site):
     page = site[SITE / "tutorial.html"]
     labels = re.findall(r'<label for="__tabbed_\w+">(.*?)</label>', page)
-    assert labels == ["Python", "C", "Lua"] * 7 and page.count('class="tabbed-set') == 7
+    assert labels == SETUPS + LANGUAGES * 6 + SETUPS * 3
+    assert page.count('class="tabbed-set') == 10
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
 def test_one_click_selects_a_language_in_every_chapter(site):
     with Browser() as browser:
         page = browser.open((SITE / "tutorial.html").as_uri())
-        page.run("document.querySelector('label[for=__tabbed_2_3]').click()")
-        assert page.run("[...document.querySelectorAll('.tabbed-set > input:checked')]"
-                        ".map(input => input.labels[0].textContent)") == ["Lua"] * 7
+        page.run("document.querySelector('label[for=__tabbed_2_5]').click()")
+        checked = page.run("[...document.querySelectorAll('.tabbed-set > input:checked')]"
+                           ".map(input => input.labels[0].textContent)")
+        assert checked == ["Docker"] + ["Lua"] * 6 + ["Docker"] * 3
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")

@@ -54,6 +54,15 @@ class Terminal:
         elif line:
             self._expect(line)
 
+    def enter(self, command: str) -> None:
+        """Runs a command that starts a root shell on another terminal, and sets that one up alike."""
+        self.replay(f"$ {command}")
+        while not self._unread.endswith(b"# "):
+            self._read("the prompt of a root shell")
+        self._type(f"stty -echo; PS1='\\n{PROMPT}\\n' TERM=dumb exec bash --norc --noediting -i\n")
+        self._may_skip = True
+        self.await_prompt()
+
     def await_prompt(self) -> None:
         if not self._is_at_prompt:
             self._expect(PROMPT)
@@ -79,12 +88,15 @@ class Terminal:
                 raise self._mismatch(expected)
         self._may_skip = False
 
+    def _read(self, expected: str) -> None:
+        if not select.select([self._fd], [], [], HANG_SECONDS)[0]:
+            raise self._mismatch(expected)
+        self._unread += os.read(self._fd, 4096)
+
     def _read_line(self, expected: str) -> str:
         """Collapses spaces, because the width of a table's columns varies."""
         while b"\n" not in self._unread:
-            if not select.select([self._fd], [], [], HANG_SECONDS)[0]:
-                raise self._mismatch(expected)
-            self._unread += os.read(self._fd, 4096)
+            self._read(expected)
         line, self._unread = self._unread.split(b"\n", 1)
         self._screen.append(line.decode().rstrip())
         return " ".join(line.decode().split())
