@@ -18,5 +18,4 @@ def test_it_warns_once(sdk: Sdk) -> None:
     sdk.wait_for_stats(topic, acked=1)
     worker.control("stop")
     worker.result()
-    expected = 0 if sdk.driver.name == "c" else 1  # See the known issues.
-    assert process.read_log().count("dropping the progress reports") == expected
+    assert process.read_log().count("dropping the progress reports") == 1

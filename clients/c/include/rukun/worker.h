@@ -92,7 +92,7 @@ rukun_work_ack(rukun_work *work, const rukun_message *job_result,
                const struct rukun_follow_up *follow_ups, size_t count, rukun_error *err);
 /* Reports the job's progress, a JSON or msgpack value of up to 4096 bytes. In an outage,
  * the latest value is sent before the ack. A value that a full cluster rejects is dropped.
- */
+ * The client's first such drop goes to on_error, without a job. */
 RUKUN_API rukun_status rukun_work_progress(rukun_work *work, const rukun_message *value,
                                            rukun_error *err);
 /* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O.

@@ -59,6 +59,7 @@ static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
         enum rk_status status = rk_pool_next(runner, err);
         if (status != RK_OK) return status;
         struct rk_work *work = runner->work;
+        work->runner = runner;
         uint64_t wait_ms = apply_rate(runner, rate, work);
         if (wait_ms == 0 && rk_gate_enter(runner, work)) {
             rukun_error failure;

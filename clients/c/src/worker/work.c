@@ -146,6 +146,17 @@ bool rk_work_postpone(const struct rk_runner *runner, struct rk_work *work,
 
 /* --- progress */
 
+static void report_dropped_progress(const struct rk_runner *runner)
+{
+    if (atomic_exchange(&runner->client->workers->has_dropped_progress, true)) return;
+    rukun_error notice;
+    rukun_error_init(&notice);
+    (void)rk_error_set(&notice, RK_EFULL,
+                       "dropping the progress reports that do not fit, because the cluster "
+                       "or a quota is full");
+    rk_runner_report(runner, NULL, &notice);
+}
+
 static enum rk_status send_progress(struct rk_work *work, rukun_retry retry,
                                     rukun_error *err)
 {
@@ -161,6 +172,7 @@ static enum rk_status send_progress(struct rk_work *work, rukun_retry retry,
     (void)rukun_retry_use(before);
     if (status == RK_OK) status = rk_call_wait_status(call, err);
     if (rk_status_is_outage(status)) return RK_OK;
+    if (status == RK_EFULL) report_dropped_progress(work->runner);
     work->late_encoding = RK_ENCODING_NONE;
     return status == RK_EFULL ? RK_OK : status;
 }

@@ -15,6 +15,7 @@
 struct rk_workers {
     pid_t pid;
     atomic_bool is_draining;
+    atomic_bool has_dropped_progress;
     _Atomic uint64_t drain_end_ms; /* UINT64_MAX: there is no time limit */
     bool has_announced_drain;      /* (io) */
     /* (lock) */
@@ -55,6 +56,7 @@ struct rk_work {
     bool is_settled;
     char settle_error[256]; /* of the last attempt to settle it, or "" */
     /* Only the handler uses these. */
+    const struct rk_runner *runner;
     uint64_t suspect_started_ms; /* 0: it is no suspect, or has not started */
     struct rk_call *pending_ack; /* built but not sent; see rukun_work_ack */
     rukun_error rejection;       /* of the pending ack */
