@@ -4,6 +4,7 @@ local core = require "rukun.calls"
 local failures = require "rukun.failures"
 local handlers = require "rukun.handlers"
 local new_jobset = require "rukun.jobset"
+local notices = require "rukun.notices"
 local shared = require "rukun.jobs"
 local stopping = require "rukun.stopping"
 local values = require "rukun.values"
@@ -382,10 +383,16 @@ local function report(problem, job)
                     failures.reason(problem) or "nil", "\n")
 end
 
+local needs_no_report = values.set("stale_delivery", "gone", "closed", "cancelled")
+
 local function settle(job, ok, reason, on_error)
     if handlers.keeps_ack(job, reason) then return resume_ack(job, on_error) end
     if job.is_settled then return end
-    if ok then finish(job) else job:nack(nil, reason) end
+    local _, message, code
+    if ok then _, message, code = finish(job) else _, message, code = job:nack(nil, reason) end
+    if not code or needs_no_report[code] then return end
+    notices.once(job.topic .. ": cannot settle a job, so it stays in flight until its " ..
+                 "visibility timeout: " .. message, "settle " .. code .. " " .. job.topic)
 end
 
 -- Runs the handler, and settles its job. Returns whether the handler has ended the run, and the

@@ -11,7 +11,7 @@ import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
-from . import _rukun, errors, failures, paging, pauses, process, values
+from . import _rukun, errors, failures, notices, paging, pauses, process, values
 from .handling import nesting, progress, results
 from .jobsets import deadlock, retention
 from .messages import Message, ack_arguments
@@ -394,8 +394,12 @@ class BaseJob:
         """Only logs a failure, because the visibility timeout requeues the job later."""
         try:
             yield
-        except errors.Error as error:
+        except (errors.StaleDelivery, errors.Gone, errors.Closed, errors.Cancelled) as error:
             log.debug("rukun: cannot requeue %s: %s", self.id, error)
+        except errors.Error as error:
+            notices.warn_once("rukun: %s: cannot requeue a job, so it stays in flight until its "
+                              "visibility timeout: %s", self.topic, str(error),
+                              subject=(self.topic, error.code))
 
     @contextlib.contextmanager
     def _snoozing(self) -> Iterator[None]:

@@ -21,7 +21,7 @@ import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
 import { HandlerSets } from "./retention";
 import {
-  isRejection, isTransient, SendOptions, Settler, settleRepeatedly, wraps,
+  isRejection, isTransient, SendOptions, Settler, settleRepeatedly, wraps, warnUnsettled,
 } from "./settling";
 
 export interface AckOptions extends CallOptions {
@@ -371,7 +371,8 @@ export class Job<T = unknown> {
   giveUp(failure: { delay_ms?: number; reason?: string } | undefined): Promise<void> {
     const { core, id } = this;
     return cleanUp(core, (options) => this.settle(() =>
-      failure ? this.sendNack({ id, ...failure }, options) : requeue(core, { id }, options)));
+      failure ? this.sendNack({ id, ...failure }, options) : requeue(core, { id }, options))
+      .catch((error: unknown) => warnUnsettled(this.topic, error)));
   }
 
   /**

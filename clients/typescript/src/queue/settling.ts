@@ -47,6 +47,16 @@ export function isTransient(error: unknown): error is RukunError {
     error.outcome === "unknown" || error.code === "busy" || error.code === "full");
 }
 
+const warnedCodes = new Set<ErrorCode>();
+
+/** Logs the failure of a nack or return that the SDK has sent by itself, once per error code. */
+export function warnUnsettled(topic: string, error: unknown): void {
+  if (!isRukunError(error) || FINAL.has(error.code) || warnedCodes.has(error.code)) return;
+  warnedCodes.add(error.code);
+  console.warn(`rukun: ${topic}: cannot requeue a job, so it stays in flight until its ` +
+    `visibility timeout: ${error.message}`);
+}
+
 /** Whether the cluster has rejected an ack or nack for good, although the delivery is valid. */
 export function isRejection(error: unknown): boolean {
   return isRukunError(error) && !FINAL.has(error.code) && !isTransient(error);

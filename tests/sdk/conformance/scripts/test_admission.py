@@ -27,8 +27,9 @@ class TestBlockedJobs:
         ("message_id", True), ("group", True), ("group", False)])
     def test_a_blocked_job_is_postponed(self, sdk, field, is_last):
         script, first, _ = beside_a_handler(sdk, **{"group": "g"} if field == "group" else {})
-        script.deliver(script.job("blocked", last_attempt=is_last, **{field: first[field]}))
+        poll = script.deliver(script.job("blocked", last_attempt=is_last, **{field: first[field]}))
         postponement = script.expect("queue.return", jobs=["blocked"])
+        assert is_last or postponement.milliseconds_after(poll) >= 1900
         assert 1000 <= postponement.fields["delay_ms"] <= 10_000
         postponement.forward()
         script.completes("first")
@@ -76,6 +77,21 @@ class TestBlockedJobs:
         script.starts("blocked")
         script.completes("blocked")
         script.stops()
+
+    def test_a_stop_requeues_a_job_that_waits_in_its_slot(self, sdk):
+        script, _, _ = beside_a_handler(sdk, group="g")
+        script.deliver(script.job("blocked", group="g", last_attempt=True))
+        postponement = script.expect("queue.return", jobs=["blocked"])
+        script.ignored |= {"queue.return", "queue.consume"}
+        postponement.reject("forbidden", detail="no such rule")
+        sdk.wait(lambda: "no such rule" in sdk.process.read_log(), "the report")
+        sdk.admin("queue.pause", topic=script.topic)
+        script.run.control("stop")
+        sdk.wait_for_stats(script.topic, in_flight=1, failed=0)
+        script.completes("first")
+        script.end()
+        script.run.result()
+        assert not script.run.take_events()
 
 
 @needs("worker_concurrency")
@@ -128,6 +144,24 @@ class TestRateLimits:
         script.completes("a")
         script.stops()
 
+    @needs("worker_concurrency", "worker_slots")
+    def test_a_poll_asks_only_for_as_many_jobs_as_there_are_tokens(self, sdk):
+        script = Worker(sdk, concurrency=3,
+                        limit={"name": sdk.name("limit"), "rate": 2, "per_ms": LONG_MS})
+        script.expect("queue.consume", max=2).reply(messages=[script.job("a")])
+        take = script.expect("limit.take")
+        poll = script.expect("queue.consume", max=1)
+        take.reply(**ALLOWED | {"remaining": 1})
+        script.starts("a")
+        poll.reply(messages=[script.job("b")])
+        script.expect("limit.take").reply(**ALLOWED)
+        script.starts("b")
+        script.completes("a")
+        script.completes("b")
+        script.forbid()
+        script.run.control("stop")
+        script.run.result()
+
     def test_a_denied_job_is_returned(self, sdk):
         script = limited(sdk)
         script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
@@ -155,6 +189,17 @@ class TestRateLimits:
         assert not script.run.take_events()
         take.reply(**ALLOWED)
         script.starts("a")
+        script.completes("a")
+        script.stops()
+
+    def test_a_waiting_job_outlasts_a_failing_limiter(self, sdk):
+        script = limited(sdk)
+        script.expect("limit.take").reply(allowed=False, remaining=0, retry_after_ms=5)
+        script.expect("queue.return", jobs=["a"]).reject("forbidden")
+        script.expect("limit.take").reject("forbidden", detail="no rule for the limiter")
+        script.expect("limit.take").reply(**ALLOWED)
+        script.starts("a")
+        assert "no rule for the limiter" in sdk.process.read_log()
         script.completes("a")
         script.stops()
 

@@ -106,6 +106,17 @@ def test_a_job_that_its_handler_has_settled_is_left_alone(sdk, op, fields, metho
     script.stops()
 
 
+@pytest.mark.parametrize("method", ["queue.ack", "queue.nack"])
+def test_a_rejected_settlement_is_reported(sdk, method):
+    script, _ = running(sdk)
+    script.handler_ends("a", **{"fail": "no paper"} if method == "queue.nack" else {})
+    request = script.expect(method, jobs=["a"])
+    script.ignored.add("queue.nack")  # A worker may nack a job that it cannot ack.
+    request.reject("forbidden", detail="no such rule")
+    sdk.wait(lambda: "no such rule" in sdk.process.read_log(), "the report")
+    script.stops()
+
+
 def test_a_handler_that_ends_abnormally_fails_its_job(sdk):
     script, _ = running(sdk, concurrency=2)  # C loses the handler's thread.
     script.handler_ends("a", crash=True)
@@ -154,6 +165,22 @@ def test_follow_ups_that_may_fit_later_wait_inside_the_handler(sdk):
     (first := script.expect("queue.ack")).reject("full")
     script.expect("queue.ack", publish=first.fields["publish"]).forward()
     script.stops()
+
+
+@needs("stop_notice")
+@pytest.mark.nightly  # The client needs a short deadline.
+def test_a_stop_requeues_a_job_whose_follow_ups_do_not_fit(sdk):
+    script = Worker(sdk, client={"deadline_ms": 2000})
+    script.deliver(script.job("a"))
+    script.starts("a")
+    script.handler_ends("a", publish=follow_ups(sdk), on_full="ignore")
+    script.expect("queue.ack").reject("full", field="publish")
+    pending = script.expect("queue.ack")
+    script.run.control("stop")
+    script.always_reject("queue.ack", "full")
+    pending.reject("full")
+    script.expect("queue.return", jobs=["a"]).forward()
+    script.run.result()
 
 
 def test_a_progress_report_that_does_not_fit_is_dropped(sdk):

@@ -137,6 +137,12 @@ static rukun_status compute(rukun_filling *filling, void *context, rukun_error *
     return rukun_filling_set(filling, &value, err);
 }
 
+static void log_error(void *context, const rukun_error *err)
+{
+    (void)context;
+    (void)fprintf(stderr, "on_error: %s\n", err->message);
+}
+
 static rukun_status cache_fill(struct command *command)
 {
     rukun_fill_opts opts;
@@ -145,6 +151,7 @@ static rukun_status cache_fill(struct command *command)
     opts.wait_ms = number_of(command, "wait_ms", opts.wait_ms);
     opts.stale_ms = number_of(command, "stale_ms", 0);
     opts.stale_if_error_ms = number_of(command, "stale_if_error_ms", 0);
+    if (flag_of(command, "on_error")) opts.on_error = log_error;
     rukun_value *value = NULL;
     rukun_status status =
         rukun_cache_fill(&value, command->client, text_of(command, "cache"),

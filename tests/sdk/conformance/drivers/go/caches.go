@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"rukun.invalid/rukun"
 )
@@ -36,6 +37,9 @@ var cacheHandlers = map[string]handler{
 			if options.Wait = c.WaitMs.duration(); options.Wait == 0 {
 				options.Wait = -1 // Zero selects the default.
 			}
+		}
+		if c.OnError {
+			options.OnError = func(err error) { fmt.Fprintln(os.Stderr, "on_error:", err) }
 		}
 		err := c.cache().Fill(ctx, c.Key, &filled, func(ctx context.Context) (any, error) {
 			return c.callback(ctx, "", fields{})

@@ -53,6 +53,7 @@ type command struct {
 	Max, Count, Concurrency              int
 	Keepalive                            bool
 	MessageID                            string  `json:"message_id"`
+	OnError                              bool    `json:"on_error"`
 	TimeoutMs                            millis  `json:"timeout_ms"`
 	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {

@@ -232,13 +232,16 @@ end
 
 --- call_harness(command, event) writes the event, and returns the `resume` message.
 function common.add_fill(call_harness)
+    local function log_error(message) io.stderr:write("on_error: ", tostring(message), "\n") end
+
     operations["cache.fill"] = function(command)
         local read = clients[command.client]:cache(command.cache):memoize(function()
             local resume = call_harness(command, {})
+            if resume.fail and resume.returned then return nil, resume.fail, "callback" end
             if resume.fail then protocol.fail("callback", resume.fail) end
             return resume.value and (decode(resume.value))
         end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
-               stale = seconds(command.stale_ms),
+               stale = seconds(command.stale_ms), on_error = command.on_error and log_error,
                stale_if_error = seconds(command.stale_if_error_ms) })
         local value, message, code, details = read(command.key)
         if value == nil and message == nil then return {} end

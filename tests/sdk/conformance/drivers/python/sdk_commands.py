@@ -427,6 +427,8 @@ class Commands:
 
     def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
         times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms", "timeout_ms")
+        if command.get("on_error"):
+            times["on_error"] = lambda error: print("on_error:", error, file=sys.stderr, flush=True)
         return self.cache(command).memoize(name="fill", key=lambda: command["key"],
                                            **times)(function)
 

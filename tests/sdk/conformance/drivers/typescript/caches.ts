@@ -31,6 +31,7 @@ export const cacheHandlers: Handlers = {
     const options = {
       ttlMs: c.ttl_ms, waitMs: c.wait_ms, staleMs: c.stale_ms, staleIfErrorMs: c.stale_if_error_ms,
       timeoutMs: c.timeout_ms, signal: task.signal,
+      onError: c.on_error ? (error: unknown) => console.error(`on_error: ${error}`) : undefined,
     };
     return { value: encode(await task.client.cache(c.cache).getOrFill(c.key, compute, options)) };
   },

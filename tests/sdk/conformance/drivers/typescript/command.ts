@@ -23,6 +23,7 @@ export interface Command {
   detailed?: boolean; unique?: string; fence?: number; filter?: Record<string, string>;
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
+  on_error?: boolean;
   hung_handlers_max?: number;
   quick?: boolean; jobset?: string; verify?: boolean; echo?: boolean;
   key_field?: string; key_by_data?: boolean; abort_to?: string; state?: "running";

@@ -24,16 +24,20 @@ class CachedFunction(Script):
     """
 
     def __init__(self, sdk: Sdk, given: str = "nothing", **options: int):
-        """`given` is "nothing", or a "fresh" or "stale" entry "old" that has LONG_MS left."""
+        """`given` is "nothing", or a "fresh" or "stale" entry "old" that has LONG_MS left.
+
+        With "unread", the script itself responds to the plain reads."""
         self._key = ""
         self.version = 0
         super().__init__(sdk, ["cache.get", "cache.put", "cache.delete"])
         cache = sdk.name("cache")
-        self.call = self.client.start("cache.fill", cache=cache, key="k", **{
-            "ttl_ms": LONG_MS, "wait_ms": LONG_MS, **options})
+        self.fields = {"cache": cache, "key": "k", "ttl_ms": LONG_MS, "wait_ms": LONG_MS, **options}
+        self.call = self.client.start("cache.fill", **self.fields)
+        self.unordered.add("release key")  # Some SDKs release in the background.
+        if given == "unread":
+            return
         read = self.expect("read key")
         self.ignored.add("read key")
-        self.unordered.add("release key")  # Some SDKs release in the background.
         entry = {"cache": cache, "key": self._key}
         if given != "nothing":
             self.version = sdk.admin("cache.put", **entry, value="old", ttl_ms=LONG_MS, **(
@@ -65,9 +69,13 @@ class CachedFunction(Script):
         self.call.event()
         self.call.control("resume", value=encode(value))
 
-    def function_fails(self) -> None:
+    def function_fails(self, **how: bool) -> None:
         self.call.event()
-        self.call.control("resume", fail="no database")
+        self.call.control("resume", fail="no database", **how)
+
+    def reports(self, count: int) -> None:
+        """The option `on_error` was called this often."""
+        assert self.sdk.process.read_log().count("on_error:") == count
 
     def returns(self, value: Any) -> None:
         """The call ends with this value, without another request or run of the function."""

@@ -37,7 +37,7 @@ class Request:
         self._held = held
         self._is_forbidden = False
         self._answer: Callable[[Intercepted], None] | None = None
-        self._arrived_at = time.monotonic()
+        self._arrived_at = self._answered_at = time.monotonic()
 
     def __repr__(self) -> str:
         return f"{self.name} {self.fields}"[:400]
@@ -63,6 +63,10 @@ class Request:
         time.sleep(max(self._arrived_at + milliseconds / 1000 - time.monotonic(), 0))
         return self
 
+    def milliseconds_after(self, response: Request) -> float:
+        """The time from that response to this request. A stall can only make it longer."""
+        return (self._arrived_at - response._answered_at) * 1000
+
     def adopt(self, held: Intercepted) -> bool:
         """Takes over a request if it repeats this one, whose connection has closed.
 
@@ -78,7 +82,7 @@ class Request:
 
     def _resolve(self, answer: Callable[[Intercepted], None]) -> None:
         def send() -> None:
-            self._answer = answer
+            self._answer, self._answered_at = answer, time.monotonic()
             answer(self._held)
         relay.run_function(send)
 
@@ -86,24 +90,30 @@ class Request:
 class Script:
     """A client whose requests of `methods` must be exactly those that the script expects."""
 
-    def __init__(self, sdk: Sdk, methods: Iterable[str]):
+    def __init__(self, sdk: Sdk, methods: Iterable[str], **options: Any):
+        """`options` are those of the client."""
         self.sdk = sdk
         #: The names of requests that go to the node without being checked.
         self.ignored: set[str] = set()
         #: The names of requests that must be expected, but may arrive out of order.
         self.unordered: set[str] = set()
+        self._rejections: dict[str, str] = {}
         self._requests: list[Request] = []
         self._unclaimed: list[Request] = []
         self._changed = threading.Condition()
         self._has_ended = False
         self._proxy = sdk.proxy()
-        self.client = sdk.connect(self._proxy)
+        self.client = sdk.connect(self._proxy, **options)
         self.intercept(*methods)
         sdk.cleanup.callback(self.end)
 
     def intercept(self, *methods: str) -> None:
         for method in methods:
             self._proxy.script(method, Intercept(self._receive))
+
+    def always_reject(self, name: str, code: str) -> None:
+        """Rejects all later requests of this name, without checking them."""
+        self._rejections[name] = code
 
     def describe(self, method: str, fields: Fields) -> tuple[str, Fields]:
         """The name and the fields by which a script knows a request."""
@@ -152,6 +162,8 @@ class Script:
             name, fields = self.describe(held.exchange.method, held.exchange.request)
             if self._has_ended or name in self.ignored:
                 held.forward()
+            elif name in self._rejections:
+                held.fail(Reject(self._rejections[name]).problem)
             elif not self._is_resent(held):
                 self._requests.append(Request(name, fields, held))
                 self._unclaimed.append(self._requests[-1])

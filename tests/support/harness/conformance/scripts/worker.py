@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from ..drivers import Fields
@@ -17,10 +18,11 @@ class Worker(Script):
 
     Polls are unordered. A request about deliveries has the field `jobs`, a list of their data."""
 
-    def __init__(self, sdk: Sdk, concurrency: int = 1, **options: Any):
+    def __init__(self, sdk: Sdk, concurrency: int = 1, client: Fields | None = None,
+                 **options: Any):
         self._data: dict[str, str] = {}
         self._deliveries: dict[str, Fields] = {}
-        super().__init__(sdk, _METHODS)
+        super().__init__(sdk, _METHODS, **client or {})
         self.unordered.add("queue.consume")
         self.topic = sdk.topic(retry_ms=LONG_MS, retry_max_ms=LONG_MS)
         self.run = self.client.start("queue.run", topic=self.topic, concurrency=concurrency,
@@ -48,14 +50,19 @@ class Worker(Script):
             request.reply(messages=[])
         return request
 
-    def deliver(self, *jobs: Fields) -> None:
-        self.poll(len(jobs)).reply(**jobs[0], messages=list(jobs))
+    def deliver(self, *jobs: Fields) -> Request:
+        (poll := self.poll(len(jobs))).reply(**jobs[0], messages=list(jobs))
+        return poll
 
     def starts(self, *names: str) -> list[Job]:
         """The next handlers to start are those of these jobs, in any order."""
         jobs = {job.data: job for job in (Job(self.run.process, self.run.event()) for _ in names)}
         assert sorted(jobs) == sorted(names)
         return [jobs[name] for name in names]
+
+    def handlers_run(self, milliseconds: int) -> None:
+        """Lets the running handlers last at least this much longer."""
+        time.sleep(milliseconds / 1000)
 
     def handler_ends(self, name: str, **how: Any) -> None:
         """`how` has the fields of a `resume`."""
