@@ -124,7 +124,7 @@ def main() -> int:
     files = sorted(pathlib.Path("tests").rglob("test_*.py"))
     findings += [finding for path in files for finding in check_conditions(path)]
     findings += check_pytest(files, runs)
-    print(*findings, f"inventory: {len(files)} files, {len(runs)} runs of pytest, {len(findings)} findings",
+    print(*findings, f"inventory: {len(files)} files, {len(runs)} runs, {len(findings)} findings",
           sep="\n")
     return 1 if findings else 0
 

@@ -57,6 +57,8 @@ def check_go(tree: Tree) -> Iterator[Finding]:
     for path in listed.stdout.splitlines():
         yield Finding(path, 1, "gofmt: not formatted; run ./dev fmt")
     for module in directories_with(tree, "go.mod"):
+        if not tree.select(".go", under=(f"{module}/",)):
+            continue  # The tutorial's reader writes its programs.
         yield from run(tree, "go vet", ["go", "vet", "./..."], module)
         yield from run(tree, "staticcheck", ["go-staticcheck", "./..."], module)
 

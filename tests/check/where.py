@@ -82,9 +82,10 @@ def describe_pytest(target: str, rows: Rows) -> Iterator[str]:
 
 def describe_ctest(target: str, rows: Rows) -> Iterator[str]:
     listing = subprocess.check_output(["ctest", "--test-dir", BUILD, "--show-only=json-v1"])
-    sources = f"_{pathlib.Path(target).parent.name}_{pathlib.Path(target).stem.removeprefix('test_')}"
+    path = pathlib.Path(target)
+    suffix = f"_{path.parent.name}_{path.stem.removeprefix('test_')}"
     for test in json.loads(listing)["tests"]:
-        if test["name"] == target or target.endswith(".c") and test["name"].endswith(sources):
+        if test["name"] == target or target.endswith(".c") and test["name"].endswith(suffix):
             labels = [label for it in test["properties"] if it["name"] == "LABELS"
                       for label in it["value"]]
             steps = [step for step, fields in rows

@@ -29,8 +29,8 @@ COPIES = {
         "queue/runner", "queue/gate", "queue/acks", "queue/admission", "queue/route", "queue/hung",
         "queue/submission", "queue/retention", "cache/fill")],
 }
-#: The drivers cannot pass a bad argument, fork, exhaust the memory or reach a node of 0.1.0, so each
-#: SDK has its own tests for those. This matches the condition and the line that follows it.
+#: The drivers cannot pass a bad argument, fork, exhaust the memory or reach a node of 0.1.0, so
+#: each SDK has its own tests for those. This matches the condition and the line that follows it.
 NOT_SHARED = re.compile(
     r"raise (Type|Value)Error|RK_E(RANGE|NOMEM)|is NULL|error\(\"\w+: |ErrOutOfBounds|is nil|"
     r"process\.current|_is_inherited|rk_client_check|TAKEOVER_VERSION|\"fill_token\"$", re.M)

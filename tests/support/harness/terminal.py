@@ -55,11 +55,11 @@ class Terminal:
             self._expect(line)
 
     def enter(self, command: str) -> None:
-        """Runs a command that starts a root shell on another terminal, and sets that one up alike."""
+        """Runs a command that starts a root shell on another terminal, and sets that up alike."""
         self.replay(f"$ {command}")
         while not self._unread.endswith(b"# "):
             self._read("the prompt of a root shell")
-        self._type(f"stty -echo; PS1='\\n{PROMPT}\\n' TERM=dumb exec bash --norc --noediting -i\n")
+        self._type(f"stty -echo; PS1='\\n{PROMPT}\\n' TERM=dumb exec bash --norc --noediting\n")
         self._may_skip = True
         self.await_prompt()
 

@@ -1,4 +1,4 @@
-"""Follows docs/tutorial.md: saves the page's files, and replays its transcripts in two terminals."""
+"""Follows docs/tutorial.md: saves its files, and replays its transcripts in two terminals."""
 
 import abc
 import contextlib

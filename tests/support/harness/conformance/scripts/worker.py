@@ -46,7 +46,9 @@ class Worker(Script):
 
     def poll(self, slots: int = 1) -> Request:
         """Claims the next poll for at least this many jobs. Slots can become free one by one."""
+        end = time.monotonic() + self.sdk.process.patience
         while (request := self.expect("queue.consume")).fields["max"] < slots:
+            assert time.monotonic() < end, f"no poll asks for {slots} jobs: {request}"
             request.reply(messages=[])
         return request
 
