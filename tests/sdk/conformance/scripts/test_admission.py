@@ -78,6 +78,25 @@ class TestBlockedJobs:
         script.completes("blocked")
         script.stops()
 
+    def test_a_blocked_job_that_is_lost_does_not_start(self, sdk):
+        script, _, _ = beside_a_handler(sdk, group="g")
+        script.deliver(script.job("blocked", group="g", last_attempt=True))
+        script.expect("queue.return", jobs=["blocked"]).reject("gone", detail="it was cancelled")
+        script.completes("first")
+        script.poll(2).reply(messages=[])
+        assert "it was cancelled" not in sdk.process.read_log()
+        script.stops()
+
+    @pytest.mark.nightly  # The handler must return within the job's wait of 2 s.
+    def test_a_blocked_job_starts_if_the_handler_returns_soon(self, sdk):
+        script, _, _ = beside_a_handler(sdk, group="g")
+        script.deliver(script.job("blocked", group="g"))
+        script.handlers_run(200)
+        script.completes("first")
+        script.starts("blocked")
+        script.completes("blocked")
+        script.stops()
+
     def test_a_stop_requeues_a_job_that_waits_in_its_slot(self, sdk):
         script, _, _ = beside_a_handler(sdk, group="g")
         script.deliver(script.job("blocked", group="g", last_attempt=True))
@@ -108,6 +127,17 @@ class TestSuspects:
         if sdk.has("suspect_probe"):
             script.expect("queue.consume", max=1, wait_ms=None).reply(messages=[])
         script.poll(3).reply(messages=[])
+        script.stops()
+
+    @needs("worker_slots")
+    def test_a_job_that_cannot_be_returned_runs_after_the_suspect(self, sdk):
+        script = Worker(sdk, concurrency=3)
+        script.deliver(script.suspect("suspect"), script.job("other"))
+        script.expect("queue.return", jobs=["other"]).reject("forbidden")
+        for name in "suspect", "other":
+            script.starts(name)
+            script.forbid()
+            script.completes(name)
         script.stops()
 
     def test_a_suspect_is_held_until_the_running_jobs_end(self, sdk):

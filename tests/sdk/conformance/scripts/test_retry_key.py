@@ -111,6 +111,18 @@ def test_a_rejected_request_for_the_retry_key_fails_the_call(sdk):
     script.fails("forbidden")
 
 
+@pytest.mark.parametrize("is_readable", [False, True])
+def test_an_entry_that_is_gone_at_a_second_read_is_a_miss(sdk, is_readable):
+    """Some SDKs read a stale entry again, to learn its remaining TTL."""
+    script = expired(sdk, checks_reads=True)
+    request = script.expect_any("read key", "ask retry")
+    if is_readable and request.name == "read key":
+        request.reply(found=False)
+        request = script.expect("ask key")
+    request.reject("forbidden")
+    script.fails("forbidden")
+
+
 def test_an_entry_that_is_fresh_again_runs_no_function(sdk):
     script = expired(sdk)
     script.expect("ask retry").reply(found=False, fill_token="R")

@@ -69,6 +69,10 @@ def test_keys_are_sent_only_if_the_set_and_the_list_have_them(sdk, side):
     script.returns(state="running")
 
 
+def test_two_kinds_of_keys_send_no_request(sdk):
+    keyed(sdk, key_by_data=True).fails("invalid", "not_done")
+
+
 @pytest.mark.parametrize("state", ["cancelled", "expired"])
 def test_an_aborted_set_gets_no_job(sdk, state):
     script = Submit(sdk, ROWS)

@@ -23,10 +23,12 @@ class CachedFunction(Script):
         put       cache.put
     """
 
-    def __init__(self, sdk: Sdk, given: str = "nothing", **options: int):
+    def __init__(self, sdk: Sdk, given: str = "nothing", checks_reads: bool = False,
+                 **options: int):
         """`given` is "nothing", or a "fresh" or "stale" entry "old" that has LONG_MS left.
 
-        With "unread", the script itself responds to the plain reads."""
+        The script itself responds to the first plain read if `given` is "unread", and to the later
+        ones with `checks_reads`."""
         self._key = ""
         self.version = 0
         super().__init__(sdk, ["cache.get", "cache.put", "cache.delete"])
@@ -37,7 +39,8 @@ class CachedFunction(Script):
         if given == "unread":
             return
         read = self.expect("read key")
-        self.ignored.add("read key")
+        if not checks_reads:
+            self.ignored.add("read key")
         entry = {"cache": cache, "key": self._key}
         if given != "nothing":
             self.version = sdk.admin("cache.put", **entry, value="old", ttl_ms=LONG_MS, **(
