@@ -62,6 +62,7 @@ upgrades/rolling      50
 upgrades/suites       30
 deploy/packages       100
 deploy/docker         20
+deploy/tutorial       40
 deploy/kubernetes     20
 deploy/platforms      50
 mutants/quick         20
@@ -395,7 +396,9 @@ step_deploy_packages() {
     workers=0 variant 'Debian 13' run_pytest tests/deploy/packages -k trixie
 }
 
-step_deploy_docker() { workers=0 run_pytest tests/deploy/docker; }
+docker_tutorial=tests/deploy/docker/test_tutorial_with_docker.py
+step_deploy_docker() { workers=0 run_pytest tests/deploy/docker --ignore "$docker_tutorial"; }
+step_deploy_tutorial() { workers=0 run_pytest "$docker_tutorial"; }
 step_deploy_kubernetes() { workers=0 run_pytest tests/deploy/kubernetes; }
 
 build_arm64() {
