@@ -46,12 +46,15 @@ jobs:
           - upgrades
           - deploy/packages
           - deploy/docker
+          - deploy/tutorial
           - deploy/kubernetes
           - deploy/platforms
           - mutants
           - stress
         include:
           - step: deploy/docker
+            options: --docker
+          - step: deploy/tutorial
             options: --docker
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
