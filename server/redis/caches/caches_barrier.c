@@ -73,10 +73,15 @@ static bool map_ask(struct rk_redis_caches *caches, uint32_t master)
 {
     struct rk_cache_barrier *barrier = &caches->index.barrier;
     struct rk_cache_barrier_part *part = &barrier->parts[master - 1];
-    part->map_id = rk_cache_map_ask(caches, (struct rk_redis_ask){.done = on_map,
-                                                                  .context = part,
-                                                                  .deadline_ms = TIMEOUT_MS,
-                                                                  .node = master});
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
+    const struct rk_redis_command command = {.args = args,
+                                             .arg_count = 2,
+                                             .ask = {.done = on_map,
+                                                     .context = part,
+                                                     .deadline_ms = TIMEOUT_MS,
+                                                     .may_repeat = true,
+                                                     .node = master}};
+    part->map_id = rk_redis_send(caches->redis, &command);
     barrier->open_count++;
     return part->map_id != 0;
 }

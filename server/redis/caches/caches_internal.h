@@ -150,6 +150,7 @@ struct rk_cache_call {
     uint64_t removed_before; /* this round */
     struct rk_cache_clear clear;
     bool has_read_maps; /* the masters have confirmed that there is no further one */
+    bool is_confirmed;  /* the replicas of every master have been asked to confirm */
     bool has_forgotten; /* cache.drop: its settings are gone, too */
     bool has_shown;     /* cache.find: the keys are known, and what they hold is asked */
 };
@@ -381,8 +382,6 @@ const struct redisReply *rk_cache_scanned(struct rk_cache_call *call,
 /* The key of an entry, or of a right to fill one, in caches->text; empty: neither. */
 struct rk_slice rk_cache_scan_key(struct rk_cache_call *call, struct rk_slice text,
                                   bool *is_entry);
-/* Sends CLUSTER SLOTS. Returns the ID of the command, or 0. */
-uint64_t rk_cache_map_ask(struct rk_redis_caches *caches, struct rk_redis_ask ask);
 
 /* caches_index.c */
 void rk_caches_index_init(struct rk_redis_caches *caches);

@@ -375,7 +375,7 @@ static void search_anew_after_change(struct rk_cache_call *call)
     if (call->clear.source == RK_KEYS_INDEXED) call->clear.source = RK_KEYS_AWAITED;
     call->clear.after = RK_SLICE_EMPTY;
     call->clear.has_all_indexed = false;
-    call->has_read_maps = false;
+    call->has_read_maps = call->is_confirmed = false;
     call->cursor = 0;
     call->scan_node = 1;
 }
@@ -393,35 +393,55 @@ static void on_map(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-uint64_t rk_cache_map_ask(struct rk_redis_caches *caches, struct rk_redis_ask ask)
+/* Sends a command that may be repeated to every master. */
+static void masters_ask(struct rk_cache_call *call, struct rk_redis_command command)
 {
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
-    ask.may_repeat = true;
-    const struct rk_redis_command command = {.args = args, .arg_count = 2, .ask = ask};
-    return rk_redis_send(caches->redis, &command);
-}
-
-/* The node's slot map can be 30 s old. Each master knows where it has moved slots. */
-static void maps_ask(struct rk_cache_call *call, uint32_t master_count)
-{
+    struct rk_redis *redis = call->caches->redis;
     uint64_t now = rk_redis_caches_now();
-    call->has_read_maps = true;
-    if (!rk_cache_parts_renew(call, master_count)) return;
-    for (uint32_t i = 0; i < master_count && call->failure.status == RK_OK; i++) {
-        const struct rk_redis_ask ask = {
-            .done = on_map,
-            .context = &call->parts[i],
-            .deadline_ms =
-                call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
-            .node = i + 1,
-        };
-        call->parts[i].eval = rk_cache_map_ask(call->caches, ask);
+    if (!rk_cache_parts_renew(call, rk_redis_node_count(redis))) return;
+    command.ask.may_repeat = true;
+    command.ask.deadline_ms =
+        call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1;
+    for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++) {
+        command.ask.context = &call->parts[i];
+        command.ask.node = i + 1;
+        call->parts[i].eval = rk_redis_send(redis, &command);
         if (call->parts[i].eval != 0)
             call->open_count++;
         else
             rk_cache_call_fail(call, RK_EBUSY, NULL,
                                "too many Redis commands are in flight; retry later");
     }
+}
+
+/* The node's slot map can be 30 s old. Each master knows where it has moved slots. */
+static void maps_ask(struct rk_cache_call *call)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("CLUSTER"), RK_SLICE_LITERAL("SLOTS")};
+    call->has_read_maps = true;
+    masters_ask(call, (struct rk_redis_command){
+                          .args = args, .arg_count = 2, .ask = {.done = on_map}});
+}
+
+static void on_confirmed(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_part *part = context;
+    (void)rk_cache_part_done(part, result);
+    rk_cache_call_check(part->call);
+}
+
+/* An earlier request may have deleted entries only on a master. This one has not found
+ * them, but its success says that a failover cannot bring them back. The client writes a
+ * marker before each WAIT, so any command will do. */
+static void replicas_confirm(struct rk_cache_call *call)
+{
+    const struct rk_slice ping = RK_SLICE_LITERAL("PING");
+    call->is_confirmed = true;
+    masters_ask(call, (struct rk_redis_command){
+                          .args = &ping,
+                          .arg_count = 1,
+                          .ask = {.done = on_confirmed,
+                                  .wait_replicas = call->caches->wait}});
 }
 
 /* Sends the next commands, or fails the call. False: the entries are gone. */
@@ -441,11 +461,13 @@ static bool step_on(struct rk_cache_call *call)
         scan_on(call);
     else if (!is_indexed && rk_redis_is_cluster(call->caches->redis) && count != 0 &&
              !call->has_read_maps)
-        maps_ask(call, count);
-    else if (rk_cache_is_sweep(call) && count == 0)
+        maps_ask(call);
+    else if (!is_load(call) && count == 0)
         rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis has no master");
     else if (rk_cache_is_sweep(call))
         rk_cache_clear_begin(call);
+    else if (!is_load(call) && call->caches->wait != 0 && !call->is_confirmed)
+        replicas_confirm(call);
     else
         return false;
     return true;

@@ -304,7 +304,8 @@ bool rk_redis_link_send(struct rk_redis_link *link, struct rk_redis_call *call)
     call->batch_count = 0;
     if (!rk_redis_batch_join(link, call) && !start_command(link, call)) return false;
     if (call->wait_replicas > link->wait_most) link->wait_most = call->wait_replicas;
-    if (call->wait_replicas != 0) link->wait_slot = call->slot;
+    if (call->wait_replicas != 0)
+        link->wait_slot = call->slot != CALL_ANY_SLOT ? call->slot : link->own_slot;
     note_sent(link, call);
     touch(link);
     return true;

@@ -564,6 +564,13 @@ class Cluster(_Servers):
         wait_until(self.is_whole, what="the new master knows all slots")
         server("CONFIG", "SET", "cluster-node-timeout", self.options["cluster_node_timeout"])
 
+    def add_replica(self, server, master):
+        """Makes a spare server a replica. It is not one of `servers`, and the caller closes it."""
+        self._meet(server, self.servers)
+        name = self.id_of(master)
+        wait_until(lambda: f"{name} 127.0.0.1" in server("CLUSTER", "NODES"))
+        server("CLUSTER", "REPLICATE", name)
+
     def rebalance(self, weights=None):
         """Moves slots until each master has its share. Weights are integers, by server."""
         words = [f"{self.id_of(server)}={weight}" for server, weight in (weights or {}).items()]
