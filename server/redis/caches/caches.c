@@ -140,6 +140,7 @@ void rk_cache_call_answer(struct rk_cache_call *call, struct rk_reply *reply)
     if (reply->position_index != 0) reply->position_history = caches->history;
     rk_map_remove(&caches->calls, &call->node);
     call->number = 0; /* it is gone for the one who may drop it within the answer */
+    rk_cache_read_abandon(call);
     respond(caches, number, reply);
     call_end(call);
 }
@@ -325,6 +326,7 @@ void rk_redis_caches_drop(struct rk_redis_caches *caches, uint64_t number)
     struct rk_cache_call *call = call_find(caches, number);
     if (call == NULL) return;
     if (call->is_filling) caches->filling--;
+    rk_cache_read_abandon(call);
     call_end(call);
 }
 
@@ -423,6 +425,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     caches->io = options->io;
     caches->redis = options->redis;
     caches->wait = options->wait;
+    caches->last_reader = options->seed >> 1; /* it never wraps around to 0 */
     caches->database = options->database;
     caches->get_bytes = options->get_bytes;
     caches->index.size_max = options->index_bytes;

@@ -70,6 +70,7 @@ struct rk_redis_caches_options {
     uint64_t lru_bytes;   /* of copies; 0: none are kept */
     uint64_t get_bytes;   /* of values that one cache.get may return; 0: no limit */
     uint64_t index_bytes; /* of the index of keys, which can exist twice */
+    uint64_t seed;        /* random, so that reads of different nodes have different IDs */
     uint32_t database;    /* of the URL */
     uint32_t wait;        /* replicas that a write waits for */
     struct rk_redis_caches_io io;

@@ -5,7 +5,7 @@
 
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
-    rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[];
+    rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[], rk_lua_cache_release[];
 
 void rk_cache_scripts_init(struct rk_redis_caches *caches)
 {
@@ -19,6 +19,8 @@ void rk_cache_scripts_init(struct rk_redis_caches *caches)
     caches->mark = RK_REDIS_SCRIPT(cache_mark);
     caches->setting = RK_REDIS_SCRIPT(cache_setting);
     caches->barrier = RK_REDIS_SCRIPT(cache_barrier);
+    caches->release = RK_REDIS_SCRIPT(cache_release);
+    rk_redis_script_init(&caches->release);
     rk_redis_script_init(&caches->barrier);
     rk_redis_script_init(&caches->setting);
     rk_redis_script_init(&caches->mark);

@@ -131,6 +131,7 @@ struct rk_cache_call {
     uint32_t open_count;  /* commands under way */
     uint64_t value_bytes; /* of the values read or counted so far */
     uint64_t entry_count; /* internal.cache_usage: entries counted so far */
+    uint64_t reader;      /* the ID of its read that may have taken a fill token, or 0 */
     bool is_filling;      /* it waits for another caller's value, with no read in flight */
     bool has_waited;      /* is_filling has been set */
     bool is_outdated;     /* its key may have changed since its last read was sent */
@@ -247,7 +248,8 @@ struct rk_redis_caches {
     uint64_t get_bytes;
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
-    struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier;
+    struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier, release;
+    uint64_t last_reader; /* the ID of the latest read that asked for a fill token */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;
@@ -351,6 +353,8 @@ bool rk_caches_read_now(struct rk_redis_caches *caches, uint64_t number,
 void rk_cache_read_start(struct rk_cache_call *call);
 void rk_cache_read_done(struct rk_cache_call *call);
 void rk_cache_read_wake(struct rk_cache_call *call);
+/* The call ends. Releases a fill token that it may have taken, and has not returned. */
+void rk_cache_read_abandon(struct rk_cache_call *call);
 /* One item a group, with the highest of its keys. */
 void rk_cache_positions_fill(struct rk_cache_call *call, struct rk_reply *reply);
 /* The key has another value: whoever waits for it asks again. */

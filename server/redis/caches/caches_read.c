@@ -10,6 +10,8 @@
  * asks for about this many bytes at a time: first the small values and the
  * sizes of the others, then those in rounds. */
 enum { ROUND_BYTES = 8 << 20 };
+/* A stalled Redis issues the token when it continues, so a release must outlast the stall. */
+enum { RELEASE_DEADLINE_MS = RK_CACHES_KEEP_MS };
 
 /* What cache_get.lua answers. */
 enum answer {
@@ -211,6 +213,7 @@ static void on_read(void *context, const struct rk_redis_result *result)
         part->token = rk_cache_reply_number(result->reply, ANSWER_TOKEN);
         part->busy_ms = rk_cache_reply_number(result->reply, ANSWER_BUSY);
     }
+    if (has_come ? part->token == 0 : result->status == RK_EUNAVAILABLE) call->reader = 0;
     rk_cache_call_check(call);
 }
 
@@ -242,7 +245,7 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     struct rk_cache_call *call = part->call;
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    char fill[24], takeover[24], most[24], token[24];
+    char fill[24], takeover[24], most[24], token[24], reader[24];
     uint64_t fill_ms = call->request.is_bulk ? 0 : call->request.fill_ms;
     struct rk_slice args[RK_UNFILL_END] = {[RK_GET_FILL_MS] = decimal(fill, fill_ms),
                                            [RK_GET_SIZE_MAX] = decimal(most, size_max)};
@@ -263,10 +266,40 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
         args[RK_GET_CHANNEL] = rk_caches_channel(caches);
     if (fill_ms != 0) {
         args[RK_GET_MUST_CHECK] = rk_cache_check_flag(call);
+        call->reader = ++caches->last_reader;
+        args[RK_GET_READER] = decimal(reader, call->reader);
         watch_key(call);
     }
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
-    return rk_cache_part_eval(part, &caches->get, 2, args, count, on_read);
+    if (rk_cache_part_eval(part, &caches->get, 2, args, count, on_read)) return true;
+    call->reader = 0;
+    return false;
+}
+
+void rk_cache_read_abandon(struct rk_cache_call *call)
+{
+    struct rk_redis_caches *caches = call->caches;
+    if (call->reader == 0) return;
+    const struct rk_cache_part *part = &call->parts[0];
+    if (part->eval != 0 && !rk_redis_was_sent(caches->redis, part->eval)) return;
+    struct rk_slice cache = rk_cache_call_cache(call);
+    char reader[24];
+    const struct rk_slice keys[] = {rk_caches_key(caches, 0, cache, part->key, ""),
+                                    rk_caches_key(caches, 1, cache, part->key, ":fill")};
+    const struct rk_slice args[] = {
+        [RK_RELEASE_CHANNEL] = rk_caches_channel(caches),
+        [RK_RELEASE_MESSAGE] = rk_caches_message(caches, cache, part->key, false),
+        [RK_RELEASE_READER] = decimal(reader, call->reader)};
+    /* It follows the read on its connection. If it cannot be sent, the token expires. */
+    const struct rk_redis_eval eval = {
+        .script = &caches->release,
+        .keys = keys,
+        .key_count = 2,
+        .args = args,
+        .arg_count = RK_RELEASE_END,
+        .ask = {.deadline_ms = RELEASE_DEADLINE_MS, .may_repeat = true}};
+    if (!caches->keys[0].is_failed && !caches->keys[1].is_failed && !caches->text.is_failed)
+        (void)rk_redis_eval(caches->redis, &eval);
 }
 
 void rk_cache_read_start(struct rk_cache_call *call)
@@ -472,6 +505,7 @@ void rk_cache_read_done(struct rk_cache_call *call)
         reply_single(&reply, entry);
         reply_lives(&reply, first->expires_ms, first->soft_ms);
         if (first->token != 0) give_token(call, &reply, text);
+        call->reader = 0; /* the token is the client's */
     }
     /* A read in one group that has no position returns one that covers all writes so far,
      * which clients use as a barrier. Other positions stay low, so that more copies serve.

@@ -340,6 +340,13 @@ uint64_t rk_redis_eval(struct rk_redis *redis, const struct rk_redis_eval *eval)
     return launch(redis, call, eval->key_count > 0 ? eval->keys[0] : RK_SLICE_EMPTY);
 }
 
+bool rk_redis_was_sent(const struct rk_redis *redis, uint64_t id)
+{
+    const struct rk_redis_call *call = rk_redis_call_of(redis, id);
+    return call != NULL &&
+           (call->is_open || call->place == CALL_SENT || call->place == CALL_HELD);
+}
+
 void rk_redis_forget(struct rk_redis *redis, uint64_t id)
 {
     struct rk_redis_call *call = rk_redis_call_of(redis, id);

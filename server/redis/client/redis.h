@@ -235,6 +235,8 @@ uint64_t rk_redis_eval(struct rk_redis *redis, const struct rk_redis_eval *eval)
 /* Writes the queued commands now. Callbacks may run within it if a link fails, so do not
  * call it within one. */
 void rk_redis_flush(struct rk_redis *redis);
+/* Whether Redis may have received the command. False once done has been called. */
+bool rk_redis_was_sent(const struct rk_redis *redis, uint64_t id);
 /* No callback any more. What was not sent yet is not sent. An id that was answered is fine.
  */
 void rk_redis_forget(struct rk_redis *redis, uint64_t id);

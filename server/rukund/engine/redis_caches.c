@@ -129,6 +129,7 @@ enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine)
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .node = base->config->name,
+        .seed = rk_random_next(base->random),
         .database = engine->url.db,
         .wait = engine->url.wait,
         .io = {engine, respond, group_of, leads_first_slot, rk_redis_engine_log,

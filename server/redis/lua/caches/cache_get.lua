@@ -7,6 +7,7 @@
 -- If the value is larger than asked for, the answer is its size alone: {size}.
 --- @include "caches/cache_headroom.lua"
 --- @include "caches/cache_cleared.lua"
+--- @include "caches/cache_reader.lua"
 --- @include "lib/json_text.lua"
 --- @include "lib/notify.lua"
 if ARGV[RK_GET_SIZE_MAX] ~= '0' then
@@ -18,7 +19,8 @@ local now = time[1] * 1000000 + time[2]
 local fill_ms = tonumber(ARGV[RK_GET_FILL_MS])
 local STREAK_US = 1000000 -- RK_FILL_STREAK_MS of fill_wait.h, which explains the fan-out
 local function digits(number) return string.format('%.0f', number) end
-if ARGV[RK_UNFILL_TOKEN] then
+-- An earlier attempt of this read has returned that token, and may have taken the next one.
+if ARGV[RK_UNFILL_TOKEN] and not token_of(ARGV[RK_GET_READER]) then
     local token = ARGV[RK_UNFILL_TOKEN]
     local fill = redis.call('HMGET', KEYS[2], 'base', 'last', 'failures')
     if fill[1] and tonumber(token) >= tonumber(fill[1]) then
@@ -46,18 +48,25 @@ if fill_ms > 0 and (not is_found or soft == 0) then
     -- `base` is the first grant since the key was last changed: every token from then on
     -- is good until the next change, which deletes the record.
     local fill = redis.call('HMGET', KEYS[2], 'base', 'until', 'last', 'failed', 'offers')
+    local own_token = fill[1] and token_of(ARGV[RK_GET_READER])
     local left = fill[2] and tonumber(fill[2]) - now or 0
     local takeover_ms = not is_found and fill[3] and tonumber(ARGV[RK_GET_TAKEOVER_MS])
     local has_offer = fill[5] and tonumber(fill[5]) > 0 and now - fill[4] < STREAK_US
     local has_turn = left <= 0 or takeover_ms and now - fill[3] >= takeover_ms * 1000 or
         has_offer and not is_found and ARGV[RK_GET_HAS_WAITED] == '1'
-    if not has_turn then
+    if own_token then -- the response to an earlier attempt was lost, so its time starts again
+        token = tonumber(own_token)
+        redis.call('HDEL', KEYS[2], 'until') -- a full Redis checks only the first write
+        redis.call('HSET', KEYS[2], 'until', digits(now + fill_ms * 1000))
+        redis.call('PEXPIRE', KEYS[2], 660000)
+    elseif not has_turn then
         busy = math.ceil(left / 1000)
     elseif fill[1] or not lacks_headroom(ARGV[RK_GET_MUST_CHECK], RECORDS_SHARE) then
         -- A full Redis refuses this write, and would refuse the filler's: then nobody gets the
         -- right, and what is there is read all the same.
         local made = redis.pcall('HSET', KEYS[2], 'base', fill[1] or digits(now),
-                                 'until', digits(now + fill_ms * 1000), 'last', digits(now))
+                                 'until', digits(now + fill_ms * 1000), 'last', digits(now),
+                                 'reader', ARGV[RK_GET_READER] .. ' ' .. digits(now))
         if type(made) ~= 'table' then
             token = now
             if has_offer then
