@@ -15845,6 +15845,9 @@ components:
         redis_policy_unknown:
           type: "boolean"
           description: "Present if a Redis master does not report its maxmemory-policy."
+        redis_scripts_lack_info:
+          type: "boolean"
+          description: "Present if a Redis master allows the INFO command, but not in scripts."
         reason:
           type: "string"
           description: "Why the node is unavailable."

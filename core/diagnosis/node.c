@@ -57,6 +57,13 @@ static void check_redis(struct rk_diagnosis *diagnosis, const json_t *health)
             "noeviction in your provider's settings.",
             "the maxmemory-policy of Redis cannot be read; any policy but noeviction "
             "silently loses messages and locks");
+    if (document_is_true(health, "redis_scripts_lack_info"))
+        rk_diagnosis_add(
+            diagnosis, "redis", RK_FINDING_NOTE, NULL,
+            "Keep 10% of maxmemory free for bursts. With authentication, also keep a "
+            "majority of nodes running. See docs/operations/redis-engine.md.",
+            "Redis does not allow INFO in scripts: the memory rules use each node's own "
+            "readings, which lag, and Redis cannot confirm permissions without a quorum");
     json_array_foreach(json_object_get(health, "missing_shards"), i, shard)
     {
         const char *address = document_text(shard, "address");

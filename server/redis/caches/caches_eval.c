@@ -5,7 +5,8 @@
 
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
-    rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[], rk_lua_cache_release[];
+    rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[],
+    rk_lua_cache_release[];
 
 void rk_cache_scripts_init(struct rk_redis_caches *caches)
 {

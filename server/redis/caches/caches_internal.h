@@ -240,6 +240,7 @@ struct rk_redis_caches {
     char *node;
     char *channel;
     char shard_channel[RK_REDIS_CHANNEL_SIZE]; /* of the command being made */
+    char check[1 + RK_REDIS_READING_SIZE];     /* likewise: see rk_cache_check_flag */
     char *settings_key;
     char *carried_key;
     char *prefix;
@@ -248,7 +249,8 @@ struct rk_redis_caches {
     uint64_t get_bytes;
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
-    struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier, release;
+    struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier,
+        release;
     uint64_t last_reader; /* the ID of the latest read that asked for a fill token */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;

@@ -10,7 +10,8 @@
  * asks for about this many bytes at a time: first the small values and the
  * sizes of the others, then those in rounds. */
 enum { ROUND_BYTES = 8 << 20 };
-/* A stalled Redis issues the token when it continues, so a release must outlast the stall. */
+/* A stalled Redis issues the token when it continues, so a release must outlast the stall.
+ */
 enum { RELEASE_DEADLINE_MS = RK_CACHES_KEEP_MS };
 
 /* What cache_get.lua answers. */
@@ -286,10 +287,10 @@ void rk_cache_read_abandon(struct rk_cache_call *call)
     char reader[24];
     const struct rk_slice keys[] = {rk_caches_key(caches, 0, cache, part->key, ""),
                                     rk_caches_key(caches, 1, cache, part->key, ":fill")};
-    const struct rk_slice args[] = {
-        [RK_RELEASE_CHANNEL] = rk_caches_channel(caches),
-        [RK_RELEASE_MESSAGE] = rk_caches_message(caches, cache, part->key, false),
-        [RK_RELEASE_READER] = decimal(reader, call->reader)};
+    const struct rk_slice args[] = {[RK_RELEASE_CHANNEL] = rk_caches_channel(caches),
+                                    [RK_RELEASE_MESSAGE] =
+                                        rk_caches_message(caches, cache, part->key, false),
+                                    [RK_RELEASE_READER] = decimal(reader, call->reader)};
     /* It follows the read on its connection. If it cannot be sent, the token expires. */
     const struct rk_redis_eval eval = {
         .script = &caches->release,

@@ -437,11 +437,11 @@ static void replicas_confirm(struct rk_cache_call *call)
 {
     const struct rk_slice ping = RK_SLICE_LITERAL("PING");
     call->is_confirmed = true;
-    masters_ask(call, (struct rk_redis_command){
-                          .args = &ping,
-                          .arg_count = 1,
-                          .ask = {.done = on_confirmed,
-                                  .wait_replicas = call->caches->wait}});
+    masters_ask(call,
+                (struct rk_redis_command){
+                    .args = &ping,
+                    .arg_count = 1,
+                    .ask = {.done = on_confirmed, .wait_replicas = call->caches->wait}});
 }
 
 /* Sends the next commands, or fails the call. False: the entries are gone. */

@@ -82,7 +82,11 @@ struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call)
     struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
     uint64_t size = call->request.value.bytes.size + call->request.fence_name.size +
                     call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);
-    return rk_slice_of("1", !rk_redis_take_headroom(call->caches->redis, key, size));
+    struct rk_redis_caches *caches = call->caches;
+    if (rk_redis_take_headroom(caches->redis, key, size)) return RK_SLICE_EMPTY;
+    caches->check[0] = '1';
+    return rk_slice_of(caches->check,
+                       1 + rk_redis_memory_reading(caches->check + 1, caches->redis, key));
 }
 
 /* A JSON text: names are UTF-8 without NUL. */

@@ -1,9 +1,14 @@
 /* headroom.c - tells whether a small write fits below a share of maxmemory, from a recent
- * reading of its master's memory. Each reading gives this node an allowance of bytes. */
+ * reading of its master's memory. Each reading gives this node an allowance of bytes. A
+ * script that cannot run INFO gets the reading too. */
 #include "redis/client/redis_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 enum {
     READING_TTL_US = 1000000,
+    SCRIPT_READING_TTL_US = 20000, /* of one that replaces INFO, while scripts are sent */
     /* Of the free memory below the limit. Every node of the largest cluster can use its
      * allowance at the same time. */
     FREE_SHARE = 32,
@@ -26,31 +31,72 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server)
     return server->maxmemory / 10 * 9;
 }
 
+static bool is_usable(const struct rk_redis_link *link)
+{
+    return link != NULL && link->state == LINK_UP && !link->is_leaving;
+}
+
+static struct rk_redis_link *master_of(const struct rk_redis *redis, struct rk_slice key)
+{
+    return rk_redis_is_cluster(redis) ? redis->slots[rk_redis_slot(key)] : redis->nodes[0];
+}
+
+static void reading_start(struct rk_redis_link *link)
+{
+    struct rk_redis_headroom *headroom = &link->headroom;
+    if (headroom->is_reading) return;
+    headroom->covered_size = headroom->taken_size;
+    headroom->is_reading =
+        rk_redis_link_say(link, CALL_MEMORY, 2, (const char *const[]){"INFO", "memory"});
+}
+
 bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size)
 {
-    struct rk_redis_link *link =
-        rk_redis_is_cluster(redis) ? redis->slots[rk_redis_slot(key)] : redis->nodes[0];
-    if (link == NULL || link->state != LINK_UP || link->is_leaving) return false;
+    struct rk_redis_link *link = master_of(redis, key);
+    if (!is_usable(link)) return false;
     if (link->server.maxmemory == 0) return true;
     struct rk_redis_headroom *headroom = &link->headroom;
     uint64_t allowance = allowance_of(&link->server);
     uint64_t age_us = rk_redis_now() - headroom->read_us;
     /* The next reading starts halfway, so that it arrives before it is needed. None would
-     * help a write that exceeds half of the allowance. */
-    bool is_due = age_us > READING_TTL_US / 2 ||
-                  (headroom->taken_size + size > allowance / 2 && size <= allowance / 2);
-    if (is_due && !headroom->is_reading) {
-        headroom->covered_size = headroom->taken_size;
-        headroom->is_reading = rk_redis_link_say(link, CALL_MEMORY, 2,
-                                                 (const char *const[]){"INFO", "memory"});
-    }
+     * help a write that exceeds half of the allowance, unless its script depends on it. */
+    bool can_help = size <= allowance / 2 || link->server.scripts_lack_info;
+    if (age_us > READING_TTL_US / 2 ||
+        (headroom->taken_size + size > allowance / 2 && can_help))
+        reading_start(link);
     headroom->taken_size += size;
     return age_us <= READING_TTL_US && headroom->taken_size <= allowance;
+}
+
+void rk_redis_note_scripts(struct rk_redis *redis, uint32_t number, bool has_info)
+{
+    if (number == 0 || rk_redis_master(redis, number) == NULL) return;
+    struct rk_redis_link *link = redis->nodes[number - 1];
+    link->headroom.replaces_info = !has_info;
+    if (has_info)
+        link->server.scripts_lack_info = false;
+    else if (is_usable(link))
+        reading_start(link);
+}
+
+size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
+                               struct rk_slice key)
+{
+    struct rk_redis_link *link = master_of(redis, key);
+    if (link == NULL || !link->server.scripts_lack_info) return 0;
+    if (is_usable(link) && link->server.maxmemory != 0 &&
+        rk_redis_now() - link->headroom.read_us > SCRIPT_READING_TTL_US)
+        reading_start(link);
+    return (size_t)snprintf(out, RK_REDIS_READING_SIZE, " %" PRIu64 "/%" PRIu64,
+                            link->server.memory_used + link->headroom.taken_size,
+                            link->server.maxmemory);
 }
 
 void rk_redis_headroom_read(struct rk_redis_link *link, const struct redisReply *reply)
 {
     link->headroom.is_reading = false;
+    link->server.scripts_lack_info =
+        link->headroom.replaces_info && rk_redis_is_text(reply);
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_memory(&link->server, rk_redis_text(reply));
     link->headroom.taken_size -= link->headroom.covered_size;

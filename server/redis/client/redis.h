@@ -32,6 +32,7 @@ enum {
     RK_REDIS_SLOTS = 16384,
     RK_REDIS_TEXT_MAX = 256, /* of errors, with NUL */
     RK_REDIS_OWN_KEY_SIZE = RK_REDIS_PREFIX_MAX + 48,
+    RK_REDIS_READING_SIZE = 48,
 };
 
 enum rk_redis_level { RK_REDIS_INFO, RK_REDIS_WARN, RK_REDIS_ERROR };
@@ -50,7 +51,8 @@ struct rk_redis_server {
     uint64_t key_count;   /* of database 0; 0 if it may not be read */
     uint32_t replicas;    /* connected to it */
     bool is_valkey;
-    bool is_aof; /* appendonly yes; false, too, if it may not be read */
+    bool scripts_lack_info; /* but connections have it; see rk_redis_note_scripts */
+    bool is_aof;            /* appendonly yes; false, too, if it may not be read */
 };
 
 enum rk_redis_owner { RK_REDIS_OWNER_US, RK_REDIS_OWNER_OTHER, RK_REDIS_OWNER_UNDECIDED };
@@ -270,6 +272,14 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server);
  * master has no maxmemory, or a reading of the last second shows enough space below
  * rk_redis_cache_limit. False: not known, so the write's script must check. */
 bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_t size);
+/* Records whether a script on the master of that number could run INFO, which some managed
+ * services allow only on a connection. Call it regularly: if not, it reads the memory use.
+ */
+void rk_redis_note_scripts(struct rk_redis *redis, uint32_t number, bool has_info);
+/* Writes what a script needs instead of INFO, as lua/lib/memory.lua reads it, and returns
+ * its size. That is 0 if the scripts of the key's master can run INFO. */
+size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
+                               struct rk_slice key);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
 bool rk_redis_has_reserves(const struct rk_redis *redis); /* `reserve` in its URL */

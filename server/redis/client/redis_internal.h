@@ -134,6 +134,7 @@ struct rk_redis_headroom {
     uint64_t taken_size;   /* by the writes that this report may not include */
     uint64_t covered_size; /* the part of it that the reading in flight will include */
     bool is_reading;
+    bool replaces_info; /* the last script that tried could not run INFO */
 };
 
 /* The bulk calls of a link, or its other calls; see lanes.c. */

@@ -81,7 +81,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
 {
     const struct rk_store *store = call->store;
     const struct rk_store_io *io = &store->io;
-    char flags[16];
+    char flags[16 + RK_REDIS_READING_SIZE];
     size_t size = 0;
     if (store->format >= RK_STORE_FORMAT_TABLES) {
         const struct rk_redis_server *master =
@@ -105,6 +105,7 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
     if (is_packed) flags[size++] = RK_FEATURE_PACKED;
     if (is_packed || (io->has_worker_forms != NULL && io->has_worker_forms(io->context)))
         flags[size++] = RK_FEATURE_WORKERS;
+    size += rk_redis_memory_reading(flags + size, store->redis, call->topic->key);
     if (size != 0)
         set_required(args, RK_ARG_FEATURES,
                      rk_arena_copy(args->arena, rk_slice_of(flags, size)));

@@ -81,6 +81,8 @@ static void beat_heard(void *context, const struct rk_redis_result *result)
         return;
     }
     note_permissions(grace, reply);
+    rk_redis_note_scripts(store->redis, rk_redis_shard_of_slot(store->redis, grace->slot),
+                          rk_answer_number(reply, RK_BEAT_OUT_HAS_INFO) != 0);
     long long left_ms = reply->element[RK_BEAT_OUT_LEFT_MS]->integer;
     if (left_ms > 0 && grace->ends_ms <= now)
         rk_store_log(store, RK_REDIS_INFO,

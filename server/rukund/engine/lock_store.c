@@ -58,7 +58,8 @@ struct rk_lock_store {
     char loss[128];
     char identity[128];
     char text[256];
-    struct rk_lock_args args; /* being made */
+    struct rk_lock_args args;            /* being made */
+    char reading[RK_REDIS_READING_SIZE]; /* one of them */
 };
 
 static void claim_answered(void *context, const struct rk_redis_result *result);
@@ -126,6 +127,9 @@ static void args_begin(struct rk_lock_store *store, const char *operation, uint6
     rk_lock_args_put_number(&store->args, term);
     rk_lock_args_put_number(&store->args, history);
     rk_lock_args_put_number(&store->args, store->process_id);
+    size_t size =
+        rk_redis_memory_reading(store->reading, store->redis, store->key_slices[0]);
+    rk_lock_args_put(&store->args, rk_slice_of(store->reading, size));
 }
 
 static struct rk_slice identity_of(struct rk_lock_store *store)

@@ -571,6 +571,7 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
                    "cluster.info:nodes:inodes_low",
                    "cluster.info:nodes:tls_unusable", "node.health:tls_problem",
                    "node.health:public_metrics", "node.health:redis_policy_unknown",
+                   "node.health:redis_scripts_lack_info",
                    "node.health:backlog:lost_segment", "node.health:backlog:problem",
                    "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
                    "queue.discard_lost:more", "node.health:missing_shards",

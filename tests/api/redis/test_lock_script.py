@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
+from harness.paths import BUILD
 from harness.redis_server import Cluster, Redis, RedisError
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-SCRIPT = (ROOT / "server/redis/lua/store/lock.lua").read_text()
+SCRIPT = (BUILD / "server/redis/lua_lock.lua").read_text()
 KEYS = [f"p/rukun:{{lock}}:{name}" for name in ("meta", "records", "staging", "names", "never")]
 
 
@@ -38,7 +39,7 @@ def run(server):
     def call(operation, *args, term=5, history="77", cluster="c1", version=1, process=8):
         if operation == "claim" and not args:
             args = [0]
-        return script(server, operation, version, cluster, term, history, process, *args)
+        return script(server, operation, version, cluster, term, history, process, "", *args)
 
     return call
 
@@ -280,7 +281,7 @@ def test_a_large_batch_comes_in_parts(run, server):
 
 def test_nothing_is_half_done_while_the_slot_moves():
     """All keys named but one are there, or none is: no script runs but in a slot at rest."""
-    head = ["1", "c1", "5", "77", "8"]
+    head = ["1", "c1", "5", "77", "8", ""]
     batch = ["write", *head, 0, 0, 1, 111, 1, *changes({"1:0": "meta", "11:4": "lock"}, VIEW)]
     calls = [batch, ["claim", *head, 0], ["begin", *head, 0, 0, 7, 777]]
     with Cluster(replicas=0) as cluster:
@@ -432,7 +433,7 @@ def test_it_writes_the_same_keys_as_the_release(server, size, count):
     server("FLUSHALL")
     rng, locks, numbers = random.Random(size), {}, iter(range(2, 10**6, 2))
     call(old, "o/", "claim", 0)
-    call(SCRIPT, "p/", "claim", 8, 0)
+    call(SCRIPT, "p/", "claim", 8, "", 0)
     server("HSET", "o/" + KEYS[0][2:], "holder", "5:8", "beat", 1)  # the release ignores them
     for seq in range(count):
         changed, shown = random_batch(rng, locks, numbers, size)
@@ -441,7 +442,7 @@ def test_it_writes_the_same_keys_as_the_release(server, size, count):
         if seq % 3 == 0:
             call(old, "p/", *head, *released_changes(changed, *shown))
         else:
-            call(SCRIPT, "p/", head[0], 8, *head[1:], *changes(changed, *shown))
+            call(SCRIPT, "p/", head[0], 8, "", *head[1:], *changes(changed, *shown))
         if size < 100 or seq == count - 1:
             ours, theirs = (server("EVAL", CONTENTS, 0, prefix) for prefix in ("p/", "o/"))
             assert set(ours.split("\n")) ^ set(theirs.split("\n")) == set(), seq

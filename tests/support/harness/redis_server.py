@@ -265,13 +265,15 @@ class Redis:
 class Tap:
     """A way to a Redis that a test can make deaf: while is_muted, what Redis sends to those who
     subscribe is lost, and all connections live. before(data): called with what is about to be
-    sent to Redis. before_reply(data): called with each reply to a command, which it can delay."""
+    sent to Redis. before_reply(data): called with each reply to a command, which it can delay.
+    edit(data): returns what Redis receives instead."""
 
     def __init__(self, redis):
         self.redis = redis
         self.is_muted = False
         self.before = lambda data: None
         self.before_reply = lambda data: None
+        self.edit = lambda data: data
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.sockets = [self.listener]
@@ -292,18 +294,19 @@ class Tap:
                 self.sockets += [client, server]
                 subscribers = []
                 self._run(self._pass_on, client, server, lambda data, of=subscribers: (
-                    of.append(True) if b"SUBSCRIBE" in data else self.before(data)) or True)
+                    of.append(True) if b"SUBSCRIBE" in data else self.before(data)) or True,
+                    lambda data: self.edit(data))
                 self._run(self._pass_on, server, client, lambda data, of=subscribers: (
                     not self.is_muted if of else self.before_reply(data) or True))
         except OSError:
             pass
 
     @staticmethod
-    def _pass_on(source, target, may_pass):
+    def _pass_on(source, target, may_pass, edit=bytes):
         try:
             while data := source.recv(1 << 16):
                 if may_pass(data):
-                    target.sendall(data)
+                    target.sendall(edit(data))
         except OSError:
             pass
         for end in (source, target):

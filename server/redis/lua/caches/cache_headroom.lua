@@ -5,4 +5,7 @@
 local RECORDS_SHARE = 0.92
 
 -- must_check: RK_CHANGE_MUST_CHECK, which client/headroom.c decides.
-local function lacks_headroom(must_check, share) return must_check == '1' and is_above(share) end
+local function lacks_headroom(must_check, share)
+    node_reading = must_check or ''
+    return node_reading ~= '' and is_above(share)
+end

@@ -7,8 +7,13 @@ local ENTRIES_SHARE = 0.9
 -- such requests store only the minimum.
 local OVERDRAWN_SHARE = 1.05
 
+-- The argument that ends with the node's own reading, " <used>/<limit>", if scripts cannot run INFO.
+local node_reading = ''
+
 -- The bytes that count toward maxmemory, and that limit or 0. nil without the INFO permission.
 local function memory_read()
+    local used, limit = node_reading:match(' (%d+)/(%d+)$')
+    if used then return tonumber(used), tonumber(limit) end
     local info = redis.pcall('INFO', 'memory')
     if type(info) ~= 'string' then return nil end
     local function field(name) return tonumber(info:match('\n' .. name .. ':(%d+)')) or 0 end

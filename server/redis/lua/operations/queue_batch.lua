@@ -15,6 +15,7 @@
 -- nil without any effect. RK_ONLY lists the arguments that it handles.
 -- tests/api/redis/test_batch_script.py compares the two paths.
 --- @include "lib/records.lua"
+--- @include "lib/memory.lua"
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"
 --- @include "fast/summary.lua"
@@ -79,6 +80,7 @@ local server = is_writable and redis or {
 local function run(a)
     local size, operation = #a, a[RK_ARG_OP]
     local last = size - 1 - a[size]
+    node_reading = a[RK_ARG_FEATURES]
     local response = is_writable and fast[operation] and
         RK_ONLY(a, 0, 'ARG',
             'OP PREFIX_SIZE CHANNEL CLIENT SEQ FIRST_UNANSWERED KEEP_MS FEATURES ' ..

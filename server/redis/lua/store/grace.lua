@@ -6,7 +6,9 @@ local grace_ms, limit_ms = ARGV[RK_BEAT_GRACE_MS] + 0, ARGV[RK_BEAT_LIMIT_MS] + 
 local out = {[RK_BEAT_OUT_NOW] = now, [RK_BEAT_OUT_LEFT_MS] = 0, [RK_BEAT_OUT_ENDS_AT] = 0}
 
 -- A replica acknowledges once per second.
-local replication = tostring(redis.pcall('INFO', 'replication'))
+local replication = redis.pcall('INFO', 'replication')
+out[RK_BEAT_OUT_HAS_INFO] = type(replication) == 'string' and 1 or 0
+replication = tostring(replication)
 out[RK_BEAT_OUT_REPLID] = tonumber((replication:match('\nmaster_replid:(%x+)') or '0'):sub(1, 8), 16)
 out[RK_BEAT_OUT_REPLICAS] = select(2, replication:gsub('state=online[^\n]*,lag=[0-2]%D', ''))
 

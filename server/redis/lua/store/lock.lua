@@ -4,16 +4,18 @@
 -- KEYS: 1 meta, 2 records, 3 staging, 4 names, 5 one that never exists: while the slot moves to
 -- another server of a Cluster, Redis answers TRYAGAIN for want of it instead of running half
 -- a script, up to the first key not named here that is not there. ARGV: operation, format,
--- cluster, term, history, process, then what the operation takes. The first of the answer is 'ok' or
--- why not: 'format', 'foreign', 'fenced', 'regress', 'again', each with a word to it.
+-- cluster, term, history, process, the node's reading for lib/memory.lua, then what the operation
+-- takes. The first of the answer is 'ok' or why not: 'format', 'foreign', 'fenced', 'regress',
+-- 'again', each with a word to it.
 --- @include "lib/long_arguments.lua"
+--- @include "lib/memory.lua"
 local meta, records, staging, names, never = unpack(KEYS, 1, 5)
 local operation, format, cluster, term, history, process = unpack(ARGV, 1, 6)
 local ARGV, redis, unpack = ARGV, redis, unpack -- locals are faster than globals
 local SLICE = 1000 -- arguments of one command
 local BUSY = 100 -- arguments of a batch from which make_table pays off
 local RECORD_BYTES = 256 -- counted beside a record, for its field and its part of a view
-local at = 7 -- of the next argument
+local at = 8 -- of the next argument
 local view = string.sub(meta, 1, #meta - #'rukun:{lock}:meta') .. '{lock}:'
 
 local function take()
@@ -68,7 +70,8 @@ local overdraft
 local function reserve()
     local least, most = 2 ^ 18, 2 ^ 23
     if overdraft < least then return least end
-    local maxmemory = tostring(redis.pcall('INFO', 'memory')):match('\nmaxmemory:(%d+)')
+    node_reading = ARGV[7]
+    local _, maxmemory = memory_read()
     return math.min(maxmemory and maxmemory / 32 or most, most)
 end
 

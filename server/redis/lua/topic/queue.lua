@@ -25,6 +25,7 @@ local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
 local EPOCH_MS = 1577836800000 -- of the numbers of messages
 local IDLE_MS = 600000 -- RK_NAMES_IDLE_MS
 local SMALL_BYTES = 2 ^ 20 -- see small_bytes
+node_reading = ARGV[RK_ARG_FEATURES]
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
