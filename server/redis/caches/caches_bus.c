@@ -363,7 +363,7 @@ static void update_index(struct rk_redis_caches *caches, const json_t *message,
                          uint32_t master, bool is_its_own)
 {
     uint16_t source = is_its_own ? (uint16_t)master : RK_KEY_SOURCE_UNORDERED;
-    if (!caches->index.is_live && !caches->index.is_next_live) return;
+    if (!rk_caches_index_takes_changes(caches)) return;
     if (message == NULL) {
         rk_caches_index_gap(caches);
     } else if (is_word(message, "op", "invalidate")) {

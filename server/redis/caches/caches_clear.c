@@ -84,31 +84,47 @@ static void on_task(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
+/* How many tasks like this one, with their rules, fit the share of each master's memory. */
+static uint64_t tasks_max_of(const struct rk_redis *redis, size_t start_size)
+{
+    enum { MAXMEMORY_SHARE = 64, TASKS_MIN = 8, TASK_SIZE = 200, RULE_SIZE = 40 };
+    uint64_t maxmemory = UINT64_C(4) << 30; /* also counts for a master without a limit */
+    uint32_t master_count = rk_redis_node_count(redis);
+    for (uint32_t i = 1; i <= master_count; i++) {
+        const struct rk_redis_server *master = rk_redis_master(redis, i);
+        if (master != NULL && master->maxmemory != 0 && master->maxmemory < maxmemory)
+            maxmemory = master->maxmemory;
+    }
+    uint64_t rule_count =
+        rk_redis_has_slots(redis) && master_count != 0 ? RK_REDIS_SLOTS / master_count : 1;
+    uint64_t size = TASK_SIZE + 2 * start_size + rule_count * (RULE_SIZE + start_size);
+    uint64_t count = maxmemory / MAXMEMORY_SHARE / size;
+    return count > TASKS_MIN ? count : TASKS_MIN;
+}
+
 static void task_send(struct rk_cache_call *call, const char *operation)
 {
-    /* Every request on an entry reads all rules, and a Cluster stores 16,384 copies. */
-    enum { CLUSTER_TASKS_MAX = 8 };
     struct rk_cache_clears *clears = &call->caches->clears;
-    char id[24], left_ms[24], tasks_max[12];
+    char id[24], left_ms[24], tasks_max[24];
+    const struct rk_slice start = rk_cache_clear_start(call);
     uint64_t now = rk_redis_caches_now();
     (void)snprintf(id, sizeof(id), "%" PRIu64, call->clear.task_id);
     (void)snprintf(left_ms, sizeof(left_ms), "%" PRIu64,
                    call->deadline_ms > now ? call->deadline_ms - now : 0);
-    (void)snprintf(tasks_max, sizeof(tasks_max), "%d",
-                   rk_redis_has_slots(call->caches->redis) ? CLUSTER_TASKS_MAX
-                                                           : RK_CACHE_TASKS_MAX);
+    (void)snprintf(tasks_max, sizeof(tasks_max), "%" PRIu64,
+                   tasks_max_of(call->caches->redis, start.size));
     const struct rk_slice key = rk_slice_of_string(clears->tasks_key);
     const struct rk_slice args[RK_CLEAR_END] = {
         [RK_INDEX_OP] = rk_slice_of_string(operation),
         [RK_CLEAR_CHANNEL] = tasks_channel(call->caches),
-        [RK_CLEAR_START] = rk_cache_clear_start(call),
+        [RK_CLEAR_START] = start,
         [RK_CLEAR_ID] = rk_slice_of_string(id),
         [RK_CLEAR_CACHE] = rk_cache_call_cache(call),
         [RK_CLEAR_PREFIX] = call->request.prefix,
         [RK_CLEAR_LEFT_MS] = rk_slice_of_string(left_ms),
         [RK_CLEAR_TASKS_MAX] = rk_slice_of_string(tasks_max),
     };
-    if (args[RK_CLEAR_START].size == 0)
+    if (start.size == 0)
         rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
     else if (rk_cache_parts_renew(call, 1))
         (void)rk_cache_script_eval(call->parts, &clears->tasks, &key, 1, args, RK_CLEAR_END,

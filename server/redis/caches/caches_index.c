@@ -6,34 +6,83 @@
  * caches_barrier.c first makes sure that the node has heard all earlier writes. Otherwise
  * they share the next scan.
  *
- * No notification reports an expiry, so an index in use is regularly replaced by a new one.
- * An unused one is freed instead. */
+ * No notification reports an expiry, so an index in use is replaced by a new one: after a
+ * while, when it is nearly full, and when it has given up a cache. An unused one is freed.
+ *
+ * caches_internal.h names the states of the index and of its load:
+ *
+ *   load    NONE -> SUBSCRIBING -> FOLLOWING -> NONE, and the index is NEW
+ *           NONE -> DUE         -> BLIND     -> NONE, and the index is a SNAPSHOT
+ *   index   NEW -> LIVE when a barrier has passed
+ *   a gap   moves the load to the second row, and makes a NEW or LIVE index a SNAPSHOT */
 #include "redis/caches/caches_internal.h"
 #include "redis/client/shards.h"
 
-enum { LIFETIME_MS = 600000, TAP_POLL_MS = 1 };
+enum {
+    LIFETIME_MS = 600000,
+    TAP_POLL_MS = 1,
+    /* A cache that does not fit is tried again after 1, 2, 4, ... of its own scans. A load
+     * costs up to three scans, so that adds at most a tenth in the long run. */
+    SCANS_PER_RELOAD_MAX = 32,
+};
 
 _Static_assert((int)RK_KEY_INDEX_KEY_SIZE_MAX >= (int)RK_NAME_MAX, "every key fits");
+
+static bool is_live(const struct rk_caches_index *index)
+{
+    return index->state == RK_INDEX_NEW || index->state == RK_INDEX_LIVE;
+}
+
+static bool is_load_live(const struct rk_caches_index *index)
+{
+    return index->load == RK_LOAD_SUBSCRIBING || index->load == RK_LOAD_FOLLOWING;
+}
+
+static bool is_load_scanning(const struct rk_caches_index *index)
+{
+    return index->load == RK_LOAD_FOLLOWING || index->load == RK_LOAD_BLIND;
+}
+
+static bool has_calls(const struct rk_caches_index *index, enum rk_index_queue queue)
+{
+    return !rk_list_is_empty(&index->queues[queue]);
+}
+
+/* Holds between the functions of the header. No call waits for something that never ends.
+ */
+static void check_state(const struct rk_caches_index *index)
+{
+    bool has_barrier = index->barrier.open_count != 0;
+    RK_ASSERT((index->current != NULL) == (index->state != RK_INDEX_ABSENT));
+    RK_ASSERT((index->next != NULL) == (index->load != RK_LOAD_NONE));
+    RK_ASSERT(!is_live(index) || index->load == RK_LOAD_NONE || is_load_live(index));
+    RK_ASSERT(!has_barrier || is_live(index));
+    RK_ASSERT(!has_calls(index, RK_QUEUE_BARRIER) || has_barrier);
+    RK_ASSERT(!has_calls(index, RK_QUEUE_LOAD) ||
+              (is_load_scanning(index) && !is_live(index)));
+    RK_ASSERT(!has_calls(index, RK_QUEUE_NEXT) ||
+              (is_live(index) ? has_barrier : index->load != RK_LOAD_NONE));
+}
 
 static struct rk_cache_call *waiter_of(struct rk_list *link)
 {
     return RK_CONTAINER(link, struct rk_cache_call, link);
 }
 
-static void waiters_move(struct rk_list *to, struct rk_list *from)
+/* The calls that have arrived so far wait for the barrier or the load that begins now. */
+static void admit(struct rk_caches_index *index, enum rk_index_queue queue)
 {
-    rk_list_each_safe (link, from) {
-        rk_list_remove(link);
-        rk_list_push_back(to, link);
-    }
+    RK_ASSERT(!has_calls(index, queue));
+    rk_list_splice_back(&index->queues[queue], &index->queues[RK_QUEUE_NEXT]);
 }
 
 /* Through the timer, because a call may respond and end as soon as it runs. With
  * RK_KEYS_AWAITED, each one asks for the index again. */
-static void release(struct rk_list *waiters, enum rk_cache_key_source source)
+static void release(struct rk_caches_index *index, enum rk_index_queue queue,
+                    enum rk_cache_key_source source)
 {
-    while (!rk_list_is_empty(waiters)) {
-        struct rk_cache_call *call = waiter_of(waiters->next);
+    while (has_calls(index, queue)) {
+        struct rk_cache_call *call = waiter_of(index->queues[queue].next);
         rk_list_remove(&call->link);
         call->clear.source = source;
         rk_cache_call_wake_at(call, 0);
@@ -43,36 +92,52 @@ static void release(struct rk_list *waiters, enum rk_cache_key_source source)
 void rk_caches_index_init(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
-    rk_list_init(&index->waiting);
-    rk_list_init(&index->at_barrier);
-    rk_list_init(&index->at_load);
-    rk_list_init(&index->scanning);
+    for (int queue = 0; queue < RK_QUEUE_COUNT; queue++)
+        rk_list_init(&index->queues[queue]);
     index->run_ms = UINT64_MAX;
+    index->scans_max = 1;
+}
+
+bool rk_caches_index_takes_changes(const struct rk_redis_caches *caches)
+{
+    return is_live(&caches->index) || is_load_live(&caches->index);
 }
 
 void rk_caches_index_gap(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
-    if (!index->is_live && !index->is_next_live) return;
-    index->is_live = index->is_next_live = false;
+    if (!rk_caches_index_takes_changes(caches)) return;
+    if (is_live(index)) index->state = RK_INDEX_SNAPSHOT;
+    if (index->load == RK_LOAD_SUBSCRIBING) index->load = RK_LOAD_DUE;
+    if (index->load == RK_LOAD_FOLLOWING) index->load = RK_LOAD_BLIND;
     rk_cache_barrier_cancel(caches);
     (void)rk_redis_channels_tap(caches->redis, NULL);
-    release(&index->at_barrier, RK_KEYS_AWAITED);
-    release(&index->waiting, RK_KEYS_AWAITED);
+    release(index, RK_QUEUE_BARRIER, RK_KEYS_AWAITED);
+    release(index, RK_QUEUE_NEXT, RK_KEYS_AWAITED);
+    check_state(index);
+}
+
+static void load_cancel(struct rk_redis_caches *caches)
+{
+    struct rk_caches_index *index = &caches->index;
+    rk_key_index_free(index->next);
+    index->next = NULL;
+    index->load = RK_LOAD_NONE;
+    rk_redis_caches_drop(caches, RK_CACHE_LOAD_NUMBER);
 }
 
 void rk_caches_index_discard(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
     rk_caches_index_gap(caches);
+    load_cancel(caches);
     rk_key_index_free(index->current);
-    rk_key_index_free(index->next);
-    index->current = index->next = NULL;
-    index->is_loading = false;
+    index->current = NULL;
+    index->state = RK_INDEX_ABSENT;
     index->run_ms = UINT64_MAX;
-    rk_redis_caches_drop(caches, RK_CACHE_LOAD_NUMBER);
-    release(&index->at_load, RK_KEYS_SCANNED);
-    release(&index->waiting, RK_KEYS_AWAITED);
+    release(index, RK_QUEUE_LOAD, RK_KEYS_SCANNED);
+    release(index, RK_QUEUE_NEXT, RK_KEYS_AWAITED);
+    check_state(index);
 }
 
 /* Older nodes do not announce fill tokens, and a proxy for several shards does not keep
@@ -97,27 +162,28 @@ static void check_live(struct rk_redis_caches *caches)
 static void barrier_start(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
-    if (!index->is_live || index->barrier.open_count != 0) return;
-    waiters_move(&index->at_barrier, &index->waiting);
+    if (!is_live(index) || index->barrier.open_count != 0) return;
+    admit(index, RK_QUEUE_BARRIER);
     if (!rk_cache_barrier_send(caches)) rk_caches_index_gap(caches);
 }
 
 /* --- loading -------------------------------------------------------------------------- */
 
-/* False: out of memory. */
+/* Makes sure that a load is on its way. False: out of memory. */
 static bool load_prepare(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
-    RK_ASSERT(index->next == NULL && !index->is_loading);
+    if (index->load != RK_LOAD_NONE) return true;
+    check_live(caches);
     index->next = rk_key_index_new(index->size_max);
     if (index->next == NULL) return false;
-    check_live(caches);
+    index->load = can_be_live(caches) ? RK_LOAD_SUBSCRIBING : RK_LOAD_DUE;
     index->masters_seen = rk_redis_masters_seen(caches->redis);
-    index->loaded_page_count = 0;
-    index->is_used = false;
+    index->loaded_page_count = index->scan_count = 0;
+    index->use_count = 0;
+    index->reload_size = UINT64_MAX;
     index->run_ms = 0;
-    index->is_next_live = can_be_live(caches);
-    if (index->is_next_live && !rk_redis_channels_tap(caches->redis, &caches->bus))
+    if (is_load_live(index) && !rk_redis_channels_tap(caches->redis, &caches->bus))
         rk_caches_index_gap(caches);
     rk_caches_timer_set(caches);
     return true;
@@ -127,12 +193,13 @@ static void load_start(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
     struct rk_request request;
+    RK_ASSERT(index->load == RK_LOAD_SUBSCRIBING || index->load == RK_LOAD_DUE);
+    index->load = is_load_live(index) ? RK_LOAD_FOLLOWING : RK_LOAD_BLIND;
     rk_request_init(&request, RK_OP_CACHE_INVALIDATE);
-    if (index->is_live)
+    if (is_live(index))
         request.traffic = RK_TRAFFIC_BULK;
     else
-        waiters_move(&index->at_load, &index->waiting);
-    index->is_loading = true;
+        admit(index, RK_QUEUE_LOAD);
     rk_redis_caches_call(caches, RK_CACHE_LOAD_NUMBER, &request, RK_CACHE_SWEEP_STEP_MS);
 }
 
@@ -156,7 +223,7 @@ uint64_t rk_caches_index_load(struct rk_redis_caches *caches,
 {
     struct rk_caches_index *index = &caches->index;
     uint64_t added_count = 0;
-    RK_ASSERT(index->is_loading);
+    RK_ASSERT(is_load_scanning(index));
     index->loaded_page_count++;
     for (size_t i = 0; i < found->elements; i++) {
         struct rk_slice cache;
@@ -166,53 +233,71 @@ uint64_t rk_caches_index_load(struct rk_redis_caches *caches,
         if (is_indexable(key))
             added_count += rk_key_index_add(index->next, cache, key, (uint16_t)master);
     }
-    wake_impatient(&index->at_load);
-    if (!index->is_live) wake_impatient(&index->waiting);
+    wake_impatient(&index->queues[RK_QUEUE_LOAD]);
+    if (!is_live(index)) wake_impatient(&index->queues[RK_QUEUE_NEXT]);
     return added_count;
+}
+
+static void plan_reload(struct rk_caches_index *index)
+{
+    index->expires_ms = index->run_ms = rk_redis_caches_now() + LIFETIME_MS;
+    /* If the load itself has taken much of the space, another one would free little. */
+    if (rk_key_index_size(index->current) <= index->size_max / 2)
+        index->reload_size = index->size_max / 4 * 3;
+    index->scan_count = 0;
+    if (rk_key_index_covers_all(index->current))
+        index->scans_max = 1;
+    else if (index->scans_max < SCANS_PER_RELOAD_MAX)
+        index->scans_max *= 2;
 }
 
 void rk_caches_index_loaded(struct rk_redis_caches *caches, enum rk_status status)
 {
     struct rk_caches_index *index = &caches->index;
-    RK_ASSERT(index->is_loading);
-    if (status != RK_OK) {
+    RK_ASSERT(is_load_scanning(index));
+    if (status == RK_OK) {
+        rk_key_index_free(index->current);
+        index->current = index->next;
+        index->next = NULL;
+        index->state = index->load == RK_LOAD_FOLLOWING ? RK_INDEX_NEW : RK_INDEX_SNAPSHOT;
+        index->load = RK_LOAD_NONE;
+        index->page_count = index->loaded_page_count;
+        plan_reload(index);
+        release(index, RK_QUEUE_LOAD, RK_KEYS_INDEXED);
+        barrier_start(caches);
+        if (!is_live(index)) release(index, RK_QUEUE_NEXT, RK_KEYS_AWAITED);
+    } else if (is_live(index)) {
+        load_cancel(caches);
+        index->run_ms = index->expires_ms;
+    } else {
         rk_caches_index_discard(caches);
-        return;
     }
-    rk_key_index_free(index->current);
-    index->current = index->next;
-    index->is_live = index->is_next_live;
-    index->next = NULL;
-    index->is_next_live = index->is_loading = index->takes_removals = false;
-    index->page_count = index->loaded_page_count;
-    index->run_ms = rk_redis_caches_now() + LIFETIME_MS;
-    release(&index->at_load, RK_KEYS_INDEXED);
-    barrier_start(caches);
-    if (!index->is_live) release(&index->waiting, RK_KEYS_AWAITED);
+    check_state(index);
 }
 
 void rk_caches_index_run(struct rk_redis_caches *caches, uint64_t now_ms)
 {
     struct rk_caches_index *index = &caches->index;
-    if (index->current == NULL && index->next == NULL) return;
+    if (index->state == RK_INDEX_ABSENT && index->load == RK_LOAD_NONE) return;
     if (rk_cache_barrier_is_overdue(caches, now_ms)) rk_caches_index_gap(caches);
     check_live(caches);
     if (now_ms < index->run_ms) return;
     index->run_ms = UINT64_MAX;
-    if (index->next == NULL) {
-        if (!index->is_live || !index->is_used || !load_prepare(caches))
+    if (index->load == RK_LOAD_NONE) {
+        if (!is_live(index) || index->use_count == 0 || !load_prepare(caches))
             rk_caches_index_discard(caches);
-    } else if (!index->is_next_live || rk_redis_channels_are_tapped(caches->redis)) {
+    } else if (index->load == RK_LOAD_DUE || rk_redis_channels_are_tapped(caches->redis)) {
         load_start(caches);
     } else {
         index->run_ms = now_ms + TAP_POLL_MS;
     }
+    check_state(index);
 }
 
 void rk_caches_index_expire(struct rk_redis_caches *caches)
 {
-    struct rk_caches_index *index = &caches->index;
-    if (index->is_live && index->next == NULL) (void)load_prepare(caches);
+    if (is_live(&caches->index)) (void)load_prepare(caches);
+    check_state(&caches->index);
 }
 
 /* --- notifications -------------------------------------------------------------------- */
@@ -225,21 +310,26 @@ void rk_caches_index_change(struct rk_redis_caches *caches, struct rk_slice cach
     struct rk_caches_index *index = &caches->index;
     if (!is_indexable(key)) return;
     if (is_deleted) {
-        if (index->is_live && index->takes_removals)
+        if (index->state == RK_INDEX_LIVE)
             rk_key_index_remove(index->current, cache, key, source);
         return;
     }
-    if (index->is_live) (void)rk_key_index_add(index->current, cache, key, source);
-    if (index->is_next_live) (void)rk_key_index_add(index->next, cache, key, source);
+    if (is_load_live(index)) (void)rk_key_index_add(index->next, cache, key, source);
+    if (!is_live(index)) return;
+    (void)rk_key_index_add(index->current, cache, key, source);
+    if (index->use_count != 0 && rk_key_index_size(index->current) > index->reload_size)
+        rk_caches_index_expire(caches);
 }
 
 void rk_caches_index_passed(struct rk_redis_caches *caches)
 {
     struct rk_caches_index *index = &caches->index;
+    RK_ASSERT(is_live(index));
+    index->state = RK_INDEX_LIVE;
     check_live(caches);
-    index->takes_removals = true;
-    release(&index->at_barrier, RK_KEYS_INDEXED);
-    if (!rk_list_is_empty(&index->waiting)) barrier_start(caches);
+    release(index, RK_QUEUE_BARRIER, RK_KEYS_INDEXED);
+    if (has_calls(index, RK_QUEUE_NEXT)) barrier_start(caches);
+    check_state(index);
 }
 
 /* --- requests ------------------------------------------------------------------------- */
@@ -256,11 +346,10 @@ const struct rk_key_index *rk_caches_index_of(const struct rk_cache_call *call)
 static bool should_scan(const struct rk_cache_call *call, uint64_t now_ms)
 {
     const struct rk_caches_index *index = &call->caches->index;
-    if (index->current != NULL && rk_caches_index_of(call) == NULL) return true;
-    if (!rk_list_is_empty(&index->scanning)) return false;
-    if (index->is_live) return now_ms >= call->clear.barrier_until_ms;
+    if (has_calls(index, RK_QUEUE_SCAN)) return false;
+    if (is_live(index)) return now_ms >= call->clear.barrier_until_ms;
     bool is_repeat = index->asked_ms != 0 && now_ms < index->asked_ms + LIFETIME_MS;
-    return index->next == NULL && !(is_repeat && can_be_live(call->caches));
+    return index->load == RK_LOAD_NONE && !(is_repeat && can_be_live(call->caches));
 }
 
 bool rk_caches_index_wait(struct rk_cache_call *call, uint64_t now_ms)
@@ -268,21 +357,41 @@ bool rk_caches_index_wait(struct rk_cache_call *call, uint64_t now_ms)
     struct rk_redis_caches *caches = call->caches;
     struct rk_caches_index *index = &caches->index;
     struct rk_cache_clear *clear = &call->clear;
-    bool scans = should_scan(call, now_ms);
+    bool is_given_up = index->state != RK_INDEX_ABSENT && rk_caches_index_of(call) == NULL;
+    bool scans = is_given_up || should_scan(call, now_ms);
     index->asked_ms = now_ms;
-    if (scans || (!index->is_live && index->next == NULL && !load_prepare(caches))) {
+    if (scans || (!is_live(index) && !load_prepare(caches))) {
         rk_list_remove(&call->link);
+        /* The keys that did not fit may have expired since. */
+        if (is_given_up && ++index->scan_count >= index->scans_max)
+            (void)load_prepare(caches);
         return false;
     }
-    index->is_used |= index->is_live;
-    if (!rk_list_is_linked(&call->link)) rk_list_push_back(&index->waiting, &call->link);
-    if (!index->is_live && clear->scan_until_ms < clear->load_until_ms)
+    index->use_count += is_live(index);
+    if (!rk_list_is_linked(&call->link))
+        rk_list_push_back(&index->queues[RK_QUEUE_NEXT], &call->link);
+    if (!is_live(index) && clear->scan_until_ms < clear->load_until_ms)
         clear->scan_until_ms = clear->load_until_ms;
-    rk_cache_call_sleep(call, index->is_live && now_ms < clear->barrier_until_ms
+    rk_cache_call_sleep(call, is_live(index) && now_ms < clear->barrier_until_ms
                                   ? clear->barrier_until_ms
                                   : call->deadline_ms);
     barrier_start(caches);
+    check_state(index);
     return true;
+}
+
+void rk_caches_index_scans(struct rk_cache_call *call)
+{
+    if (!rk_list_is_linked(&call->link))
+        rk_list_push_back(&call->caches->index.queues[RK_QUEUE_SCAN], &call->link);
+}
+
+uint32_t rk_caches_index_page_count(const struct rk_cache_call *call)
+{
+    const struct rk_caches_index *index = &call->caches->index;
+    bool awaits_load =
+        call->clear.source == RK_KEYS_AWAITED && !is_live(index) && is_load_scanning(index);
+    return awaits_load ? index->loaded_page_count : call->clear.page_count;
 }
 
 uint64_t rk_caches_index_size(const struct rk_redis_caches *caches)

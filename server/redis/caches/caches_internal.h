@@ -68,7 +68,6 @@ struct rk_cache_clear {
 #define RK_CACHE_SWEEP_NUMBER UINT64_MAX
 #define RK_CACHE_LOAD_NUMBER  (UINT64_MAX - 1) /* the scan that loads the index */
 enum { RK_CACHE_SWEEP_STEP_MS = 30000 };
-enum { RK_CACHE_TASKS_MAX = 64 }; /* invalidations that wait for their sweep */
 
 struct rk_cache_clears {
     struct rk_redis_script sweep, rule, tasks;
@@ -93,20 +92,47 @@ struct rk_cache_barrier {
     struct rk_cache_barrier_part parts[RK_REDIS_NODES_MAX]; /* by master */
 };
 
+/* What the complete index is good for. */
+enum rk_index_state {
+    RK_INDEX_ABSENT,
+    RK_INDEX_SNAPSHOT, /* it serves only the requests that arrived before its load began */
+    RK_INDEX_NEW,      /* it is live, but takes no removals until a barrier has passed */
+    RK_INDEX_LIVE,     /* no notification was lost since its load began */
+};
+
+/* How far the load of the next index has come. */
+enum rk_load_state {
+    RK_LOAD_NONE,
+    RK_LOAD_SUBSCRIBING, /* it scans once every master has confirmed the subscription */
+    RK_LOAD_DUE,         /* it scans at once, without notifications */
+    RK_LOAD_FOLLOWING,   /* it scans, and has all notifications; the result is live */
+    RK_LOAD_BLIND,       /* it scans, and may have missed some; the result is a snapshot */
+};
+
+/* Where a request is that needs keys. */
+enum rk_index_queue {
+    RK_QUEUE_NEXT,    /* it waits for the next barrier or load */
+    RK_QUEUE_BARRIER, /* it waits for the barrier in flight */
+    RK_QUEUE_LOAD,    /* it waits for the load in progress */
+    RK_QUEUE_SCAN,    /* it scans by itself */
+    RK_QUEUE_COUNT,
+};
+
 struct rk_caches_index {
+    enum rk_index_state state;
+    enum rk_load_state load;
     struct rk_key_index *current, *next; /* the complete one, and the one being loaded */
     uint64_t size_max;                   /* of each */
     uint64_t masters_seen;
-    uint64_t run_ms; /* when `next` is loaded, or else when `current` expires */
+    uint64_t run_ms;                        /* the next step of a load, or expires_ms */
     uint32_t page_count, loaded_page_count; /* of SCAN, for `current` and `next` */
     uint64_t asked_ms;                      /* when a request last needed keys; 0: never */
-    bool is_live, is_next_live; /* no notification was lost since its load began */
-    bool is_loading;
-    bool is_used; /* `current`, since the last load began */
-    bool takes_removals;
-    /* Calls: for the next barrier or load, for the one in progress, and with their own
-     * scan. */
-    struct rk_list waiting, at_barrier, at_load, scanning;
+    uint64_t use_count;                     /* requests since the last load began */
+    /* A new load is due at this time or size, or after so many scans for caches that
+     * `current` has given up. */
+    uint64_t expires_ms, reload_size;
+    uint32_t scan_count, scans_max;
+    struct rk_list queues[RK_QUEUE_COUNT];
     struct rk_cache_barrier barrier;
 };
 
@@ -405,6 +431,10 @@ void rk_caches_index_passed(struct rk_redis_caches *caches); /* the barrier */
 /* Puts the call to sleep, and changes its source once the wait is over. False: the
  * call must scan by itself. */
 bool rk_caches_index_wait(struct rk_cache_call *call, uint64_t now_ms);
+void rk_caches_index_scans(struct rk_cache_call *call); /* it scans by itself */
+bool rk_caches_index_takes_changes(const struct rk_redis_caches *caches);
+/* The pages that the call has searched, or that the load has for which it waits. */
+uint32_t rk_caches_index_page_count(const struct rk_cache_call *call);
 /* NULL unless it is loaded and covers the call's cache. */
 const struct rk_key_index *rk_caches_index_of(const struct rk_cache_call *call);
 uint64_t rk_caches_index_size(const struct rk_redis_caches *caches);

@@ -8,7 +8,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { SLOTS_PER_ROUND = 1024, ARGS_MAX = RK_CACHE_TASKS_MAX * RK_RULE_END };
+enum {
+    SLOTS_PER_ROUND = 1024,
+    RULES_PER_ROUND = 64,
+    ARGS_MAX = RULES_PER_ROUND * RK_RULE_END
+};
 
 static uint32_t slot_count(const struct rk_redis_caches *caches)
 {

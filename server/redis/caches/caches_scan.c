@@ -278,12 +278,9 @@ static bool has_scanned_enough(const struct rk_cache_call *call, uint64_t now)
 {
     const struct rk_redis_caches_io *io = &call->caches->io;
     uint64_t key_count = cluster_key_count(call->caches->redis);
-    const struct rk_caches_index *index = &call->caches->index;
-    bool awaits_load =
-        call->clear.source == RK_KEYS_AWAITED && !index->is_live && index->is_loading;
-    uint32_t page_count = awaits_load ? index->loaded_page_count : call->clear.page_count;
     return !is_background(call) && call->clear.step == RK_CLEAR_SCANNING &&
-           page_count >= SCAN_PAGES_MIN && now >= call->clear.scan_until_ms &&
+           rk_caches_index_page_count(call) >= SCAN_PAGES_MIN &&
+           now >= call->clear.scan_until_ms &&
            (key_count == 0 || key_count >= CLUSTER_KEYS_MIN) && io->has_clears != NULL &&
            io->has_clears(io->context);
 }
@@ -310,8 +307,7 @@ static void page_next(struct rk_cache_call *call, uint64_t now)
         rk_caches_index_expire(call->caches);
     }
     clear->source = RK_KEYS_SCANNED;
-    if (!is_load(call) && !rk_list_is_linked(&call->link))
-        rk_list_push_back(&call->caches->index.scanning, &call->link);
+    if (!is_load(call)) rk_caches_index_scans(call);
     rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);
 }
 

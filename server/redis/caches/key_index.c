@@ -295,6 +295,11 @@ bool rk_key_index_covers(const struct rk_key_index *index, struct rk_slice name)
     return !index->is_abandoned && (cache == NULL || !cache->is_excluded);
 }
 
+bool rk_key_index_covers_all(const struct rk_key_index *index)
+{
+    return !index->is_abandoned && index->exclusion_count == 0;
+}
+
 struct rk_slice rk_key_index_next(const struct rk_key_index *index, struct rk_slice name,
                                   struct rk_slice prefix, struct rk_slice after)
 {

@@ -26,6 +26,7 @@ void rk_key_index_remove(struct rk_key_index *index, struct rk_slice cache,
                          struct rk_slice key, uint16_t source);
 /* False if the index has given up the cache. */
 bool rk_key_index_covers(const struct rk_key_index *index, struct rk_slice cache);
+bool rk_key_index_covers_all(const struct rk_key_index *index);
 /* The first key that has the prefix and follows `after`, which may be empty. Empty if there
  * is none. Lent until the index changes. */
 struct rk_slice rk_key_index_next(const struct rk_key_index *index, struct rk_slice cache,

@@ -146,6 +146,45 @@ def test_a_cluster_in_another_database_removes_no_key() -> None:
         assert world.invalidate() == 1
 
 
+@pytest.mark.parametrize("can_reload", [True, False], ids=["in-time", "afterwards"])
+def test_expired_keys_keep_no_cache_out_of_it(can_reload: bool) -> None:
+    def is_indexed() -> bool:
+        world.allow("-scan")
+        with contextlib.suppress(RpcError):
+            return world.invalidate("none") == 0
+        world.allow("+scan")
+        world.invalidate("none")
+        return False
+
+    with start("single", "--memory-bytes", str(64 << 20)) as world:
+        world.load_index()
+        world.allow("+scan" if can_reload else "-scan")
+        keys = [f"{number}:".ljust(500, "x") for number in range(10_000)]
+        world.put(keys[:7000], ttl_ms=1)  # over three quarters of the index's 4 MiB
+        wait_until(lambda: not can_reload or world.nodes["n1"].metric(SIZE) < 2 << 20)
+        world.put(keys[7000:], ttl_ms=1)
+        if can_reload:
+            assert is_indexed()
+        else:
+            assert not is_indexed()
+            wait_until(is_indexed, 20, "the cache is in the index again")
+
+
+@pytest.mark.parametrize("rule_count", [1, 500])
+def test_a_rule_applies_among_any_number_of_others(rule_count: int) -> None:
+    with start("single") as world:
+        keys = ["a", "ab", "abc", "b"]
+        for cache in "c", "d", "e":
+            world.put(keys, cache)
+        now_us = int(world.store("TIME")[0]) * 10**6 + 10**6
+        starts = ["cache:c:{ab", "cache:d:{", *(f"cache:e:{{{n}" for n in range(rule_count))]
+        world.store("HSET", "rukun:{0}:cleared",
+                    *[word for start in starts for word in (start, f"{now_us} 1")])
+        assert {cache: [key for key in keys if world.rpc.call("cache.get", cache=cache,
+                                                              key=key)["found"]]
+                for cache in "cde"} == {"c": ["a", "b"], "d": [], "e": keys}
+
+
 def test_a_cache_that_does_not_fit_is_scanned() -> None:
     with start("single", "--memory-bytes", str(64 << 20)) as world:
         world.load_index()

@@ -24,12 +24,12 @@ class Large:
     def __init__(self, store: Any, nodes: Nodes, key_count: int) -> None:
         self.store, self.nodes = store, nodes
         self.masters = store.masters() if isinstance(store, Cluster) else [store]
-        wait_until(lambda: "8" in [master("HGET", "rukun:meta", "format")
-                                   for master in self.owners("rukun:meta")])
+        [owner] = self.owners("rukun:meta")
+        wait_until(lambda: int(owner("HGET", "rukun:meta", "format") or 0) >= 8)
         for master in self.masters:
             tag = next(tag for tag in range(999) if master in self.owners(str(tag)))
             master("DEBUG", "POPULATE", key_count // len(self.masters), f"{{{tag}}}")
-            master("ACL", "SETUSER", "default", "-hvals")
+            master("ACL", "SETUSER", "default", "-hscan", "(+hscan ~cache:* ~rukun:* ~q:*)")
 
     def owners(self, key: str) -> list[Redis]:
         is_cluster = isinstance(self.store, Cluster)
@@ -45,7 +45,7 @@ class Large:
 
     def allow_sweeps(self) -> None:
         for master in self.masters:
-            master("ACL", "SETUSER", "default", "+hvals")
+            master("ACL", "SETUSER", "default", "+hscan")
 
     def wait_swept(self) -> None:
         wait_until(lambda: not self.keys(TASKS), 60, "the sweep ends")
@@ -115,8 +115,9 @@ def test_concurrent_clears_on_a_small_cluster_write_no_rules() -> None:
 
 
 def test_concurrent_clears_share_their_scripts() -> None:
-    """One client leaves while its request sends the rules of all. Two requests get no task."""
-    store = Cluster(replicas=0, layout=Cluster.even_layout(2))
+    """One client leaves while its request sends the rules of all. Two requests get no task,
+    because the rules of eight take the share of this maxmemory."""
+    store = Cluster(replicas=0, layout=Cluster.even_layout(2), maxmemory="200mb")
     with (large(store, key_count=260_000) as redis, redis.nodes["n1"].connect(timeout=120) as rpc):
         keys = [f"user/{user}/{number}" for user in range(11) for number in range(30)]
         for number in [rpc.send("cache.put", cache="c", key=key, value=1) for key in keys]:
@@ -194,6 +195,7 @@ def test_a_migration_waits_for_the_sweep(tmp_path: pathlib.Path) -> None:
         with redis.nodes["n1"].connect() as rpc:
             redis.clear(rpc, cache="c")
         redis.nodes["n1"].stop()
+        redis.allow_sweeps()
         assert TASKS in rukun("migrate", redis.store.url(), "--to", tmp_path / "backup", code=1)
 
 

@@ -5,12 +5,20 @@
 -- entry's key to "<time in µs> <task ID>", and is usually empty.
 local cleared_us, was_cleared = 0, false
 
-do
-    local rules = redis.call('HGETALL', KEYS[#KEYS])
-    for i = 1, #rules, 2 do
-        if KEYS[1]:sub(1, #rules[i]) == rules[i] then
-            cleared_us = math.max(cleared_us, rules[i + 1]:match('^%d+') + 0)
+local rule_count = redis.call('HLEN', KEYS[#KEYS])
+if rule_count > 0 then
+    -- Reads all rules, or looks up each start of the key, whichever are fewer.
+    local entry = KEYS[1]
+    local starts, brace = {}, entry:find('{', 1, true)
+    if rule_count < #entry - brace then
+        for _, start in ipairs(redis.call('HKEYS', KEYS[#KEYS])) do
+            if entry:sub(1, #start) == start then starts[#starts + 1] = start end
         end
+    else
+        for last = brace, #entry - 1 do starts[#starts + 1] = entry:sub(1, last) end
+    end
+    for _, rule in ipairs(starts[1] and redis.call('HMGET', KEYS[#KEYS], unpack(starts)) or {}) do
+        if rule then cleared_us = math.max(cleared_us, rule:match('^%d+') + 0) end
     end
     if cleared_us > 0 then
         for key, field in pairs({[KEYS[1]] = 'version', [KEYS[1] .. ':fill'] = 'base'}) do

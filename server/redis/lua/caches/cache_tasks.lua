@@ -8,13 +8,17 @@ local MARGIN_MS = 5000 -- after its deadline, a request no longer writes rules
 local operation, start = ARGV[RK_INDEX_OP], ARGV[RK_CLEAR_START]
 
 if operation == 'next' then
-    local oldest = {0}
-    for _, stored in ipairs(redis.call('HVALS', KEYS[1])) do
-        local id, due_us, cache, prefix = cmsgpack.unpack(stored)
-        if due_us + 0 <= now_us and (oldest[1] == 0 or id + 0 < oldest[1]) then
-            oldest = {id + 0, cache, prefix}
+    local oldest, cursor = {0}, '0'
+    repeat -- there can be thousands, so it takes the oldest of one page
+        local page = redis.call('HSCAN', KEYS[1], cursor, 'COUNT', 32)
+        for at = 2, #page[2], 2 do
+            local id, due_us, cache, prefix = cmsgpack.unpack(page[2][at])
+            if due_us + 0 <= now_us and (oldest[1] == 0 or id + 0 < oldest[1]) then
+                oldest = {id + 0, cache, prefix}
+            end
         end
-    end
+        cursor = page[1]
+    until oldest[1] ~= 0 or cursor == '0'
     -- Again, because the request may have failed before it did so.
     if oldest[1] ~= 0 then announce(oldest[2], oldest[3]) end
     return oldest
