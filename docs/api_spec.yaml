@@ -6310,6 +6310,22 @@ components:
           type: "integer"
           format: "int64"
           description: "TTL of the session in milliseconds. Count it from when you sent the request."
+        last_fence:
+          type: "integer"
+          format: "int64"
+          description: "Present while `lock.check` has to wait for a stalled Redis. A lock of this session is lost if its fencing token is at most this one, and is not in `locks`."
+        locks:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              fence:
+                type: "integer"
+                format: "int64"
+                description: "Fencing token of the lock. An upgraded lock can also be listed with its former one."
+            required:
+              - "fence"
+          description: "With `last_fence`: the locks that the session still holds, by ascending fencing token. Absent if it holds none."
       required:
         - "ok"
     session.close:

@@ -16,6 +16,8 @@ type fields = map[string]any
 // fakeCluster responds to the handshake, to liveness pings and to keepalives by itself. The test scripts
 // the responses to all other requests.
 type fakeCluster struct {
+	forwardsKeepalives atomic.Bool // the test responds to them
+
 	t        *testing.T
 	nodes    []string // RPC addresses of n0, n1, ...
 	leader   atomic.Int64
@@ -142,7 +144,7 @@ func (f *fakeCluster) serve(node int, socket net.Conn) {
 			case f.events <- r:
 			default:
 			}
-		case r.method == "session.keepalive" || r.method == "session.close" || r.id == int64(0):
+		case r.method == "session.keepalive" && !f.forwardsKeepalives.Load() || r.method == "session.close" || r.id == int64(0):
 			r.respond(fields{})
 		default:
 			f.requests <- r

@@ -237,6 +237,18 @@ func TestALossThatOvertakesItsGrantIsNoticed(t *testing.T) {
 	wantError(t, receive(t, done), rukun.ErrLockLost)
 }
 
+func TestAKeepaliveEndsTheLocksThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t, 1)
+	client := f.connect(rukun.WithSessionTTL(6 * time.Second))
+	listed, broken, later := f.lock(client, 7), f.lock(client, 8), f.lock(client, 10)
+	f.forwardsKeepalives.Store(true)
+	f.expect("session.keepalive").respond(fields{"last_fence": 9, "locks": []any{fields{"fence": 7}}})
+	receive(t, broken.Context().Done())
+	must(t, listed.Err())
+	must(t, later.Err())
+}
+
 func TestAGrantUnderAnEndedSessionIsAnError(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t, 1)

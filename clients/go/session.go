@@ -159,7 +159,8 @@ func (t *lockTable) keepAlive(s *session, opened time.Duration) {
 		if err != nil {
 			return
 		}
-		err = k.run(s.ctx, nil)
+		var response api.SessionKeepaliveResponse
+		err = k.run(s.ctx, &response)
 		k.finish()
 		switch {
 		case err == nil:
@@ -167,6 +168,7 @@ func (t *lockTable) keepAlive(s *session, opened time.Duration) {
 			t.mu.Lock()
 			if !t.expireSession(s, clock.Now()) {
 				s.safeUntil = sent + safeTime(s.ttl)
+				t.keepListed(s, &response)
 			}
 			t.mu.Unlock()
 			due = sent + period
@@ -174,6 +176,23 @@ func (t *lockTable) keepAlive(s *session, opened time.Duration) {
 			t.sessionEnded(s.id)
 		default:
 			due = clock.Now() + keepaliveRetryDelay
+		}
+	}
+}
+
+// keepListed ends the session's locks that a keepalive has left out of its list. A response has
+// that list while lock.check waits for a stalled Redis.
+func (t *lockTable) keepListed(s *session, response *api.SessionKeepaliveResponse) {
+	if response.LastFence == 0 {
+		return
+	}
+	isListed := make(map[int64]bool, len(response.Locks))
+	for _, held := range response.Locks {
+		isListed[held.Fence] = true
+	}
+	for l := range t.locks {
+		if l.session == s && l.fence <= response.LastFence && !isListed[l.fence] {
+			t.lose(l, reasonRevoked)
 		}
 	}
 }

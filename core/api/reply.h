@@ -77,8 +77,8 @@ struct rk_delivery_out {
 struct rk_result {
     struct rk_slice id; /* or key */
     enum rk_status status;
-    uint64_t version;
-    bool deleted; /* of a publish: it was a duplicate */
+    uint64_t version; /* of a keepalive: a fencing token */
+    bool deleted;     /* of a publish: it was a duplicate */
 };
 
 struct rk_entry_out { /* one line of a bulk cache.get */

@@ -82,6 +82,7 @@ SHAPE(ack_line, rk_result, RESULT_ID, RESULT(IS_OK, status, "ack", ALWAYS), RESU
 SHAPE(ok_line, rk_result, RESULT_ID, RESULT(IS_OK, status, "ok", ALWAYS), RESULT_CODE);
 SHAPE(delete_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "deleted", ALWAYS),
       RESULT_CODE);
+SHAPE(held_line, rk_result, RESULT(U64, version, "fence", ALWAYS));
 SHAPE(publish_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "duplicate", ALWAYS));
 SHAPE(key_line, rk_result, RESULT(TEXT, id, "key", ALWAYS),
       RESULT(BOOL, deleted, "deleted", ALWAYS), RESULT(U64, version, "version", SET),

@@ -170,6 +170,12 @@ uint32_t rk_machine_due(struct rk_machine *machine, uint64_t now, uint32_t max,
 RK_MUST_CHECK enum rk_status rk_machine_keepalive(struct rk_machine *machine,
                                                   struct rk_slice session, uint64_t now,
                                                   uint64_t *ttl_ms);
+/* Completes the response to a successful keepalive with the fencing tokens of the session's
+ * locks, and the token up to which that list is complete. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_machine_session_locks(const struct rk_machine *machine,
+                                                      struct rk_slice session,
+                                                      struct rk_arena *arena,
+                                                      struct rk_reply *reply);
 
 /* Whether an answer to (client, seq) is kept, or one is pending: the request was applied.
  */

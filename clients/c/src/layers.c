@@ -269,6 +269,7 @@ struct rukun_client *rk_client_new(void)
     rk_list_init(&all->fills.abandoned);
     rk_list_init(&all->near.all);
     rk_holds_init(&all->locks.holds);
+    all->session.holds = &all->locks.holds;
     rk_leases_init(&all->locks.leases);
     rk_list_init(&all->locks.reissues);
     rk_buf_init(&all->locks.told.after);

@@ -3867,8 +3867,20 @@ type SessionKeepaliveResponse struct {
 	OK bool `msgpack:"ok"`
 	// TTL of the session in milliseconds. Count it from when you sent the request.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+	// Present while `lock.check` has to wait for a stalled Redis. A lock of this session is lost if
+	// its fencing token is at most this one, and is not in `locks`.
+	LastFence int64 `msgpack:"last_fence,omitempty"`
+	// With `last_fence`: the locks that the session still holds, by ascending fencing token. Absent if
+	// it holds none.
+	Locks []SessionKeepaliveLock `msgpack:"locks,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
+}
+
+// SessionKeepaliveLock is an item of `locks` in SessionKeepaliveResponse.
+type SessionKeepaliveLock struct {
+	// Fencing token of the lock. An upgraded lock can also be listed with its former one.
+	Fence int64 `msgpack:"fence"`
 }
 
 // SessionListRequest is the request of `session.list`.

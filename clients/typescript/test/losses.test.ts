@@ -168,6 +168,21 @@ describe("locks", { concurrency: true }, () => {
     assert.equal((await node.next("lock.release", 2)).fields.to, undefined);
   });
 
+  it("loses the locks that a keepalive leaves out", RACES_TIMER, async (t) => {
+    const [node, client] = await granting(t, { sessionTtlMs: 3000 });
+    const locks = [];
+    for (const fence of [7, 8, 10]) {
+      node.handlers["lock.acquire"] = ({ reply }) => reply({ fence, lease_ms: 10_000 });
+      locks.push(await client.lock(`lock ${fence}`));
+    }
+    node.handlers["session.keepalive"] = ({ reply }) =>
+      reply({ ok: true, last_fence: 9, locks: [{ fence: 7 }] });
+    const signals = locks.map(({ signal }) => signal);
+    await until(() => signals[1].aborted);
+    assert.match(signals[1].reason.message, /the cluster revoked it/);
+    assert.deepEqual(signals.map(({ aborted }) => aborted), [false, true, false]);
+  });
+
   it("aborts the signals of a lease and a session by its own clock", RACES_TIMER, async (t) => {
     const [node, client] = await granting(t, { sessionTtlMs: 1000 });
     const signals = [(await client.lock("a", { leaseMs: 300 })).signal];

@@ -105,10 +105,11 @@ struct rk_grant {
     struct rk_list session_link;
     struct rk_terms terms;
     uint64_t fence;
-    uint64_t granted_ms; /* group time */
-    uint64_t renewed_ms; /* group time of the grant or of its last renewal in the log */
-    uint64_t told;       /* how often its owner was told of it: answers and renewals */
-    uint32_t count;      /* releases until it is free */
+    uint64_t former_fence; /* which its holder may still use, or 0; of this node alone */
+    uint64_t granted_ms;   /* group time */
+    uint64_t renewed_ms;   /* group time of the grant or of its last renewal in the log */
+    uint64_t told;         /* how often its owner was told of it: answers and renewals */
+    uint32_t count;        /* releases until it is free */
     uint32_t hold_count;
     struct rk_hold holds[];
 };

@@ -1,16 +1,20 @@
 #include "state/locks/sessions.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/hash.h"
 #include "state/kernel/owners.h"
 #include "state/kernel/timers.h"
 #include "state/locks/locks.h"
+
+#include <stdlib.h>
 
 enum {
     SESSION_BYTES = 256, /* logical, beside the name */
     SALT_DIGITS = 12,
     SALT_DIGITS_BEFORE = 6, /* before machine version 4 */
     TTL_DEFAULT_MS = 10000,
+    LOCKS_SHOWN_MAX = 16384, /* in the response to a keepalive */
 };
 
 struct rk_session *rk_session_find(const struct rk_machine *machine, struct rk_slice id)
@@ -158,6 +162,38 @@ enum rk_status rk_machine_keepalive(struct rk_machine *machine, struct rk_slice 
     *ttl_ms = session->ttl_ms;
     return rk_timer_prolong(machine, &session->object, now, session->ttl_ms) ? RK_OK
                                                                              : RK_EBUSY;
+}
+
+static int by_fence(const void *a, const void *b)
+{
+    uint64_t left = ((const struct rk_result *)a)->version;
+    uint64_t right = ((const struct rk_result *)b)->version;
+    return left < right ? -1 : left > right;
+}
+
+enum rk_status rk_machine_session_locks(const struct rk_machine *machine,
+                                        struct rk_slice id, struct rk_arena *arena,
+                                        struct rk_reply *reply)
+{
+    const struct rk_session *session = rk_session_find(machine, id);
+    RK_ASSERT(session != NULL);
+    struct rk_result *lines =
+        rk_arena_calloc(arena, 2 * (size_t)session->grant_count + 1, sizeof(*lines));
+    if (lines == NULL) return RK_ENOMEM;
+    uint32_t count = 0;
+    rk_list_each (link, &session->grants) {
+        const struct rk_grant *grant = RK_CONTAINER(link, struct rk_grant, session_link);
+        if (rk_grant_is_void(grant)) continue;
+        /* The response with the new token may itself wait for the store. */
+        if (grant->former_fence != 0) lines[count++].version = grant->former_fence;
+        lines[count++].version = grant->fence;
+    }
+    qsort(lines, count, sizeof(*lines), by_fence);
+    bool is_cut = count > LOCKS_SHOWN_MAX;
+    reply->results = lines;
+    reply->result_count = is_cut ? LOCKS_SHOWN_MAX : count;
+    reply->fence = is_cut ? lines[LOCKS_SHOWN_MAX].version - 1 : machine->fence;
+    return RK_OK;
 }
 
 static struct rk_listed line_of(const struct rk_name_node *node)

@@ -39,6 +39,20 @@ def test_leases_and_sessions_pause_in_an_outage(redis: Redis, node: Node, fault:
         lock.check()
 
 
+@pytest.mark.nightly
+def test_a_broken_lock_is_reported_during_a_stall(redis: Redis, node: Node) -> None:
+    with rukun.Client(node.rpc, session_ttl=LEASE_MS / 1000) as client, client.lock("kept") as kept:
+        broken = client.lock("broken").acquire()
+        assert node.post("/lock/break", {"resource": "broken"})["released"]
+        redis.pause()
+        with node.connect() as rpc:
+            rpc.send("lock.acquire", resource="other", owner="b")  # its batch stays in flight
+            wait_until(lambda: broken.state == "lost", LEASE_MS / 1000, "the loss is reported")
+            time.sleep(LEASE_MS / 1000)
+            kept.check()
+        redis.resume()
+
+
 @pytest.mark.parametrize("read, fields", [("queue.peek", {"topic": "t", "limit": 1}),
                                           ("queue.consume", {"topic": "t"}),
                                           ("cache.get", {"key": "k"})])

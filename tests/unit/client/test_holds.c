@@ -2,6 +2,8 @@
  * of it, and never none that it has. */
 #include "util/holds.h"
 
+#include "api/api.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -180,12 +182,38 @@ static void test_an_answer_for_what_was_given_back_does_nothing(void **state)
     assert_false(lock.is_lost || again.is_lost);
 }
 
+static void test_a_keepalive_ends_the_holds_that_it_leaves_out(void **state)
+{
+    (void)state;
+    struct rk_holds holds;
+    struct rk_hold listed, broken, later, leased;
+    struct rk_result lines[] = {{.version = 9}, {.version = 11}, {.version = 14}};
+    live(&holds);
+    begin(&listed, "a", "o1", 11);
+    begin(&broken, "b", "o1", 12);
+    begin(&leased, "c", "o1", 13);
+    begin(&later, "d", "o1", 15);
+    leased.session = "";
+    struct rk_hold *all[] = {&listed, &broken, &leased, &later};
+    for (int i = 0; i < 4; i++)
+        rk_holds_add(&holds, all[i], 0);
+    rk_holds_keep(&holds, RK_SLICE_LITERAL("s1"), &(struct rk_reply){.ok = true});
+    assert_false(broken.is_lost);
+    rk_holds_keep(&holds, RK_SLICE_LITERAL("s1"),
+                  &(struct rk_reply){.fence = 14, .results = lines, .result_count = 3});
+    assert_true(broken.is_lost);
+    assert_false(listed.is_lost || later.is_lost || leased.is_lost);
+    rk_holds_keep(&holds, RK_SLICE_LITERAL("s1"), &(struct rk_reply){.fence = 14});
+    assert_true(listed.is_lost);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_loss_is_of_one_grant),
         cmocka_unit_test(test_an_old_loss_spares_what_was_granted_since),
         cmocka_unit_test(test_a_lock_that_was_made_exclusive_is_lost_as_such),
+        cmocka_unit_test(test_a_keepalive_ends_the_holds_that_it_leaves_out),
         cmocka_unit_test(test_a_loss_may_come_before_the_grant),
         cmocka_unit_test(test_who_may_have_missed_something_asks),
         cmocka_unit_test(test_nobody_asks_where_losses_are_told),

@@ -287,6 +287,48 @@ static void test_sessions(void **state)
                      RK_ESESSION);
 }
 
+static const char *in_session(const char *session, const char *resource, const char *mode)
+{
+    static char text[192];
+    snprintf(text, sizeof(text),
+             "{\"resource\":\"%s\",\"owner\":\"x\",\"mode\":\"%s\",\"session\":\"%s\"}",
+             resource, mode, session);
+    return text;
+}
+
+/* The lock is broken under an earlier leader, and an upgrade is in the stalled batch. */
+static void test_a_keepalive_lists_the_locks_during_a_stall(void **state)
+{
+    (void)state;
+    char session[64], keepalive[128];
+    const struct rk_reply *reply =
+        cluster_ask(cluster, 0, RK_OP_SESSION_OPEN, "{\"ttl_ms\":60000}");
+    snprintf(session, sizeof(session), "%.*s", (int)reply->session.size,
+             (const char *)reply->session.data);
+    snprintf(keepalive, sizeof(keepalive), "{\"session\":\"%s\"}", session);
+    uint64_t shared = granted(0, in_session(session, "shared", "shared"));
+    (void)granted(0, in_session(session, "broken", "exclusive"));
+    uint64_t kept = granted(0, in_session(session, "kept", "exclusive"));
+    assert_true(
+        cluster_ask(cluster, 0, RK_OP_LOCK_BREAK, "{\"resource\":\"broken\"}")->released);
+    kill_leader();
+    (void)granted(0, TAKE("broken", "y"));
+    uint32_t at = leader();
+    assert_int_equal(cluster_ask(cluster, at, RK_OP_SESSION_KEEPALIVE, keepalive)->fence,
+                     0);
+    store->is_away = true;
+    (void)cluster_send(cluster, at,
+                       cluster_request(cluster, RK_OP_LOCK_ACQUIRE,
+                                       in_session(session, "shared", "exclusive")));
+    cluster_run(cluster, 400);
+    reply = cluster_ask(cluster, (at + 1) % 3, RK_OP_SESSION_KEEPALIVE, keepalive);
+    assert_true(reply->ok);
+    assert_int_equal(reply->result_count, 3);
+    assert_int_equal(reply->results[0].version, shared);
+    assert_int_equal(reply->results[1].version, kept);
+    assert_int_equal(reply->results[2].version, reply->fence);
+}
+
 /* Its node tells the client so, and gives back what it never heard of. */
 static void test_a_grant_whose_answer_is_lost(void **state)
 {
@@ -714,6 +756,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_locks_outlive_their_leaders, setup, teardown),
         cmocka_unit_test_setup_teardown(test_waits_outlive_their_leaders, setup, teardown),
         cmocka_unit_test_setup_teardown(test_sessions, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_keepalive_lists_the_locks_during_a_stall,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_grant_whose_answer_is_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_emptied_store_is_filled_again, setup,
                                         teardown),

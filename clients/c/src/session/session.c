@@ -218,6 +218,8 @@ static void keepalive_done(struct rk_call *call, void *context)
             if (until > client->session->safe_until_ms)
                 client->session->safe_until_ms = until;
             client->session->keepalive_ms = call->sent_ms + ttl_ms / 3;
+            rk_holds_keep(client->session->holds, rk_slice_of_string(client->session->id),
+                          &reply);
         } else if (status == RK_ESESSION) {
             lose(client);
         } else {

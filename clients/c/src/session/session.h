@@ -3,6 +3,7 @@
 #define RUKUN_SESSION_SESSION_H
 
 #include "call/call.h"
+#include "util/holds.h"
 
 enum { RK_SESSION_ID_SIZE = 80 };
 
@@ -24,6 +25,7 @@ struct rk_session { /* (lock) */
     bool is_keepalive_under_way;
     uint64_t keepalive_number; /* of the session that it is for */
     struct rk_call *closing;   /* (io) the previous session's session.close, or NULL */
+    struct rk_holds *holds;    /* the client's locks, on which a keepalive can report */
 };
 
 /* What clocks may differ during a lease: a tenth of it, and 200 ms at least. */

@@ -1,6 +1,9 @@
 #include "util/holds.h"
 
+#include "api/api.h"
 #include "base/hash.h"
+
+#include <stdlib.h>
 
 void rk_holds_init(struct rk_holds *holds)
 {
@@ -94,6 +97,29 @@ void rk_holds_lose(struct rk_holds *holds, struct rk_slice resource, struct rk_s
         rk_holds_drop(holds, hold);
     }
     if (!is_known && !is_early(holds, fence)) note_early(holds, fence);
+}
+
+static int compare_fence(const void *key, const void *line)
+{
+    uint64_t fence = *(const uint64_t *)key;
+    uint64_t listed = ((const struct rk_result *)line)->version;
+    return fence < listed ? -1 : fence > listed;
+}
+
+void rk_holds_keep(struct rk_holds *holds, struct rk_slice session,
+                   const struct rk_reply *keepalive)
+{
+    if (keepalive->fence == 0) return;
+    rk_list_each_safe (link, &holds->due) {
+        struct rk_hold *hold = RK_CONTAINER(link, struct rk_hold, link);
+        if (hold->fence > keepalive->fence ||
+            !rk_slice_is_equal(session, rk_slice_of_string(hold->session)))
+            continue;
+        if (keepalive->result_count == 0 ||
+            bsearch(&hold->fence, keepalive->results, keepalive->result_count,
+                    sizeof(*keepalive->results), compare_fence) == NULL)
+            rk_holds_drop(holds, hold);
+    }
 }
 
 void rk_holds_gap(struct rk_holds *holds, uint64_t fence)

@@ -17,6 +17,8 @@ enum {
     RK_HOLDS_LOOKS = 3, /* how often a hold is due within a session's TTL */
 };
 
+struct rk_reply;
+
 struct rk_hold {
     struct rk_list link; /* in holds->due, the next to be asked for first */
     struct rk_list same; /* in its bucket */
@@ -62,6 +64,10 @@ void rk_holds_drop_all(struct rk_holds *holds);
 /* A node said that this owner lost the lock under this fence. */
 void rk_holds_lose(struct rk_holds *holds, struct rk_slice resource, struct rk_slice owner,
                    struct rk_slice session, uint64_t fence);
+/* A keepalive has listed the session's locks up to a fencing token, in ascending order. Its
+ * other holds are lost. */
+void rk_holds_keep(struct rk_holds *holds, struct rk_slice session,
+                   const struct rk_reply *keepalive);
 /* Losses of what was granted later than `fence` will be told; of others they may have been
  * missed. */
 void rk_holds_gap(struct rk_holds *holds, uint64_t fence);

@@ -4157,8 +4157,24 @@ export interface SessionKeepaliveResponse {
   ok: boolean;
   /** TTL of the session in milliseconds. Count it from when you sent the request. */
   ttl_ms?: number;
+  /**
+   * Present while `lock.check` has to wait for a stalled Redis. A lock of this session is lost if
+   * its fencing token is at most this one, and is not in `locks`.
+   */
+  last_fence?: number;
+  /**
+   * With `last_fence`: the locks that the session still holds, by ascending fencing token. Absent
+   * if it holds none.
+   */
+  locks?: SessionKeepaliveLock[];
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
+}
+
+/** An item of `locks` in SessionKeepaliveResponse. */
+export interface SessionKeepaliveLock {
+  /** Fencing token of the lock. An upgraded lock can also be listed with its former one. */
+  fence: number;
 }
 
 /**

@@ -49,6 +49,7 @@ export class Locks extends Opaque {
     this.sessions = new Sessions(dispatcher, {
       onSessionOpened: (session) => this.monitor.start(session.id),
       onSessionEnded: (session, why) => this.ledger.loseSession(session.id, why),
+      onLocksListed: (...list) => this.monitor.onLocksListed(...list),
     });
     this.monitor = new Monitor(dispatcher, this.ledger, this.owners.prefix,
       (session) => this.sessions.end(session, "its session ended"));

@@ -7,6 +7,7 @@ import { isRukunError } from "../errors";
 import type { Connection } from "../net/connection";
 import { grantKey, Hold } from "./hold";
 import type { Ledger } from "./ledger";
+import type { Session } from "./session";
 
 const LOCK_GROUP = 0;
 const POLLS_PER_TTL = 3;
@@ -114,6 +115,15 @@ export class Monitor {
     if (event.kind === "session.ended") this.onSessionEnded(event.session);
     else if (event.kind === "lock.lost") this.onLost(event);
     else if (event.kind === "gap") this.onGap(Number(event.fence ?? 0));
+  }
+
+  /** A keepalive lists the session's locks while polls wait for a stalled Redis. */
+  onLocksListed(session: Session, fences: ReadonlySet<number>, lastFence: number): void {
+    for (const hold of this.ledger.holds) {
+      if (hold.session === session && hold.fence <= lastFence && !fences.has(hold.fence)) {
+        this.ledger.lose(hold, REVOKED);
+      }
+    }
   }
 
   private advance({ position, ordinal }: Cursor): void {

@@ -7,6 +7,7 @@ import { ignore } from "../core/core";
 import type { Dispatcher } from "../core/dispatcher";
 import { isLateToken, isOutage, markLateToken } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
+import type { SessionKeepaliveResponse } from "../generated/api";
 
 /** A keepalive is sent this many times per TTL. */
 const KEEPALIVES_PER_TTL = 3;
@@ -36,6 +37,8 @@ export interface Session {
 export interface SessionHandler {
   onSessionOpened(session: Session): void;
   onSessionEnded(session: Session, why: string): void;
+  /** Up to `lastFence`, the session holds only the locks with these fencing tokens. */
+  onLocksListed(session: Session, fences: ReadonlySet<number>, lastFence: number): void;
 }
 
 export class Sessions {
@@ -152,10 +155,14 @@ export class Sessions {
     const call = this.dispatcher.prepare("session.keepalive", { session: session.id },
       { background: true, deadlineMs: periodMs });
     try {
-      await this.dispatcher.submit(call);
+      const { last_fence: lastFence, locks = [] } =
+        await this.dispatcher.submit(call) as SessionKeepaliveResponse;
       if (this.current(now()) !== session) return;
       session.safeUntil = Math.max(session.safeUntil, call.sentAt + safeMs(session.ttlMs));
       session.keepaliveAt = call.sentAt + periodMs;
+      if (lastFence) {
+        this.handler.onLocksListed(session, new Set(locks.map(({ fence }) => fence)), lastFence);
+      }
     } catch (error) {
       if (isRukunError(error, "session_expired")) {
         return this.end(session.id, "its session expired");

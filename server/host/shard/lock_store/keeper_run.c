@@ -77,7 +77,11 @@ static void read_answer(struct rk_keeper *keeper, struct rk_call *call)
 
 /* A keepalive need not wait for the store, because a later leader restarts the TTL anyway.
  * That does not hold for a long TTL, whose elapsed part is stored. An error also waits,
- * because the end of the session may never be stored. */
+ * because the end of the session may never be stored.
+ *
+ * A client learns of a broken lock through lock.check, which waits. During a stall, the
+ * response therefore lists the session's locks. It needs no memory of earlier losses, so it
+ * also covers those under a previous leader. A loss that is not stored yet does no harm. */
 static bool keepalive_answer(struct rk_keeper *keeper, struct rk_call *call)
 {
     struct rk_request request;
@@ -90,6 +94,10 @@ static bool keepalive_answer(struct rk_keeper *keeper, struct rk_call *call)
                rk_machine_keepalive(keeper->machine, request.session,
                                     rk_keeper_time(keeper), &reply.ttl_ms) == RK_OK;
     if (!reply.ok || reply.ttl_ms >= RK_ELAPSED_FROM_MS) return false;
+    if (rk_keeper_time(keeper) - keeper->idle_ms > RK_KEEPER_STALL_MS &&
+        rk_machine_session_locks(keeper->machine, request.session, &keeper->loop->replies,
+                                 &reply) != RK_OK)
+        return false;
     rk_call_answer(call, &reply);
     return true;
 }
