@@ -11,7 +11,8 @@ function(rk_redis_embed variable name file)
     add_custom_command(OUTPUT ${output}.c BYPRODUCTS ${output}.lua DEPFILE ${output}.d
         COMMAND ${CMAKE_COMMAND} -DNAME=${name} -DSOURCE=${file} -DOUTPUT=${output}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
-        DEPENDS embed.cmake includes.cmake names.cmake unused.cmake lua/arguments.def lua/replies.def
+        DEPENDS embed.cmake includes.cmake lazy.cmake names.cmake unused.cmake
+            lua/arguments.def lua/replies.def
             ${PROJECT_SOURCE_DIR}/core/base/status.def
             ${PROJECT_SOURCE_DIR}/core/policy/finished_sets.def
             ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def

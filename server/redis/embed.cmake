@@ -69,6 +69,14 @@ endforeach()
 lua_include(${SOURCE})
 lua_remove_unused(script)
 lua_check_modules("${script}")
+if(is_lazy)
+    # lib/clock.lua stays first, where queues/store.c can replace it for a test.
+    string(REGEX MATCH "^.*\nlocal function keep_ms\\([^\n]*" clock "${script}")
+    string(LENGTH "${clock}" size)
+    string(SUBSTRING "${script}" ${size} -1 script)
+    lua_lazy(script lazy "${clock}")
+    string(PREPEND script "${clock}")
+endif()
 
 # RK_ONLY(list, offset, 'ROW', 'NAME NAME') is true if no other argument of the row is set.
 string(REGEX REPLACE "([A-Z] )' [.][.]\n +'([A-Z_]+ )" "\\1\\2" script "${script}") # a wrapped list

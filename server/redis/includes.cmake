@@ -4,13 +4,16 @@
 #   --- @include "FILE"        FILE comes before this file. A script has each file only once.
 #   --- @choice NAME "FILE"    script('NAME', KEYS, ARGV, redis) runs FILE and its includes. Redis
 #                              creates their functions only then.
+#   --- @lazy                  A script with this file creates each function on its first use.
 #
 # Paths are relative to lua/.
+include(${CMAKE_CURRENT_LIST_DIR}/lazy.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/names.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/unused.cmake)
 set(lua_dir ${CMAKE_CURRENT_LIST_DIR}/lua)
 
 # Sets source_text to the file without its declarations, and source_includes and source_choices.
+# It may set is_lazy.
 function(lua_read file)
     cmake_path(ABSOLUTE_PATH file BASE_DIRECTORY ${lua_dir})
     if(NOT EXISTS ${file})
@@ -23,6 +26,10 @@ function(lua_read file)
     string(REGEX MATCHALL "--- @choice [a-z_]+ \"[^\n]+\"\n" choices "${text}")
     list(TRANSFORM choices REPLACE "--- @choice |[\"\n]" "")
     string(REGEX REPLACE "--- @(include|choice [a-z_]+) \"[^\n]+\"\n" "" text "${text}")
+    if(text MATCHES "--- @lazy\n")
+        string(REPLACE "--- @lazy\n" "" text "${text}")
+        set(is_lazy TRUE PARENT_SCOPE)
+    endif()
     if(text MATCHES "--- @[^\n]*")
         message(FATAL_ERROR "${file} has the invalid declaration ${CMAKE_MATCH_0}")
     endif()
@@ -55,12 +62,14 @@ function(lua_include file)
     endif()
     string(APPEND script "${source_text}")
     list(APPEND included ${file})
-    return(PROPAGATE script included)
+    return(PROPAGATE script included is_lazy)
 endfunction()
 
 # Each choice is nested once more, because Lua captures an upvalue faster than a local.
 function(lua_choices)
     set(shared ${included})
+    set(outer "${script}")
+    set(has_lazy ${is_lazy})
     string(APPEND script "local script = function(choice, KEYS, ARGV, redis)\n")
     foreach(choice IN LISTS ARGN)
         string(REGEX MATCH "^[a-z_]+" name ${choice})
@@ -68,10 +77,18 @@ function(lua_choices)
         set(included ${shared})
         set(before "${script}")
         set(script "")
+        set(is_lazy FALSE)
         lua_include(${file})
         lua_remove_unused(script)
-        set(script "${before}if choice == '${name}' then return (function()\n${script}end)() end\n")
+        lua_check_modules("${script}")
+        if(is_lazy)
+            lua_lazy(script lazy_choice "${outer}")
+            set(has_lazy TRUE) # so that the choice needs one upvalue for all outer functions
+        endif()
+        string(REPLACE "\n" "\n        " script "\n${script}") # no longer the top level
+        set(script "${before}if choice == '${name}' then return (function()${script}\nend)() end\n")
     endforeach()
     string(APPEND script "end\n")
-    return(PROPAGATE script)
+    set(is_lazy ${has_lazy})
+    return(PROPAGATE script is_lazy)
 endfunction()

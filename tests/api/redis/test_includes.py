@@ -6,6 +6,8 @@ import subprocess
 
 import pytest
 from api.redis.script_bench import LUA, embedded
+from harness.paths import BUILD
+from harness.redis_server import Redis
 
 SANDBOX = "redis KEYS ARGV bit cmsgpack struct".split()
 
@@ -33,6 +35,52 @@ def test_a_script_has_only_the_functions_that_it_reaches(tmp_path: pathlib.Path)
     assert re.findall(r"function (\w+)", script) == ["leaf", "used"]
 
 
+LAZY = """--- @lazy
+local LIMIT = 2 ^ 3 -- a constant
+local count, module, unset = 0, nil
+local function add(by) count = count + by return count end
+local function twice(by)
+    return add(add(by))
+end
+local function passed(n) return n .. ' add(1)' end
+local function hidden() return 'outer' end
+local function shadows()
+    local function hidden() return 'inner' end
+    return hidden()
+end
+function module()
+    local parts = {}
+    module = function() return parts end
+    local base = LIMIT
+    local function own(n) return twice(n) + base end
+    function parts.sum(n)
+        return own(n)
+    end
+    return parts
+end
+local apply = passed
+return {module().sum(1), twice(1), -LIMIT ^ 2, apply(count), shadows()..hidden(),
+    type(module().other), type(unset)}
+"""
+
+
+def test_deferred_functions_behave_like_the_source(tmp_path: pathlib.Path, redis: Redis) -> None:
+    script = assembled(tmp_path, main=LAZY)
+    assert not re.search(r"function (twice|own|parts\.sum)\(", script)
+    expected = redis("EVAL", LAZY, 0)
+    assert expected == [10, 6, -64, "6 add(1)", "innerouter", "nil", "nil"]
+    assert [redis("EVAL", script, 0) for _ in range(2)] == [expected] * 2
+
+
+def test_a_topic_script_creates_few_functions_before_its_work(redis: Redis) -> None:
+    """Also checks that each script stays within Lua's 60 upvalues, which only Redis reports."""
+    for path in BUILD.glob("server/redis/lua_*.lua"):
+        redis("SCRIPT", "LOAD", path.read_text())
+    script = (BUILD / "server/redis/lua_jobsets.lua").read_text()
+    assert script.count("made = function") > 200
+    assert len(re.findall(r"^(local )?function \w+\(", script, re.MULTILINE)) < 30
+
+
 @pytest.mark.parametrize("files, message", [
     ({"main": "+a\nreturn helpr(1)\n", "a": "local function helper() end\n"}, "define: helpr"),
     ({"main": "return 'a' .. suffix\n"}, "define: suffix"),
@@ -40,6 +88,9 @@ def test_a_script_has_only_the_functions_that_it_reaches(tmp_path: pathlib.Path)
     ({"main": "+a\n+b\n", "a": "local a = 1\n", "b": "local b = {key = a}\n"}, "define: a"),
     ({"main": "+a\nreturn inner\n", "a": "do\n    local inner\nend\n"}, "define: inner"),
     ({"main": "+a\nreturn later().x\n", "a": "\nlocal other, later\n"}, "the module later"),
+    ({"main": "--- @lazy\nlocal a = 1\nlocal a = a\n"}, "declares a twice"),
+    ({"main": "--- @lazy\nlocal a, m\nfunction m()\n    local t, a = {}, a\n    return t\nend\n"},
+     "hides it in a module"),
     ({"main": "+a\n"}, "does not exist"),
     ({"main": "+a\n", "a": "+main\n"}, "includes itself"),
     ({"main": '--- @inclde "a.lua"\n'}, "invalid declaration")])

@@ -16,7 +16,7 @@ SETTINGS = "core/api/topic_settings.def"
 LAYOUT = "server/redis/lua/arguments.def"
 SOURCES = (SETTINGS, "core/base/status.def", "cmake/topic_settings.cmake",
            "server/redis/embed.cmake", "server/redis/includes.cmake", "server/redis/names.cmake",
-           "server/redis/unused.cmake")
+           "server/redis/lazy.cmake", "server/redis/unused.cmake")
 
 
 @pytest.fixture

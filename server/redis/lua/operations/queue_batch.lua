@@ -32,6 +32,7 @@ local function run_fast(a, last, operation)
     local base, client = a[last + RK_KEYS_TOPIC], a[RK_ARG_CLIENT]
     local found = call('MGET', base .. ':summary', base .. ':client:' .. client, base .. ':awaited',
         base .. ':waited')
+    prefetched = found
     local s = found[1] and {struct.unpack(SUMMARY, found[1])} or summary_make(a, base)
     if not s then return nil end
     if s[RK_SUMMARY_DUE_AT] <= now then s[RK_SUMMARY_DUE_AT] = first_timer(base) end
@@ -80,7 +81,7 @@ local server = is_writable and redis or {
 local function run(a)
     local size, operation = #a, a[RK_ARG_OP]
     local last = size - 1 - a[size]
-    node_reading = a[RK_ARG_FEATURES]
+    node_reading, prefetched = a[RK_ARG_FEATURES], nil
     local response = is_writable and fast[operation] and
         RK_ONLY(a, 0, 'ARG',
             'OP PREFIX_SIZE CHANNEL CLIENT SEQ FIRST_UNANSWERED KEEP_MS FEATURES ' ..

@@ -1,7 +1,8 @@
 -- What all topic scripts share: this part has topics and messages.
 --
--- Redis creates every function of a script again on each call. Code that most topics never need
--- is therefore inside a function that builds its module on first use.
+-- Redis runs a script from its first line on each call, so the build defers each function until its
+-- first use: see lazy.cmake. Code that most topics never need is inside a function that builds its
+-- module on first use.
 --
 -- A message is ready, delayed or in flight; of an ordering group only the oldest can be
 -- handed out. What can be handed out ("poppable") stands in a list for each priority, in
@@ -14,6 +15,7 @@
 -- has moved or is new: in the middle. A key that is nowhere makes it answer TRYAGAIN instead.
 -- Of a call that may make a topic two more may follow: see is_as_told.
 -- arguments.def and replies.def have the arguments and replies.
+--- @lazy
 --- @include "lib/queue_base.lua"
 --- @include "lib/memory.lua"
 --- @include "lib/message_state.lua"
@@ -112,7 +114,12 @@ local function topic_read(base, is_dead)
         topic[name] = IS_TEXT[name] and value or value == '0' and 0 or value + 0
     end
     topic.name, topic.is_absent, topic.order = topic.topic, not topic.order, topic.order or 0
-    local summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
+    local summary, is_waited
+    if prefetched and base == KEYS[RK_KEYS_TOPIC] then
+        summary, topic.awaited, is_waited = prefetched[1], prefetched[3], prefetched[4]
+    else
+        summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
+    end
     if is_waited then topic.is_waited = true end
     if summary then -- see fast/summary.lua
         topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,

@@ -54,8 +54,9 @@ end
 local function repeated_answer()
     if ARGV[RK_ARG_CLIENT] == '' then return nil end
     local base, known = KEYS[RK_KEYS_TOPIC]
-    known, records =
-        record_find(ARGV, base, call('MGET', base .. ':client:' .. ARGV[RK_ARG_CLIENT])[1])
+    local packed = prefetched and prefetched[2]
+    if not prefetched then packed = call('MGET', base .. ':client:' .. ARGV[RK_ARG_CLIENT])[1] end
+    known, records = record_find(ARGV, base, packed)
     if not known then return lacks_record_room() end
     if known == RK_EINVAL then
         return refuse(known, 'first_unanswered', "first_unanswered is above the request's own seq")
