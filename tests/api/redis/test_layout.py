@@ -15,6 +15,7 @@ from api.redis.test_batch_script import BODY, Batched, batch_script
 SETTINGS = "core/api/topic_settings.def"
 LAYOUT = "server/redis/lua/arguments.def"
 SOURCES = (SETTINGS, "core/base/status.def", "cmake/topic_settings.cmake",
+           "core/policy/finished_sets.def",
            "server/redis/embed.cmake", "server/redis/includes.cmake", "server/redis/names.cmake",
            "server/redis/lazy.cmake", "server/redis/unused.cmake")
 
