@@ -1,7 +1,8 @@
 # The tutorial's environment: three nodes, and a toolbox with the CLI and all five SDKs.
 #     docker compose up --build -d
 #     docker compose exec toolbox bash
-# The nodes have no TLS and no tokens. docker/docker-compose.yml has a cluster with both.
+# The nodes serve HTTP on 127.0.0.1:7401-7403, or on the ports in RUKUN_N1_PORT to RUKUN_N3_PORT.
+# They have no TLS and no tokens. docker/docker-compose.yml has a cluster with both.
 
 x-environment: &environment
   RUKUND_CLUSTER: tutorial
@@ -25,7 +26,7 @@ services:
     networks:
       default:
         ipv4_address: 172.30.75.11
-    ports: ["127.0.0.1:${RUKUN_UI_PORT:-7401}:7400"]
+    ports: ["127.0.0.1:${RUKUN_N1_PORT:-7401}:7400"]
     volumes: ["n1:/var/lib/rukun"]
 
   n2:
@@ -39,6 +40,7 @@ services:
     networks:
       default:
         ipv4_address: 172.30.75.12
+    ports: ["127.0.0.1:${RUKUN_N2_PORT:-7402}:7400"]
     volumes: ["n2:/var/lib/rukun"]
 
   n3:
@@ -52,6 +54,7 @@ services:
     networks:
       default:
         ipv4_address: 172.30.75.13
+    ports: ["127.0.0.1:${RUKUN_N3_PORT:-7403}:7400"]
     volumes: ["n3:/var/lib/rukun"]
 
   # It starts when the nodes are ready, so the first command in it does not have to wait.

@@ -26,8 +26,9 @@ class DockerReader(Reader):
     def __init__(self, checkout: pathlib.Path, compose: str) -> None:
         inherited = {name: value for name, value in os.environ.items()
                      if name in ("PATH", "HOME") or name.startswith("DOCKER_")}
-        super().__init__(checkout, inherited | {"COMPOSE_PROJECT_NAME": "rukun-tutorial-test",
-                                                "RUKUN_UI_PORT": str(free_ports(1)[0])})
+        own = {f"RUKUN_N{node}_PORT": str(port) for node, port in enumerate(free_ports(3), 1)}
+        own["COMPOSE_PROJECT_NAME"] = "rukun-tutorial-test"
+        super().__init__(checkout, inherited | own)
         self.compose = compose
         self.leader = ""
 
