@@ -35,6 +35,7 @@ OUT(rukun_completions)
 %nothread rukun_queue_extend_start;
 %nothread rukun_cache_put_start;
 %nothread rukun_cache_get_start;
+%nothread rukun_cache_get_latest_start;
 %nothread rukun_near_get_start;
 %nothread rukun_cache_delete_start;
 %nothread rukun_cache_add_start;

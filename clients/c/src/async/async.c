@@ -294,7 +294,29 @@ rukun_status rukun_cache_get_many_start(rukun_pending **out, rukun_client *clien
                                         rukun_error *err)
 {
     struct rk_begin begin = {out, client, to, context, NULL};
-    enum rk_status status = rk_get_many_call(&begin.call, client, cache, keys, count, err);
+    enum rk_status status =
+        rk_get_many_call(&begin.call, client, cache, keys, count, false, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUES, status, err);
+}
+
+rukun_status rukun_cache_get_latest_start(rukun_pending **out, rukun_client *client,
+                                          const char *cache, const char *key,
+                                          rukun_completions *to, void *context,
+                                          rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_get_call_as(&begin.call, client, cache, key, true, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUE, status, err);
+}
+
+rukun_status rukun_cache_get_many_latest_start(rukun_pending **out, rukun_client *client,
+                                               const char *cache, const char *const *keys,
+                                               size_t count, rukun_completions *to,
+                                               void *context, rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_get_many_call(&begin.call, client, cache, keys, count, true, err);
     return rk_pending_begin(&begin, RK_GIVES_VALUES, status, err);
 }
 

@@ -13,7 +13,7 @@ struct rukun_values {
 
 enum rk_status rk_get_many_call(struct rk_call **out, struct rukun_client *client,
                                 const char *cache, const char *const *keys, size_t count,
-                                rukun_error *err)
+                                bool must_confirm, rukun_error *err)
 {
     enum rk_status status = rk_client_check(client, err);
     if (status != RK_OK) return status;
@@ -33,6 +33,10 @@ enum rk_status rk_get_many_call(struct rk_call **out, struct rukun_client *clien
     struct rk_request request = {.op = RK_OP_CACHE_GET, .forward = true, .is_bulk = true};
     request.keys = (struct rk_strings){names, (uint32_t)count};
     RK_SET(&request, KEYS);
+    if (must_confirm) {
+        request.consistency = RK_CONSISTENCY_LINEARIZABLE;
+        RK_SET(&request, CONSISTENCY);
+    }
     if (cache != NULL && cache[0] != '\0') {
         request.cache = rk_slice_of_string(cache);
         RK_SET(&request, CACHE);
@@ -71,14 +75,15 @@ enum rk_status rk_values_take(rukun_values **out, struct rk_call *call,
     return RK_OK;
 }
 
-rukun_status rukun_cache_get_many(rukun_values **out, rukun_client *client,
-                                  const char *cache, const char *const *keys, size_t count,
-                                  rukun_error *err)
+static rukun_status get_many(rukun_values **out, rukun_client *client, const char *cache,
+                             const char *const *keys, size_t count, bool must_confirm,
+                             rukun_error *err)
 {
     if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
     *out = NULL;
     struct rk_call *call = NULL;
-    enum rk_status status = rk_get_many_call(&call, client, cache, keys, count, err);
+    enum rk_status status =
+        rk_get_many_call(&call, client, cache, keys, count, must_confirm, err);
     if (status != RK_OK) return (rukun_status)status;
     struct rk_arena arena;
     struct rk_reply reply;
@@ -90,6 +95,20 @@ rukun_status rukun_cache_get_many(rukun_values **out, rukun_client *client,
     }
     rk_arena_fini(&arena);
     return (rukun_status)status;
+}
+
+rukun_status rukun_cache_get_many(rukun_values **out, rukun_client *client,
+                                  const char *cache, const char *const *keys, size_t count,
+                                  rukun_error *err)
+{
+    return get_many(out, client, cache, keys, count, false, err);
+}
+
+rukun_status rukun_cache_get_many_latest(rukun_values **out, rukun_client *client,
+                                         const char *cache, const char *const *keys,
+                                         size_t count, rukun_error *err)
+{
+    return get_many(out, client, cache, keys, count, true, err);
 }
 
 const rukun_value *rukun_values_at(const rukun_values *values, size_t index)

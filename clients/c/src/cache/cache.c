@@ -140,19 +140,20 @@ enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
     value->data = reply->value.bytes;
     value->encoding = (rukun_encoding)reply->value.encoding;
     value->version = reply->version;
+    value->ttl_ms = reply->ttl_ms;
     value->is_stale = reply->stale;
     value->until_ms = until(call, reply);
     *out = value;
     return RK_OK;
 }
 
-rukun_status rukun_cache_get(rukun_value **out, rukun_client *client, const char *cache,
-                             const char *key, rukun_error *err)
+static rukun_status get(rukun_value **out, rukun_client *client, const char *cache,
+                        const char *key, bool must_confirm, rukun_error *err)
 {
     if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
     *out = NULL;
     struct rk_call *call = NULL;
-    enum rk_status status = rk_get_call(&call, client, cache, key, err);
+    enum rk_status status = rk_get_call_as(&call, client, cache, key, must_confirm, err);
     if (status != RK_OK) return (rukun_status)status;
     struct rk_arena arena;
     rk_arena_init(&arena);
@@ -164,6 +165,18 @@ rukun_status rukun_cache_get(rukun_value **out, rukun_client *client, const char
     }
     rk_arena_fini(&arena);
     return (rukun_status)status;
+}
+
+rukun_status rukun_cache_get(rukun_value **out, rukun_client *client, const char *cache,
+                             const char *key, rukun_error *err)
+{
+    return get(out, client, cache, key, false, err);
+}
+
+rukun_status rukun_cache_get_latest(rukun_value **out, rukun_client *client,
+                                    const char *cache, const char *key, rukun_error *err)
+{
+    return get(out, client, cache, key, true, err);
 }
 
 const void *rukun_value_data(const rukun_value *value, size_t *size)
@@ -185,6 +198,11 @@ uint64_t rukun_value_version(const rukun_value *value)
 int rukun_value_is_stale(const rukun_value *value)
 {
     return value != NULL && value->is_stale;
+}
+
+uint64_t rukun_value_ttl_ms(const rukun_value *value)
+{
+    return value != NULL ? value->ttl_ms : 0;
 }
 
 void rukun_value_free(rukun_value *value)

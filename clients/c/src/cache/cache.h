@@ -33,7 +33,7 @@ enum rk_status rk_cache_value(const struct rukun_client *client, struct rk_value
 /* batch.c */
 enum rk_status rk_get_many_call(struct rk_call **out, struct rukun_client *client,
                                 const char *cache, const char *const *keys, size_t count,
-                                rukun_error *err);
+                                bool must_confirm, rukun_error *err);
 /* On RK_OK, the result owns the call and the arena. */
 enum rk_status rk_values_take(rukun_values **out, struct rk_call *call,
                               struct rk_arena *arena, struct rk_reply *reply,

@@ -12,6 +12,7 @@ struct rukun_value {
     struct rk_slice data;
     rukun_encoding encoding;
     uint64_t version;
+    uint64_t ttl_ms;
     int is_stale;
     uint64_t until_ms; /* boot time at which that, or its end, comes by itself */
 };
