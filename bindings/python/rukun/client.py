@@ -6,7 +6,6 @@ import atexit
 import contextlib
 import json
 import os
-import threading
 import types
 import weakref
 from collections.abc import Callable, Generator, Iterable
@@ -137,7 +136,7 @@ class Client:
             deadline_ms=values.milliseconds(deadline, "deadline"))
         greenlets.adapt()
         self._is_lazy = not connect
-        self._opening = process.Local(threading.Lock)
+        self._opening = process.local_lock()
         self._pid = os.getpid()
         self._process = process.current()
         self._pointer = self._hooks.open(self._options) if connect else None
@@ -328,7 +327,8 @@ class Client:
             client.call("lock.info", resource="orders/42")["holders"]
 
         Durations are milliseconds here (wait_ms), as on the wire."""
-        return json.loads(waits.call(fields.get("wait_ms") or 0, _rukun.call, self._handle(),
+        handle = self._handle()  # Connecting can replace the functions of _rukun: see greenlets.
+        return json.loads(waits.call(fields.get("wait_ms") or 0, _rukun.call, handle,
                                      operation, values.to_json(fields)))
 
     def cluster(self) -> dict[str, Any]:

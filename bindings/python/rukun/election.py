@@ -112,6 +112,7 @@ class Election:
 
         vacancies: also yield None when there is no leader, at the start or after one."""
         fence, wait_ms = _UNKNOWN_FENCE, values.wait_milliseconds(wait)
+        self._client._handle()  # Connecting can replace the functions of _rukun: see greenlets.
         observe = _rukun.election_observe_with_vacancies if vacancies else _rukun.election_observe
         while True:
             try:

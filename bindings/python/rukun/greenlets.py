@@ -33,7 +33,8 @@ _STARTED: dict[str, Callable[[Any], Any]] = {
     "queue_extend": _nothing, "queue_snooze": _nothing, "queue_postpone": _nothing,
     "cache_put": lambda version: version, "cache_get": lambda value: value or None,
     "near_get": lambda value: value or None, "cache_delete": bool,
-    "cache_get_many": lambda values: values,
+    "cache_get_many": lambda values: values, "cache_get_many_latest": lambda values: values,
+    "cache_get_latest": lambda value: value or None,
     "cache_add": lambda number: number, "call": lambda text: text,
 }
 #: What is several calls, or is made seldom: each has a thread of its own meanwhile.
@@ -44,16 +45,15 @@ _IN_THREAD = ("client_open", "client_close", "client_cluster", "lock_upgrade", "
 _is_adapted = False
 
 
-def is_adapted() -> bool:
-    return _is_adapted
+def adapt() -> bool:
+    """If gevent has patched this process, once. Returns whether it has.
 
-
-def adapt() -> None:
-    """If gevent has patched this process, once."""
+    gevent may patch after the import, so a client calls this when it connects. A call that can wait
+    must therefore get its client's handle before it looks up its function."""
     global _is_adapted
     monkey = sys.modules.get("gevent.monkey")
     if _is_adapted or monkey is None or not monkey.is_module_patched("socket"):
-        return
+        return _is_adapted
     _is_adapted = True
     greenlets = _Greenlets()
     for name in _STARTED:
@@ -70,6 +70,7 @@ def adapt() -> None:
     _rukun.retry_use = greenlets.retry_use
     _rukun.cancel_use = greenlets.cancel_use
     _rukun.cancel = _Cancel
+    return True
 
 
 class _Cancel:

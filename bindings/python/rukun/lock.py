@@ -86,7 +86,7 @@ class Lock:
             for pause, wait in self._turns(grant, wait):
                 waits.check()
                 time.sleep(pause)
-            arguments = self._request(wait, grant.caller.thread_number, greenlets.is_adapted())
+            arguments = self._request(wait, grant.caller.thread_number, greenlets.adapt())
             acquire = _rukun.lock_acquire if self._resources is None else _rukun.lock_acquire_many
             grant.handle = waits.call(values.wait_milliseconds(wait), acquire, *arguments)
         except BaseException:

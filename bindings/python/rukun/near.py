@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 import marshal
 import sys
-import threading
 import time
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
@@ -52,7 +51,7 @@ class NearCache(Cache):
         self._bytes = 0
         # key: place and mark on the board, until when, the value, and whether it is packed
         self._kept: dict[str, tuple[int, int, int, Any, bool]] = {}
-        self._opening = process.Local(threading.Lock)
+        self._opening = process.local_lock()
         if not client._is_lazy:
             self._open()
 

@@ -5,6 +5,7 @@ Servers such as uWSGI fork without running Python's fork hooks, so nothing here 
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
@@ -33,3 +34,9 @@ class Local(Generic[T]):
         if process in self._values:
             return self._values[process]
         return self._values.setdefault(process, self._create())
+
+
+def local_lock() -> Local[threading.Lock]:
+    """Looks the class up at first use, because gevent may patch it after the import. A native lock
+    would block all greenlets, including the one that holds it."""
+    return Local(lambda: threading.Lock())

@@ -77,8 +77,9 @@ class Consumer:
             visibility = self._visibility()
         topic, selection = self._selection
         options = self._take_options(visibility, max, wait, keepalive) | selection
-        return self._jobs(waits.call(options["wait_ms"], _rukun.queue_consume,
-                                     self._client._handle(), topic, options))
+        handle = self._client._handle()
+        return self._jobs(waits.call(options["wait_ms"], _rukun.queue_consume, handle, topic,
+                                     options))
 
     @staticmethod
     def _take_options(visibility: Duration | None, max: int,

@@ -7,7 +7,7 @@ import contextvars
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import _rukun
+from . import _rukun, greenlets
 
 #: The setting of an asyncio task. Blocking calls use that of their thread.
 of_task: contextvars.ContextVar[int] = contextvars.ContextVar(
@@ -19,6 +19,7 @@ def _mode(has_fallback: bool) -> int:
 
 
 def call_with(retry: int, function: Callable[..., Any], *arguments: Any) -> Any:
+    greenlets.adapt()  # It replaces retry_use, which must not happen between the two calls.
     before = _rukun.retry_use(retry)
     try:
         return function(*arguments)
