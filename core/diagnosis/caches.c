@@ -1,4 +1,5 @@
-/* Findings about caches that cannot evict, and so reject writes at their limit.
+/* Findings about caches that cannot evict, and so reject writes at their limit, and about
+ * caches that would fill a quota before they evict.
  *
  * The limit applies to each data group or Redis master separately, so the fullest one
  * decides. cache.list reports it. */
@@ -62,6 +63,56 @@ static void check_cache(struct rk_scan *scan, const json_t *cache)
                    what);
 }
 
+void rk_data_keep_quota(struct rk_scan *scan, const struct rk_quota_line *quota)
+{
+    bool is_half_used =
+        (quota->bytes_max != 0 && quota->bytes > quota->bytes_max / 2) ||
+        (quota->objects_max != 0 && quota->objects > quota->objects_max / 2);
+    if (!is_half_used || quota->prefix.size > RK_NAME_MAX) return;
+    if (scan->quota_count == SCAN_RANKED_MAX) {
+        rk_data_skip(scan, SCAN_QUOTAS, "limit",
+                     "too many are half used to compare them all with their caches");
+        return;
+    }
+    struct scan_quota *kept = &scan->quotas[scan->quota_count++];
+    kept->prefix.size = quota->prefix.size;
+    if (quota->prefix.size > 0)
+        memcpy(kept->prefix.bytes, quota->prefix.data, quota->prefix.size);
+    kept->bytes_max = (double)quota->bytes_max;
+    kept->objects_max = (double)quota->objects_max;
+}
+
+/* A quota never evicts, so a cache that grows into it stops all other writes under the
+ * prefix. Only the cache's own limit makes it evict in time. */
+static void check_share(struct rk_scan *scan, const json_t *cache,
+                        const struct scan_quota *quota)
+{
+    static const char advice[] = "A quota never evicts, so this cache can stop tasks and "
+                                 "logins under the prefix. Set "
+                                 "its bytes_max well below the quota with cache.configure.";
+    const char *name = document_text(cache, "cache");
+    struct rk_slice prefix = scan_name_slice(&quota->prefix);
+    if (!rk_slice_has_prefix(rk_slice_of_string(name), prefix)) return;
+    double of_bytes =
+        quota->bytes_max > 0 ? document_number(cache, "bytes") / quota->bytes_max : 0;
+    double of_objects =
+        quota->objects_max > 0 ? document_number(cache, "entries") / quota->objects_max : 0;
+    double share = of_bytes > of_objects ? of_bytes : of_objects;
+    if (share <= 0.5) return;
+    char what[RK_FINDING_TEXT_SIZE];
+    (void)snprintf(
+        what, sizeof(what),
+        "cache %s holds %.0f%% of the %s that the quota of prefix %.*s allows, and "
+        "evicts only at its own bytes_max",
+        name, share * 100, of_bytes > of_objects ? "bytes" : "objects", (int)prefix.size,
+        (const char *)prefix.data);
+    /* A full quota weighs more than 1. */
+    rk_data_report(scan,
+                   (struct finding){SCAN_QUOTAS, share / (1 + share), false, "cache",
+                                    rk_slice_of_string(name), advice},
+                   what);
+}
+
 void rk_data_check_caches(struct rk_scan *scan, const struct rk_reply *reply)
 {
     RK_ASSERT(reply->op == RK_OP_CACHE_LIST && reply->status == RK_OK);
@@ -71,8 +122,14 @@ void rk_data_check_caches(struct rk_scan *scan, const struct rk_reply *reply)
     if (!json_is_array(caches))
         rk_data_skip(scan, SCAN_CACHES, "unavailable",
                      "the response to cache.list cannot be read");
-    for (size_t i = 0; i < json_array_size(caches); i++)
-        check_cache(scan, json_array_get(caches, i));
+    for (size_t i = 0; i < json_array_size(caches); i++) {
+        const json_t *cache = json_array_get(caches, i);
+        check_cache(scan, cache);
+        bool can_evict =
+            !scan->is_on_redis && document_number(cache, "fullest_bytes_max") == 0;
+        for (size_t at = 0; can_evict && at < scan->quota_count; at++)
+            check_share(scan, cache, &scan->quotas[at]);
+    }
     scan->row_count += json_array_size(caches);
     rk_buf_reset(&scan->after);
     rk_buf_append_string(&scan->after, document_text(page, "after"));

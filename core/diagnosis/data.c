@@ -221,6 +221,7 @@ static void check_quota(struct rk_scan *scan, const struct rk_quota_line *quota)
     check_usage(scan, quota, &stored, false);
     check_usage(scan, quota, &waiting, true);
     check_usage(scan, quota, &waiting, false);
+    rk_data_keep_quota(scan, quota);
 }
 
 static void check_schedule(struct rk_scan *scan, const struct rk_schedule_line *one)

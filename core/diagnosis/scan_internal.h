@@ -77,6 +77,12 @@ struct scan_budget {
     json_t *finding; /* owned: the one about the quota's bytes, or NULL */
 };
 
+/* A quota that is more than half used. Only such a one can be dominated by a cache. */
+struct scan_quota {
+    struct scan_name prefix;
+    double bytes_max, objects_max; /* 0: no limit */
+};
+
 struct rk_scan {
     struct rk_diagnosis *diagnosis;
     struct rk_scan_options options;
@@ -93,6 +99,8 @@ struct rk_scan {
     struct scan_ranking rankings[SCAN_CHECK_COUNT];
     struct scan_budget budgets[SCAN_BUDGETS_MAX];
     size_t budget_count;
+    struct scan_quota quotas[SCAN_RANKED_MAX];
+    size_t quota_count;
     bool lacks_filters; /* a node cannot list job sets by state, or stuck locks */
     uint64_t dead_count;
     uint64_t waiting_count, growth_size; /* in Redis, if all those messages fail */
@@ -117,6 +125,8 @@ static inline struct scan_lookups *scan_lookups_of(struct rk_scan *scan,
 /* caches.c */
 /* Moves `cache_prefix` to the next one that the owner may list. False: none is left. */
 bool rk_data_next_cache_prefix(struct rk_scan *scan);
+/* Keeps the quota for the comparison with the caches, which are listed later. */
+void rk_data_keep_quota(struct rk_scan *scan, const struct rk_quota_line *quota);
 /* Judges a response to cache.list, counts its rows, and sets `after`. */
 void rk_data_check_caches(struct rk_scan *scan, const struct rk_reply *reply);
 

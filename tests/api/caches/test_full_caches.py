@@ -74,6 +74,24 @@ def test_a_team_sees_only_its_own_caches(fresh: Fresh, flags: list[str]) -> None
     assert reasons(diagnose(node, team(node, "blind", "queue.*")))["caches"] == "forbidden"
 
 
+@embedded
+def test_a_cache_that_could_evict_dominates_its_quota(fresh: Fresh) -> None:
+    def warned() -> list[tuple[str, str]]:
+        return [(one["cache"], one["level"]) for one in diagnose(node)["findings"]
+                if one["check"] == "quotas" and "bytes_max" in one["advice"]]
+
+    node = start(fresh)
+    for prefix, cache, percent, policy in [("a:", "pages", 55, "lru"), ("b:", "tasks", 55, "none"),
+                                           ("c:", "pages", 40, "lru"), ("c:", "rows", 40, "lru")]:
+        fill(node, prefix + cache, percent, policy)
+        ok(node, "quota.set", prefix=prefix, bytes_max=SHARE)
+    wait_until(lambda: warned() == [("a:pages", "note")])
+    ok(node, "quota.set", prefix="a:", bytes_max=2 * SHARE)
+    wait_until(lambda: warned() == [])
+    ok(node, "quota.set", prefix="a:", objects_max=100)
+    wait_until(lambda: warned() == [("a:pages", "note")])
+
+
 def test_all_caches_share_the_limit_of_redis(fresh: Fresh) -> None:
     with Redis(maxmemory="32mb") as redis:
         node = start(fresh, "--engine", "redis", "--redis-url", redis.url(query="check-ms=200"))
