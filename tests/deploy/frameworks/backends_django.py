@@ -19,7 +19,7 @@ from django.urls import path
 from django.views.decorators.cache import cache_page
 from django_rukun import RukunCache, patterns
 from harness.redis_server import Redis
-from harness.rukun_cluster import free_ports
+from harness.rukun_cluster import Cluster, free_ports
 from harness.waiting import wait_until
 from places import ROOT
 
@@ -105,6 +105,18 @@ def test_a_setting_for_another_cache_hides_no_failed_logout(engine, other, optio
         assert raises(lambda: cache.delete(key)) != is_hidden
         assert raises(lambda: asyncio.run(cache.adelete(key))) != is_hidden
         assert raises(lambda: cache.set(key, {})) != (is_hidden or engine.endswith("db"))
+
+
+def test_a_session_outlasts_the_loss_of_the_quorum():
+    with Cluster() as nodes:
+        first, *others = nodes.wait_ready().nodes
+        cache, key = RukunCache(first.rpc, {}), "django.contrib.sessions.cacheabc"
+        cache.set(key, {"user": 7})
+        wait_until(lambda: first.post("/cache/get", {
+            "cache": "django", "key": f":1:{key}", "consistency": "local"})["found"])
+        for node in others:
+            node.kill()
+        assert [cache.get(key) for _ in range(3)] == [{"user": 7}] * 3
 
 
 def test_the_example_in_the_docs(cache):

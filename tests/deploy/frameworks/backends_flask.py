@@ -76,16 +76,21 @@ def test_a_fixed_window(url, user):
 
 
 @pytest.mark.parametrize("strategy", ["moving-window", "sliding-window-counter"])
-def test_other_strategies_are_rejected(url, strategy):
-    with pytest.raises(NotImplementedError, match="RukunStorage"):
-        flask_limiter.Limiter(str, app=flask.Flask(__name__), storage_uri=url, strategy=strategy)
-    with pytest.raises(NotImplementedError, match="RukunStorage"):
-        slowapi_client(url, strategy=strategy)
+def test_four_processes_share_a_window(url, strategy):
+    """The moving window fills a segment."""
+    limiter = limits.strategies.STRATEGIES[strategy](limits.storage.storage_from_string(url))
+    context, item = multiprocessing.get_context("fork"), limits.parse("300/day")
+    counts = context.Queue()
+    processes = [context.Process(
+        target=lambda: counts.put(sum(limiter.hit(item) for _ in range(100)))) for _ in range(4)]
+    for process in processes:
+        process.start()
+    assert sum(counts.get(timeout=200) for _ in processes) == 300
+    for process in processes:
+        process.join()
 
 
-def test_options_for_redis_are_rejected(url):
-    with pytest.raises(limits.errors.ConfigurationError, match="max_connections"):
-        limits.storage.storage_from_string(url, max_connections=1)
+def test_a_redis_url_is_rejected():
     with pytest.raises(ValueError, match="CACHE_RUKUN_URL"):
         flask_caching.Cache(flask.Flask(__name__), config={
             "CACHE_TYPE": "rukun.backends.flask_caching.RukunCache", "CACHE_REDIS_URL": "redis://"})
@@ -118,7 +123,7 @@ def test_cachelib(url):
         cache.set("t", 1, timeout)
         left = cache._cache._call("cache.get", key="a*t").get("ttl_ms", 0) / 1000
         assert left == pytest.approx(seconds, abs=60)
-    assert cache.set("t", 1, -1) and not cache.has("t")
+    assert cache.set("t", 1, -2) and not cache.has("t")
     assert cache.set("d", bytes(4 << 20)) is False and not cache.has("d")
     assert cache.delete("i") and not cache.delete("i") and cache.delete_many("n") == ["n"]
     assert cache.clear() and not any(map(cache.has, values)) and other.get("i") == 1
@@ -154,9 +159,6 @@ def test_tls_and_tokens(secure):
     assert cache.set("a", [1]) and cache.get("a") == [1] and cache.clear()
     storage = limits.storage.storage_from_string(url, ca=ca)
     assert storage.check() and storage.incr("a", 60) == storage.get("a") == 1
-
-
-def test_the_timeouts_of_redis_become_the_deadline():
-    storage = limits.storage.storage_from_string("rukun://127.0.0.1:1", socket_timeout=2,
-                                                 socket_connect_timeout=1)
-    assert storage._cache._client._options["deadline_ms"] == 2000
+    assert storage.acquire_entry("a", 1, 60) and storage.acquire_sliding_window_entry("a", 1, 60)
+    large = RukunCache(url, ca=ca, max_value_bytes=4 << 20)
+    assert large.set("a", bytes(2 << 20)) and large.get("a") == bytes(2 << 20) and large.delete("a")

@@ -7,8 +7,8 @@
     }}
 
 LOCATION: the endpoints, or rukun:// URLs. Default: RUKUN_ENDPOINTS.
-OPTIONS: `cache` names the Rukun cache (default: "django"). Those of django-redis, such as
-    IGNORE_EXCEPTIONS, are accepted. The others go to `rukun.Client`.
+OPTIONS: `cache` names the Rukun cache (default: "django"). `max_value_bytes` allows large values.
+    Those of django-redis, such as IGNORE_EXCEPTIONS, are accepted. The others go to `rukun.Client`.
 
 Integers are stored natively, so incr() is atomic. Other values are pickled, as in Django's own
 backends, so anyone who can write to the cache can run code in the application."""
@@ -17,41 +17,41 @@ from __future__ import annotations
 
 import copy
 import datetime
-import logging
 import pickle
-from collections.abc import Callable, Iterable, Mapping
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, TypeVar
 
 import rukun
 from django.core.cache.backends.base import (  # type: ignore[import]
     DEFAULT_TIMEOUT, BaseCache)
+from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.utils.module_loading import import_string  # type: ignore[import]
-from rukun import entries
+from rukun import entries, process
+from rukun.backends.store import Store
 
-from . import cache_options, locks, patterns, scanning
+from . import cache_options, locks, patterns, scanning, sessions
 from .clients import shared_client
 from .ignoring import ignorable
 
 T = TypeVar("T")
 
-log = logging.getLogger("django_rukun")
-
 _HASHES_AND_SETS = frozenset(
     "hdel hexists hget hgetall hkeys hlen hset sadd scard sdiff sdiffstore sinter sinterstore "
     "sismember smembers smismember smove spop srandmember srem sscan sscan_iter sunion "
-    "sunionstore".split())
-_OUTAGES = (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown)
+    "sunionstore zadd zcard zcount zincrby zpopmax zpopmin zrange zrangebyscore zrank zrem "
+    "zremrangebyscore zrevrange zrevrangebyscore zscore".split())
 
 
-def _in_parts(write: Callable[[T], object], parts: Iterable[T]) -> None:
-    """An error after the first part cannot report that nothing was done."""
-    for index, part in enumerate(parts):
-        try:
-            write(part)
-        except rukun.Error as error:
-            if index > 0:
-                error.outcome = "unknown"
-            raise
+def _seconds(span: Any, unit: float) -> Any:
+    if isinstance(span, datetime.timedelta):
+        return span.total_seconds()
+    return span if span is None or span is DEFAULT_TIMEOUT else float(span) * unit
+
+
+def _seconds_until(when: Any, unit: float) -> float:
+    moment = when.timestamp() if isinstance(when, datetime.datetime) else float(when) * unit
+    return moment - time.time()
 
 
 class NotSupported(AttributeError, NotImplementedError):
@@ -63,18 +63,29 @@ class RukunCache(BaseCache):  # type: ignore[misc]
 
     def __init__(self, location: str | Iterable[str], params: dict[str, Any]):
         super().__init__(params)
-        self._options = cache_options.parse(location, params.get("OPTIONS") or {})
+        try:  # Django's checks create each backend, so they report a mistake.
+            options = self._options = cache_options.parse(location, params.get("OPTIONS") or {})
+            self._stores = process.Local(lambda: Store(
+                shared_client(options.endpoints, options.client).cache(options.cache_name),
+                options.max_value_bytes, "django_rukun"))
+            self._stores.get()
+        except (TypeError, ValueError) as error:
+            raise ImproperlyConfigured(f"invalid LOCATION or OPTIONS in CACHES: {error}") from error
         self._reverse_key = params.get("REVERSE_KEY_FUNCTION")
         self._last_outage: rukun.Error | None = None
 
     @property
-    def client(self) -> rukun.Client:
-        """The client, for queues and other features."""
-        return shared_client(self._options.endpoints, self._options.client)
+    def _store(self) -> Store:
+        return self._stores.get()
 
     @property
     def _cache(self) -> rukun.Cache:
-        return self.client.cache(self._options.cache_name)
+        return self._store.cache
+
+    @property
+    def client(self) -> rukun.Client:
+        """The client, for queues and other features."""
+        return self._cache._client
 
     def lock(self, key: str, version: int | None = None, timeout: float | None = None,
              sleep: float | None = None, blocking: bool | None = None,
@@ -117,27 +128,17 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     def _unpacked(value: Any) -> Any:
         return pickle.loads(value) if isinstance(value, bytes) else value
 
-    def _put(self, name: str, packed: Any, ttl: float | None, if_absent: bool = False) -> bool:
-        """Returns False if the value is too large. A cache may drop any value, so that is no
-        error, but the value that it was to replace must not stay."""
-        try:
-            self._cache.put(name, packed, ttl=ttl, if_absent=if_absent)
-        except rukun.Error as error:
-            if not entries.is_too_large(error):
-                raise
-            log.warning("the value of %r is not cached: %s; cache a smaller value or raise the "
-                        "limit", name, error)
-            if not if_absent:
-                self._cache.delete(name)
-            return False
-        return True
+    def _read(self, key: Any, version: int | None) -> Any:
+        name = self._key(key, version)
+        return sessions.read(self._store, name) if sessions.is_session(key) else \
+            self._store.get(name)
 
     # --- Django's methods
 
     @ignorable(lambda key, default=None, version=None: default)
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        entry = self._cache.entry(self._key(key, version))
-        return default if entry is None else self._unpacked(entry.value)
+        value = self._read(key, version)
+        return default if value is None else self._unpacked(value)
 
     @ignorable()
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
@@ -148,8 +149,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
         name, ttl = self._key(key, version), self._ttl(timeout)
         packed = self._packed(value, name, key, version)
         if ttl is not None and ttl <= 0:
-            return self._cache.delete(name)
-        return self._put(name, packed, ttl)
+            return self._store.delete(name)
+        return self._store.put(name, packed, ttl)
 
     @ignorable()
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
@@ -157,40 +158,29 @@ class RukunCache(BaseCache):  # type: ignore[misc]
         name, ttl = self._key(key, version), self._ttl(timeout)
         packed = self._packed(value, name, key, version)
         if ttl is not None and ttl <= 0:
-            return self._cache.entry(name) is None
-        try:
-            return self._put(name, packed, ttl, if_absent=True)
-        except rukun.Exists:
-            return False
+            return self._store.get(name) is None
+        return self._store.add(name, packed, ttl)
 
     @ignorable()
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT,
               version: int | None = None) -> bool:
         name, ttl = self._key(key, version), self._ttl(timeout)
         if ttl is not None and ttl <= 0:
-            return self._cache.delete(name)
-        if ttl is not None:
-            return self._cache.touch(name, ttl)
-        while (entry := self._cache.entry(name)) is not None:
-            try:
-                self._cache.put(name, entry.value, if_version=entry.version)
-                return True
-            except rukun.VersionMismatch:
-                continue  # another client changed it
-        return False
+            return self._store.delete(name)
+        return self._store.touch(name, ttl)
 
     @ignorable()
     def delete(self, key: Any, version: int | None = None) -> bool:
-        return self._cache.delete(self._key(key, version))
+        return self._store.delete(self._key(key, version))
 
     @ignorable()
     def has_key(self, key: Any, version: int | None = None) -> bool:
-        return self._cache.entry(self._key(key, version)) is not None
+        return self._read(key, version) is not None
 
     @ignorable()
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> int:
         name = self._key(key, version)
-        if self._cache.entry(name) is None:
+        if self._store.get(name) is None:
             raise ValueError(f"Key '{key}' not found")
         # If the counter has just expired, this creates a new one, which expires immediately.
         return self._cache.add(name, delta, ttl=0.001)
@@ -202,8 +192,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     @ignorable(lambda keys, version=None: {})
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
         names = {self._key(key, version): key for key in keys}
-        return {names[name]: self._unpacked(value) for batch in entries.batches(list(names))
-                for name, value in entries.get_batch(self._cache, batch).items()}
+        return {names[name]: self._unpacked(value)
+                for name, value in self._store.get_many(list(names)).items()}
 
     @ignorable()
     def set_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
@@ -211,25 +201,14 @@ class RukunCache(BaseCache):  # type: ignore[misc]
         """Returns the keys whose values are too large."""
         keys, ttl = {self._key(key, version): key for key in data}, self._ttl(timeout)
         if ttl is not None and ttl <= 0:
-            _in_parts(self._cache.delete_many, entries.batches(list(keys)))
+            self._store.delete_many(list(keys))
             return []
         packed = {name: self._packed(data[key], name, key, version) for name, key in keys.items()}
-        try:
-            self._cache.put_many(packed, ttl=ttl)
-            return []
-        except rukun.Error as error:
-            if not entries.is_too_large(error):
-                raise
-        try:
-            return [key for name, key in keys.items() if not self._put(name, packed[name], ttl)]
-        except rukun.Error as error:
-            error.outcome = "unknown"
-            raise
+        return [keys[name] for name in self._store.put_many(packed, ttl)]
 
     @ignorable()
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
-        names = [self._key(key, version) for key in keys]
-        _in_parts(self._cache.delete_many, entries.batches(names))
+        self._store.delete_many([self._key(key, version) for key in keys])
 
     @ignorable()
     def incr_version(self, key: Any, delta: int = 1, version: int | None = None) -> int:
@@ -238,26 +217,41 @@ class RukunCache(BaseCache):  # type: ignore[misc]
 
     # --- django-redis's methods
 
-    def _ttl_ms(self, key: Any, version: int | None) -> int | None:
-        found = self._cache._call("cache.get", key=self._key(key, version))
-        return found.get("ttl_ms") if found["found"] else 0
+    @ignorable()
+    def pttl(self, key: Any, version: int | None = None) -> int | None:
+        """Returns the milliseconds left: 0 for a missing key, and None if it does not expire."""
+        return self._store.ttl_ms(self._key(key, version))
 
     @ignorable()
     def ttl(self, key: Any, version: int | None = None) -> int | None:
-        """Returns the seconds left: 0 if the key is missing, and None if it does not expire."""
-        left = self._ttl_ms(key, version)
+        """The same in seconds."""
+        left = self.pttl(key, version)
         return None if left is None else (left + 500) // 1000
 
     @ignorable()
     def expire(self, key: Any, timeout: Any, version: int | None = None) -> bool:
         """Sets a new timeout, in seconds or as a timedelta. Returns whether the key exists."""
-        is_timedelta = isinstance(timeout, datetime.timedelta)
-        return self.touch(key, timeout.total_seconds() if is_timedelta else timeout, version)
+        return self.touch(key, _seconds(timeout, 1), version)
+
+    @ignorable()
+    def pexpire(self, key: Any, timeout: Any, version: int | None = None) -> bool:
+        """The same in milliseconds."""
+        return self.touch(key, _seconds(timeout, 0.001), version)
+
+    @ignorable()
+    def expire_at(self, key: Any, when: Any, version: int | None = None) -> bool:
+        """Takes a datetime or a Unix time, by this machine's clock."""
+        return self.touch(key, _seconds_until(when, 1), version)
+
+    @ignorable()
+    def pexpire_at(self, key: Any, when: Any, version: int | None = None) -> bool:
+        """The same in milliseconds."""
+        return self.touch(key, _seconds_until(when, 0.001), version)
 
     @ignorable()
     def persist(self, key: Any, version: int | None = None) -> bool:
         """Removes the timeout. Returns whether there was one."""
-        return bool(self._ttl_ms(key, version)) and self.touch(key, None, version)
+        return bool(self.pttl(key, version)) and self.touch(key, None, version)
 
     def _pattern(self, pattern: str, version: int | None, prefix: str | None) -> patterns.Pattern:
         return patterns.Pattern(self.key_func(
@@ -275,18 +269,24 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     @ignorable()
     def keys(self, search: str, version: int | None = None) -> list[str]:
         """Returns the keys that match a glob pattern. It scans the whole cache."""
-        scan = scanning.Scan(self.client, self._cache.name, self._pattern(search, version, None))
-        return [self._reversed(key, version) for key in (scan.plain() | scan.hashed()).values()]
+        return list(self.iter_keys(search, version=version))
+
+    def iter_keys(self, search: str, itersize: int | None = None, *,
+                  version: int | None = None) -> Iterator[str]:
+        """Yields those keys while it scans. As in django-redis, it ignores no exceptions."""
+        seen = set()
+        for name, key in scanning.Scan(self._store, self._pattern(search, version, None)):
+            if name not in seen:
+                seen.add(name)
+                yield self._reversed(key, version)
 
     @ignorable()
     def delete_pattern(self, pattern: str, version: int | None = None, prefix: str | None = None,
                        *, itersize: int | None = None) -> int:
         """Deletes the keys that match a glob pattern, and returns their number. `prefix` replaces
         KEY_PREFIX. `itersize` has no effect."""
-        glob = self._pattern(pattern, version, prefix)
-        scan = scanning.Scan(self.client, self._cache.name, glob)
-        names = list(scan.plain() | scan.hashed())
-        _in_parts(self._cache.delete_many, entries.batches(names))
+        names = list(dict(scanning.Scan(self._store, self._pattern(pattern, version, prefix))))
+        self._store.delete_many(names)
         return len(names)
 
     # --- Django's async methods. BaseCache builds several of them from aget() and aset(), which is
@@ -303,7 +303,7 @@ class RukunCache(BaseCache):  # type: ignore[misc]
                 raise copy.copy(self._last_outage)
             try:
                 return method(*arguments)
-            except _OUTAGES as error:
+            except sessions.OUTAGES as error:
                 # The waiting calls are never sent, so their outcome is known.
                 kind = rukun.Unavailable if isinstance(error, rukun.OutcomeUnknown) else type(error)
                 self._last_outage = kind(*error.args)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextvars
 import functools
 import logging
-import sys
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
@@ -13,6 +12,7 @@ import rukun
 from rukun import notices, retries
 
 from .cache_options import setting
+from .sessions import decides_session
 
 Method = TypeVar("Method", bound=Callable[..., Any])
 
@@ -31,17 +31,6 @@ def _log(error: rukun.Error) -> None:
                           "it: %s", str(error), subject=error.code, logger="django_rukun")
 
 
-def _decides_session(method: str, key: object) -> bool:
-    """Whether a hidden error of this call would lose a session, or keep one after its logout."""
-    if not isinstance(key, str):
-        return False
-    store = getattr(sys.modules.get(setting("SESSION_ENGINE", "")), "SessionStore", None)
-    # Both of Django's engines for caches use a prefix that starts with the default.
-    if not key.startswith(getattr(store, "cache_key_prefix", "django.contrib.sessions.cache")):
-        return False
-    return method == "delete" or not hasattr(store, "get_model_class")  # The database has a copy.
-
-
 def ignorable(fallback: Callable[..., Any] = lambda *_, **__: None) -> Callable[[Method], Method]:
     """Decorates a method of the backend. `fallback` gets the same arguments, without `self`.
 
@@ -51,7 +40,7 @@ def ignorable(fallback: Callable[..., Any] = lambda *_, **__: None) -> Callable[
         @functools.wraps(method)
         def guarded(self: Any, *arguments: Any, **named: Any) -> Any:
             if not self._options.ignores_exceptions or _is_nested.get() or (
-                    self._options.shows_session_errors and _decides_session(
+                    self._options.shows_session_errors and decides_session(
                         method.__name__, arguments[0] if arguments else named.get("key"))):
                 return method(self, *arguments, **named)
             token = _is_nested.set(True)

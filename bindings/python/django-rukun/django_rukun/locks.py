@@ -5,19 +5,25 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import importlib
+import logging
 import math
+import os
 import threading
 import time
 import types
-import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import rukun
+from rukun import _rukun, grants
 
 _LEASE_MIN, _LEASE_MAX = 0.1, 86400.0
-_HOLD_MAX = 7 * 86400.0
 _WAIT_MAX = 600.0
+#: A waiter gets the lock for this long, until it shows that it is still running.
+_FIRST_LEASE = 2.0
+_RETRY_SECONDS = 60.0
+
+log = logging.getLogger("django_rukun")
 
 
 def _redis_error(name: str) -> type:
@@ -56,6 +62,39 @@ def _not_granted(name: str) -> LockError:
     return LockError(f"lock {name} is held by another owner; retry, or wait longer")
 
 
+class _Alarm:
+    """Acts for a lock whose timeout is longer than any lease, until the lock is released."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._cancelled: threading.Event | None = None
+        #: When the lock's timeout expires, by the monotonic clock.
+        self.ends = 0.0
+
+    def set(self, ends: float, seconds: float, action: Callable[[], float | None]) -> None:
+        """`action` returns the seconds until its next run, or None."""
+        self.cancel()
+        self.ends, self._cancelled = ends, threading.Event()
+        threading.Thread(target=self._run, args=(self._cancelled, seconds, action), daemon=True,
+                         name="rukun-lock-timeout").start()
+
+    def cancel(self) -> None:
+        if self._cancelled is not None:
+            self._cancelled.set()
+        self.ends, self._cancelled = 0.0, None
+
+    def _run(self, cancelled: threading.Event, seconds: float | None,
+             action: Callable[[], float | None]) -> None:
+        while seconds is not None and not cancelled.wait(min(seconds, threading.TIMEOUT_MAX)):
+            try:
+                seconds = action()
+            except (rukun.NotOwner, rukun.Closed):
+                return
+            except rukun.Error as error:
+                log.warning("cannot apply the timeout of lock %s, retrying: %s", self._name, error)
+                seconds = _RETRY_SECONDS
+
+
 class _Waiting:
     """The arguments of `cache.lock` that `acquire` can override."""
 
@@ -71,13 +110,42 @@ class _Waiting:
 
 
 class SessionLock(rukun.Lock):
-    """A lock that is held until it is released or its process ends.
+    """A lock that is held until it is released, its process ends, or `timeout` expires.
 
     It behaves like its base class until it is given one of redis-py's arguments."""
 
-    def __init__(self, lock: rukun.Lock, waiting: _Waiting | None) -> None:
+    def __init__(self, lock: rukun.Lock, waiting: _Waiting | None,
+                 timeout: float | None = None) -> None:
         super().__init__(lock._client, lock._name, lock._wait, lock._options, on_lost=lock._on_lost)
-        self._waiting = waiting
+        self._waiting, self.timeout = waiting, timeout
+        self._alarms: dict[grants.Grant, _Alarm] = {}
+
+    def _granted(self, grant: grants.Grant,
+                 report: Callable[[grants.Grant], object] | None) -> None:
+        super()._granted(grant, report)
+        if self.timeout:
+            self._alarms[grant] = _Alarm(self.name)
+            self._expire_in(grant, self.timeout)
+
+    def _expire_in(self, grant: grants.Grant, seconds: float) -> None:
+        """The cluster cannot postpone a maximum hold, so the process ends the hold itself. If the
+        process cannot, its session expires."""
+        client, fields = self._client, {
+            "resource": self.name, "owner": _rukun.lock_owner(grant.handle),
+            "fence": _rukun.lock_fence(grant.handle)}
+
+        def release() -> None:
+            client.call("lock.release", **fields)
+        self._alarms[grant].set(time.monotonic() + seconds, seconds, release)
+
+    def _end(self, grant: grants.Grant) -> Any:
+        if (alarm := self._alarms.pop(grant, None)) is not None:
+            alarm.cancel()
+        return super()._end(grant)
+
+    def _is_owned(self, grant: grants.Grant) -> bool:
+        alarm = self._alarms.get(grant)
+        return grant.is_held and (alarm is None or time.monotonic() < alarm.ends)
 
     def acquire(self, wait: Any = ..., blocking: bool | None = None,
                 blocking_timeout: float | None = None, token: str | bytes | None = None, *,
@@ -120,10 +188,24 @@ class SessionLock(rukun.Lock):
         with _owning():
             return super().release()
 
-    def extend(self, lease: Any = None) -> None:
-        if self._waiting is not None and "lease_ms" not in self._options:
-            raise LockError(f"cannot extend lock {self.name}: it needs a timeout of at most a day")
-        super().extend(lease)
+    def extend(self, lease: Any = None, replace_ttl: bool = False, *,
+               additional_time: float | None = None) -> Any:
+        """With a timeout, this adds to the time that is left, or replaces it."""
+        lease = lease if additional_time is None else additional_time
+        if self._waiting is None or "lease_ms" in self._options:
+            return super().extend(lease)
+        grant = self._find()
+        if grant is None or grant not in self._alarms:
+            raise LockError(f"cannot extend lock {self.name}: it must have a timeout, and be held")
+        if not self._is_owned(grant):
+            raise LockNotOwnedError(f"lock {self.name} has expired or was taken away")
+        left = 0 if replace_ttl else self._alarms[grant].ends - time.monotonic()
+        self._expire_in(grant, left + lease)
+        return True
+
+    def reacquire(self) -> Any:
+        """Restarts the timeout."""
+        return self.extend(self.timeout, replace_ttl=True)
 
     def locked(self) -> bool:
         """Whether anyone holds the lock."""
@@ -131,7 +213,7 @@ class SessionLock(rukun.Lock):
 
     def owned(self) -> bool:
         """Whether the caller holds the lock through this object."""
-        return any(grant.is_held for grant in self._grants.of(self._grants.caller()[0]))
+        return any(map(self._is_owned, self._grants.of(self._grants.caller()[0])))
 
 
 class TimedLock:
@@ -147,7 +229,7 @@ class TimedLock:
 
     @staticmethod
     def _lease_ms(seconds: float) -> int:
-        return math.ceil(max(seconds, _LEASE_MIN) * 1000)
+        return math.ceil(min(max(seconds, _LEASE_MIN), _LEASE_MAX) * 1000)
 
     @staticmethod
     def _owner_prefix(token: str | bytes) -> str:
@@ -159,21 +241,31 @@ class TimedLock:
         """`sleep` has no effect, because waiters queue."""
         seconds = self._waiting.seconds(blocking, blocking_timeout)
         until = time.monotonic() + (math.inf if seconds is None else seconds)
-        token = uuid.uuid4().hex if token is None else token
+        unique = os.urandom(32).hex()
+        token = unique[:32] if token is None else token
         # Equal owners would share the lock, so each attempt has its own, even with equal tokens.
-        owner = self._owner_prefix(token) + uuid.uuid4().hex
-        while True:
-            wait = min(max(until - time.monotonic(), 0), _WAIT_MAX)
-            try:
-                self._client.call("lock.acquire", resource=self.name, owner=owner,
-                                  lease_ms=self._lease_ms(self.timeout),
-                                  wait_ms=math.ceil(wait * 1000))
-            except (rukun.LockHeld, rukun.LockTimeout):
-                if time.monotonic() >= until:
-                    return False
-            else:
-                self.local.token, self.local.owner = token, owner
-                return True
+        owner = self._owner_prefix(token) + unique[32:]
+        is_granted = self._request(owner, 0)
+        while not is_granted and (left := until - time.monotonic()) > 0:
+            is_granted = self._request(owner, min(left, _WAIT_MAX))
+        if is_granted:
+            self.local.token, self.local.acquired, self.local.alarm = token, (token, owner), None
+        return is_granted
+
+    def _request(self, owner: str, wait: float) -> bool:
+        """A waiter can be paused or hang, and must not get the lock for the whole timeout then.
+        A repeated acquire sets the full lease. Unlike a renewal, it needs no further permission."""
+        first = min(self.timeout, _FIRST_LEASE) if wait else self.timeout
+        try:
+            fence = self._client.call("lock.acquire", resource=self.name, owner=owner,
+                                      lease_ms=self._lease_ms(first),
+                                      wait_ms=math.ceil(wait * 1000))["fence"]
+            if first < self.timeout:
+                self._client.call("lock.acquire", resource=self.name, owner=owner, fence=fence,
+                                  lease_ms=self._lease_ms(self.timeout))
+        except (rukun.LockHeld, rukun.LockTimeout, rukun.NotOwner):
+            return False
+        return True
 
     def _holder(self) -> Any:
         """Returns the holder if it has the caller's token, otherwise None."""
@@ -191,24 +283,47 @@ class TimedLock:
 
     def _owner(self) -> str:
         """Needs a request only for a token that came from elsewhere."""
-        token, owner = getattr(self.local, "token", None), getattr(self.local, "owner", "")
-        if token is not None and owner.startswith(self._owner_prefix(token)):
-            return owner
+        token, owner = getattr(self.local, "acquired", (None, ""))
+        if token is not None and token == getattr(self.local, "token", None):
+            return str(owner)
         return str(self._own_holder()["owner"])
+
+    def _alarm(self) -> _Alarm:
+        if getattr(self.local, "alarm", None) is None:
+            self.local.alarm = _Alarm(self.name)
+        alarm: _Alarm = self.local.alarm
+        return alarm
 
     def release(self) -> None:
         owner, token = self._owner(), self.local.token
-        with _owning():
+        if getattr(self.local, "alarm", None) is not None:
+            self.local.alarm.cancel()
+        try:
             self._client.call("lock.release", resource=self.name, owner=owner)
+        except rukun.NotOwner as error:
+            raise LockNotOwnedError(str(error)) from error
         if self.local.token is token:  # Another thread may have acquired it meanwhile.
             self.local.token = None
 
     def extend(self, additional_time: float, replace_ttl: bool = False) -> bool:
-        """Adds to the time that is left, or replaces it."""
-        left = 0 if replace_ttl else self._own_holder()["lease_left_ms"] / 1000
+        """Adds to the time that is left, or replaces it. A lease lasts at most a day, so this
+        process renews it for the rest of a longer time."""
+        alarm, now = self._alarm(), time.monotonic()
+        left = 0 if replace_ttl else max(self._own_holder()["lease_left_ms"] / 1000,
+                                         alarm.ends - now)
+        owner, ends = self._owner(), now + left + additional_time
+
+        def renew() -> float | None:
+            seconds = ends - time.monotonic()
+            self._client.call("lock.renew", resource=self.name, owner=owner,
+                              lease_ms=self._lease_ms(seconds))
+            return _LEASE_MAX / 2 if seconds > _LEASE_MAX else None
         with _owning():
-            self._client.call("lock.renew", resource=self.name, owner=self._owner(),
-                              lease_ms=self._lease_ms(left + additional_time))
+            pause = renew()
+        if pause is None:
+            alarm.cancel()
+        else:
+            alarm.set(ends, pause, renew)
         return True
 
     def reacquire(self) -> bool:
@@ -242,6 +357,4 @@ def create(client: rukun.Client, name: str, timeout: float | None, sleep: float 
     waiting = _Waiting(blocking, blocking_timeout)
     if timeout and timeout <= _LEASE_MAX:
         return TimedLock(client, name, timeout, waiting, thread_local is not False)
-    max_hold = timeout if timeout and timeout <= _HOLD_MAX else None
-    return SessionLock(client.lock(name, wait=waiting.seconds(None, None), max_hold=max_hold),
-                       waiting)
+    return SessionLock(client.lock(name, wait=waiting.seconds(None, None)), waiting, timeout)

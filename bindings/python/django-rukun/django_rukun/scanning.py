@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import rukun
 from rukun import entries, values
+from rukun.backends.store import Store, is_chunk
 
 from .patterns import Pattern
 
@@ -32,8 +32,8 @@ def _key_of(value: object) -> str | None:
 class Scan:
     """Sees every write that was acknowledged before it was created."""
 
-    def __init__(self, client: rukun.Client, cache: str, pattern: Pattern) -> None:
-        self._client, self._cache, self._pattern = client, client.cache(cache), pattern
+    def __init__(self, store: Store, pattern: Pattern) -> None:
+        self._store, self._cache, self._pattern = store, store.cache, pattern
         # A scan reads the copy of one node. This request goes to the same node, and is
         # linearizable in every data group, so that node has caught up when it responds.
         self._cache.stats()
@@ -41,23 +41,19 @@ class Scan:
     def _names(self, prefix: str) -> Iterator[str]:
         after = None
         while True:
-            page = self._client.call("cache.find", **values.options(
-                cache=self._cache.name or None, prefix=prefix or None, limit=_PAGE_MAX,
-                after=after))
-            yield from (line["key"] for line in page["keys"])
+            page = self._cache._call("cache.find", **values.options(
+                prefix=prefix or None, limit=_PAGE_MAX, after=after))
+            yield from (line["key"] for line in page["keys"] if not is_chunk(line["key"]))
             if not (after := page.get("after")):
                 return
 
-    def plain(self) -> dict[str, str]:
-        """Maps names to keys, for the entries whose name is their key."""
+    def __iter__(self) -> Iterator[tuple[str, str]]:
+        """Yields the name and the key of each match. An entry can appear twice."""
         prefix = self._pattern.prefix
-        if prefix and entries.name_of(prefix) != prefix:
-            return {}
-        return {name: name for name in self._names(prefix)
-                if self._pattern.matches(name) and not entries.is_hashed(name)}
-
-    def hashed(self) -> dict[str, str]:
-        """The same for the entries whose name is the hash of their key."""
-        keys = {name: _key_of(self._cache.get(name)) for name in self._names(entries.HASHED)}
-        return {name: key for name, key in keys.items()
-                if key is not None and self._pattern.matches(key)}
+        if not prefix or entries.name_of(prefix) == prefix:
+            yield from ((name, name) for name in self._names(prefix)
+                        if self._pattern.matches(name) and not entries.is_hashed(name))
+        for name in self._names(entries.HASHED):
+            key = _key_of(self._store.get(name))
+            if key is not None and self._pattern.matches(key):
+                yield name, key

@@ -27,6 +27,7 @@ import rukun.aio
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
 from rukun import reserve
+from rukun.backends import settings
 
 from .clients import shared_client
 from .commits import after_commit
@@ -79,6 +80,7 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
         self.max_attempts = int(self._number("max_attempts", 5, 1, _ATTEMPTS_MAX))
         self.enqueue_on_commit = self._flag("enqueue_on_commit")
         self.dead_letter_failures = self._flag("dead_letter_failures")
+        self._client_options = settings.client_options(self._client_options, "django_rukun")
 
     def _flag(self, name: str) -> bool:
         given = self._client_options.pop(name, False)

@@ -1,1 +1,3 @@
-"""Backends for other libraries. Each module needs the library that it is named after."""
+"""Backends for other libraries, and what they share with the Django and Celery adapters.
+
+A module that is named after a library needs that library."""

@@ -6,98 +6,122 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-import hashlib
-import logging
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from cachelib.base import BaseCache  # type: ignore[import]
 from cachelib.serializers import BaseSerializer  # type: ignore[import]
 
 from .. import entries, errors
-from .connection import failing_fast, open_cache, read
-
-log = logging.getLogger("rukun")
-
-_PREFIX_BYTES_MAX = 256
+from .connection import failing_fast, open_cache
+from .store import Store
 
 
 class RukunCache(BaseCache):  # type: ignore[misc]
     """Stores entries in the Rukun cache `cache`. Other options go to `rukun.Client`.
 
     Integers are stored natively, so `inc` is atomic. Other values go through `serializer`, which
-    pickles them by default."""
+    pickles them by default. `max_value_bytes` allows values above the size limit of one entry."""
 
     serializer = BaseSerializer()
 
     def __init__(self, url: str = "rukun://", default_timeout: int | datetime.timedelta = 300,
-                 key_prefix: str | None = None, *, cache: str = "cachelib",
-                 ignore_delete_many_errors: bool = True, **options: Any) -> None:
+                 key_prefix: str | Callable[[], str] | None = None, *, cache: str = "cachelib",
+                 ignore_delete_many_errors: bool = True, max_value_bytes: int | None = None,
+                 **options: Any) -> None:
         BaseCache.__init__(self, default_timeout)
         self.ignore_delete_many_errors = ignore_delete_many_errors
-        self.key_prefix = key_prefix or ""
-        if len(self.key_prefix.encode()) > _PREFIX_BYTES_MAX or "\0" in self.key_prefix:
-            raise ValueError(f"key_prefix must have at most {_PREFIX_BYTES_MAX} bytes and no NUL, "
-                             f"got {key_prefix!r}")
+        self.key_prefix: str | Callable[[], str] = key_prefix or ""
+        if isinstance(self.key_prefix, str):
+            entries.check_prefix(self.key_prefix)
         self._cache = open_cache(url, cache, options)
+        self._store = Store(self._cache, max_value_bytes)
+
+    def _prefix(self) -> str:
+        prefix = self.key_prefix
+        return prefix if isinstance(prefix, str) else entries.check_prefix(prefix())
 
     def _name(self, key: str) -> str:
-        """A hashed name keeps the prefix, so that `clear` finds it."""
-        name = f"{self.key_prefix}{key}"
-        if entries.name_of(name) == name:
-            return name
-        return self.key_prefix + entries.HASHED + hashlib.sha256(
-            name.encode(errors="surrogatepass")).hexdigest()
+        return entries.prefixed(self._prefix(), key)
 
-    def _put(self, key: str, value: Any, timeout: Any, if_absent: bool) -> bool:
-        name, seconds = self._name(key), self._normalize_timeout(timeout)
-        if seconds < 0:  # The entry has expired already.
-            if if_absent:
-                return not self.has(key)
-            self._cache.delete(name)
-            return True
+    def _ttl(self, timeout: Any) -> float | None:
+        """As on Redis, 0 and -1 mean no expiry. With less, the entry has expired already."""
+        seconds: float = self._normalize_timeout(timeout)
+        return None if seconds in (0, -1) else min(seconds, entries.TTL_MAX)
+
+    def _packed(self, value: Any) -> Any:
+        """Returns None if the serializer has failed, which it logs."""
         is_native = type(value) is int and value in entries.INT64
-        packed = value if is_native else self.serializer.dumps(value)
-        try:
-            if packed is not None:  # Otherwise, the serializer has logged its failure.
-                self._cache.put(name, packed, ttl=min(seconds, entries.TTL_MAX) or None,
-                                if_absent=if_absent)
-                return True
-        except errors.Exists:
-            return False
-        except errors.Error as error:
-            if not entries.is_too_large(error):
-                raise
-            log.warning("a value in the cache %r is not stored: %s; store a smaller value or "
-                        "raise the limit", self._cache.name, error)
-        if not if_absent:  # The value that was to be replaced must not stay.
-            self._cache.delete(name)
-        return False
+        return value if is_native else self.serializer.dumps(value)
+
+    def _unpacked(self, value: Any) -> Any:
+        return value if value is None or type(value) is int else self.serializer.loads(value)
+
+    # A user's next request can reach another process, so all reads are linearizable.
 
     @failing_fast
     def get(self, key: str) -> Any:
-        value = self._cache._value_of(read(self._cache, self._name(key)))
-        return value if value is None or type(value) is int else self.serializer.loads(value)
+        return self._unpacked(self._store.get(self._name(key), True))
+
+    @failing_fast
+    def get_many(self, *keys: str) -> list[Any]:
+        prefix = self._prefix()
+        names = [entries.prefixed(prefix, key) for key in keys]
+        found = self._store.get_many(list(dict.fromkeys(names)), True)
+        return [self._unpacked(found.get(name)) for name in names]
 
     @failing_fast
     def has(self, key: str) -> bool:
-        return bool(read(self._cache, self._name(key))["found"])
+        return self._store.get(self._name(key), True) is not None
 
     @failing_fast
     def set(self, key: str, value: Any, timeout: int | datetime.timedelta | None = None) -> bool:
-        return self._put(key, value, timeout, if_absent=False)
+        name, ttl, packed = self._name(key), self._ttl(timeout), self._packed(value)
+        if packed is None or (ttl or 0) < 0:
+            self._store.delete(name)  # The value that was to be replaced must not stay.
+            return packed is not None
+        return self._store.put(name, packed, ttl)
 
     @failing_fast
     def add(self, key: str, value: Any, timeout: int | datetime.timedelta | None = None) -> bool:
-        return self._put(key, value, timeout, if_absent=True)
+        name, ttl, packed = self._name(key), self._ttl(timeout), self._packed(value)
+        if packed is None:
+            return False
+        return not self.has(key) if (ttl or 0) < 0 else self._store.add(name, packed, ttl)
+
+    @failing_fast
+    def set_many(self, mapping: Mapping[str, Any],
+                 timeout: int | datetime.timedelta | None = None) -> list[str]:
+        """Returns the keys that were stored."""
+        prefix, ttl = self._prefix(), self._ttl(timeout)
+        names = {key: entries.prefixed(prefix, key) for key in mapping}
+        packed = {names[key]: self._packed(value) for key, value in mapping.items()}
+        if (ttl or 0) < 0:
+            self._store.delete_many(list(packed))
+            return list(mapping)
+        failed = [name for name, value in packed.items() if value is None]
+        self._store.delete_many(failed)
+        failed += self._store.put_many(
+            {name: value for name, value in packed.items() if value is not None}, ttl)
+        return [key for key, name in names.items() if name not in failed]
 
     @failing_fast
     def delete(self, key: str) -> bool:
-        return self._cache.delete(self._name(key))
+        return self._store.delete(self._name(key))
+
+    @failing_fast
+    def delete_many(self, *keys: str) -> list[str]:
+        """Returns the keys that have no entry now, which are all of them."""
+        self._store.delete_many([self._name(key) for key in keys])
+        return list(keys)
+
+    def unlink(self, *keys: str) -> list[str]:
+        return self.delete_many(*keys)
 
     @failing_fast
     def clear(self) -> bool:
         """Deletes the keys that start with `key_prefix`."""
-        self._cache.invalidate(self.key_prefix or None)
+        self._cache.invalidate(self._prefix() or None)
         return True
 
     @failing_fast

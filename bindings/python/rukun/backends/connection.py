@@ -6,9 +6,10 @@ import functools
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
-from .. import retries, urls
+from .. import _rukun, retries, urls
 from ..cache import Cache
 from ..client import Client
+from . import settings
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -18,11 +19,9 @@ def open_cache(url: str, name: str, options: dict[str, Any]) -> Cache:
     before its server forks. `options` are those of `Client`."""
     if not url.startswith(urls.SCHEMES):
         raise ValueError("the URL must start with rukun:// or rukuns://")
-    location = urls.parse(url)
-    lazy: dict[str, Any] = {**location.options, **options, "connect": False}
-    timeouts = [lazy.pop(name, None) for name in ("socket_timeout", "socket_connect_timeout")]
-    if any(timeouts):  # Options of the Redis backends.
-        lazy.setdefault("deadline", max(filter(None, timeouts)))
+    location = settings.locate(url)
+    lazy: dict[str, Any] = {
+        **location.options, **settings.client_options(options), "connect": False}
     return Client(**lazy).cache(location.prefix + name)
 
 
@@ -31,10 +30,6 @@ def failing_fast(function: Function) -> Function:
     not each wait for another deadline."""
     @functools.wraps(function)
     def call(*arguments: Any, **named: Any) -> Any:
-        return retries.call_with_fallback(True, lambda: function(*arguments, **named))
+        bound: Any = functools.partial(function, **named) if named else function
+        return retries.call_with(_rukun.RETRY_WHILE_AVAILABLE, bound, *arguments)
     return cast(Function, call)
-
-
-def read(cache: Cache, name: str) -> dict[str, Any]:
-    """A user's next request can reach another process, so a read must see all earlier writes."""
-    return cache._call("cache.get", key=name, consistency="linearizable")

@@ -6,7 +6,7 @@ from typing import Any
 
 from flask_caching.backends.base import BaseCache  # type: ignore[import]
 
-from . import cachelib
+from . import cachelib, settings
 
 
 class RukunCache(cachelib.RukunCache, BaseCache):  # type: ignore[misc]
@@ -22,4 +22,7 @@ class RukunCache(cachelib.RukunCache, BaseCache):  # type: ignore[misc]
         elif config.get("CACHE_REDIS_URL"):
             raise ValueError("CACHE_REDIS_URL has no effect with Rukun; set CACHE_RUKUN_URL to a "
                              "rukun:// URL")
+        for name, value in config.items():
+            if name.startswith("CACHE_REDIS_") and value not in (None, ""):
+                settings.warn(name, settings.advice_for(name.removeprefix("CACHE_REDIS_")))
         return cls(*args, **options)

@@ -1,0 +1,41 @@
+"""Recognizes the keys of Django's sessions, and reads their latest values."""
+
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+import rukun
+from rukun import retries
+from rukun.backends.store import Store
+
+from .cache_options import setting
+
+OUTAGES = (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown)
+
+
+def _engine() -> Any:
+    return getattr(sys.modules.get(setting("SESSION_ENGINE", "")), "SessionStore", None)
+
+
+def is_session(key: object) -> bool:
+    # Both of Django's engines for caches use a prefix that starts with the default.
+    return isinstance(key, str) and key.startswith(
+        getattr(_engine(), "cache_key_prefix", "django.contrib.sessions.cache"))
+
+
+def decides_session(method: str, key: object) -> bool:
+    """Whether a hidden error of this call would lose a session, or keep one after its logout."""
+    has_database_copy = hasattr(_engine(), "get_model_class")
+    return is_session(key) and (method == "delete" or not has_database_copy)
+
+
+def read(store: Store, name: str) -> Any:
+    """A visitor's next request can reach another process, which must see the login or logout.
+
+    Django takes an error for a missing session, and deletes the cookie. Without a quorum, a node's
+    own copy is therefore the better result."""
+    try:
+        return retries.call_with_fallback(True, lambda: store.get(name, True))
+    except OUTAGES:
+        return store.get(name)
