@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 
+import kombu
 import pytest
 from places import BUILD, ROOT
 from transport_support import Shop, until
@@ -174,3 +175,18 @@ def test_installed_package_needs_no_import(place, tmp_path):
     subprocess.run([sys.executable, "-c", script], check=True,
                    env=os.environ | {"PYTHONPATH": f"{target}:{BUILD}/bindings/python"})
     assert place.count("celery") == 1
+
+
+def test_a_sent_event_that_does_not_fit_is_dropped(place, tmp_path, caplog):
+    shop = Shop(place, tmp_path, task_send_sent_event=True, task_publish_retry=False)
+    events = kombu.Queue("monitor", kombu.Exchange("celeryev", "topic"), "#")
+    events(place.connect().default_channel).declare()
+    shop.send("first")
+    assert place.count("monitor") == 1
+    place.client.set_quota(place.prefix + "monitor", objects_max=1)
+
+    def is_dropped():
+        shop.send("next")
+        return "dropping task-sent events" in caplog.text
+    until(is_dropped)
+    assert place.count("celery") > place.count("monitor")

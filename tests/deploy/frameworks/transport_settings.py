@@ -66,6 +66,6 @@ def test_an_old_sdk_is_rejected(adapter, monkeypatch):
     check = importlib.import_module(f"{adapter}.sdk_version")
     monkeypatch.setattr(rukun, "__version__", "0.10.0")
     importlib.reload(check)
-    monkeypatch.setattr(rukun, "__version__", "0.5.0")
-    with pytest.raises(ImportError, match=f"{adapter} needs version 0.6.0 .* found 0.5.0"):
+    monkeypatch.setattr(rukun, "__version__", "0.6.0")
+    with pytest.raises(ImportError, match=f"{adapter} needs version 0.7.0 .* found 0.6.0"):
         importlib.reload(check)

@@ -161,6 +161,8 @@ class Channel(virtual.Channel):  # type: ignore[misc]
                                 is_mingle=bool(_MINGLE.search(repr(body[:48]))))
         elif _WORKER_EVENT.match(routing_key or "") and list(message["headers"]) == ["hostname"]:
             self._route_worker_event(message, exchange, routing_key)
+        elif routing_key == "task.sent" and list(message["headers"]) == ["hostname"]:
+            self._route_sent_event(message, exchange)
         else:
             with _explaining_rejection():
                 self._route(message, exchange, routing_key)
@@ -198,6 +200,16 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         except CONNECTION_ERRORS as error:
             self._skip_events_until = time.monotonic() + self._transport.broker.link.deadline
             raise OperationalError(str(error)) from error
+
+    def _route_sent_event(self, message: dict[str, Any], exchange: str) -> None:
+        """The task has been sent. Retries of its event would hold up the workers that have to
+        drain a full quota, and their failure would report the task as not sent."""
+        try:
+            with _explaining_rejection():
+                self._route(message, exchange, "task.sent")
+        except rukun.Full as error:
+            notices.warn_once("dropping task-sent events that do not fit: %s", str(error),
+                              logger=log.name)
 
     def _route(self, message: dict[str, Any], exchange: str, routing_key: str) -> None:
         is_fanout = self.typeof(exchange).type == "fanout"

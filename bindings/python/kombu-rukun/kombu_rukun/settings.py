@@ -9,23 +9,18 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from rukun import notices, urls
+from rukun.backends.settings import ADDRESS, FAILOVER, NAMESPACE, REMOVE, TOKEN, warn
 
-_LOGGER = "kombu_rukun.settings"
+LOGGER = "kombu_rukun.settings"
 
-_NAMESPACE = ("applications that differ only in this setting share their data; give each its own "
-              "namespace in the URL's path, as in rukun://HOST:7500/staging")
 _DEADLINE = 'set {"client": {"deadline": SECONDS}} in the transport options instead'
 _PRIORITIES = ("Rukun has the priorities 0 to 9 and delivers the highest first, while Redis "
                "delivers the lowest first")
-_FAILOVER = "list several nodes in the URL instead, separated by semicolons"
-_TOKEN = "pass a token as the URL's password instead"
-_ADDRESS = "put the address in the URL instead"
-_REMOVE = "Rukun has no equivalent, so remove it"
 
 #: What to do instead of a transport option. Any other unknown option has no equivalent.
 _OPTION_ADVICE = {
-    "global_keyprefix": _NAMESPACE,
-    "queue_name_prefix": _NAMESPACE,
+    "global_keyprefix": NAMESPACE,
+    "queue_name_prefix": NAMESPACE,
     "visibility_timeout": "a live worker keeps its tasks for any time, and the broker's option "
                           "'visibility' (30 s) sets when those of a dead worker are redelivered",
     "ack_emulation": "Rukun always redelivers the unacknowledged tasks of a dead worker",
@@ -35,8 +30,8 @@ _OPTION_ADVICE = {
     "socket_timeout": _DEADLINE,
     "socket_connect_timeout": _DEADLINE,
     "client_name": 'set {"client": {"name": NAME}} in the transport options instead',
-    "master_name": _FAILOVER,
-    "sentinel_kwargs": _FAILOVER,
+    "master_name": FAILOVER,
+    "sentinel_kwargs": FAILOVER,
     "result_chord_ordered": "a chord's results are always in the order of its header",
 }
 #: The options that the transport, kombu or the beat scheduler reads. kombu also copies the retry
@@ -63,23 +58,23 @@ _ARGUMENT_ADVICE = {
 
 _BACKEND_ADVICE = {
     "redis_backend_use_ssl": "use a rukuns:// URL, and 'ssl' in result_backend_transport_options",
-    "redis_db": _NAMESPACE,
-    "redis_host": _ADDRESS,
-    "redis_port": _ADDRESS,
-    "redis_username": _TOKEN,
-    "redis_password": _TOKEN,
-    "redis_backend_credential_provider": _TOKEN,
+    "redis_db": NAMESPACE,
+    "redis_host": ADDRESS,
+    "redis_port": ADDRESS,
+    "redis_username": TOKEN,
+    "redis_password": TOKEN,
+    "redis_backend_credential_provider": TOKEN,
     "redis_socket_timeout": _DEADLINE,
     "redis_socket_connect_timeout": _DEADLINE,
     "redis_retry_on_timeout": "set 'retry_policy' in result_backend_transport_options instead",
     "redis_client_name": _OPTION_ADVICE["client_name"],
-    "redis_max_connections": _REMOVE,
-    "redis_socket_keepalive": _REMOVE,
-    "redis_backend_health_check_interval": _REMOVE,
+    "redis_max_connections": REMOVE,
+    "redis_socket_keepalive": REMOVE,
+    "redis_backend_health_check_interval": REMOVE,
 }
 _BEAT_ADVICE = {
-    "redbeat_key_prefix": _NAMESPACE,
-    "redbeat_lock_key": _NAMESPACE,
+    "redbeat_key_prefix": NAMESPACE,
+    "redbeat_lock_key": NAMESPACE,
     "redbeat_redis_url": "set beat_rukun_url instead",
     "redbeat_lock_timeout": 'set {"client": {"session_ttl": SECONDS}} in beat_rukun_options '
                             "instead",
@@ -88,16 +83,14 @@ _CELERY_DEFAULTS = {"redis_socket_timeout": 120.0}
 
 
 def _warn(setting: str, advice: str) -> None:
-    """Never logs the value, which may be a secret."""
-    notices.warn_once("%s has no effect with Rukun: %s", setting, advice, subject=setting,
-                      logger=_LOGGER)
+    warn(setting, advice, LOGGER)
 
 
 def _check_keys(setting: str, given: Mapping[str, Any], supported: Collection[str],
                 advice: Mapping[str, str]) -> None:
     for name, value in given.items():
         if name not in supported and value is not None and value != _FULFILLED.get(name):
-            _warn(f"{name!r} in {setting}", advice.get(name, _REMOVE))
+            _warn(f"{name!r} in {setting}", advice.get(name, REMOVE))
 
 
 def _check_conf(conf: Any, advice: Mapping[str, str]) -> None:
@@ -127,7 +120,7 @@ def check_priority(priority: int) -> None:
         notices.warn_once(
             "a message has the priority %d: %s; to keep the order of Redis, replace each priority "
             "P with 9 - P and set task_default_priority to 9; if the order is as intended, set "
-            "the level of the logger %s to ERROR", priority, _PRIORITIES, _LOGGER, logger=_LOGGER)
+            "the level of the logger %s to ERROR", priority, _PRIORITIES, LOGGER, logger=LOGGER)
 
 
 def check_backend(conf: Any) -> None:

@@ -15,6 +15,9 @@ from urllib.parse import quote
 
 import rukun
 from rukun import reserve, urls
+from rukun.backends import settings as checks
+
+from . import settings
 
 T = TypeVar("T")
 
@@ -43,7 +46,7 @@ _clients: dict[str, rukun.Client] = {}
 
 def locate(url: str | Sequence[str], options: Mapping[str, Any]) -> urls.Location:
     """Parses URLs together with the transport options `ssl` and `client`."""
-    location = urls.parse(url, options.get("ssl"))
+    location = checks.locate(url, options.get("ssl"), settings.LOGGER)
     return urls.Location({**location.options, **options.get("client", {}), "connect": False},
                          location.prefix)
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
+from urllib.parse import parse_qsl, urlencode
 
 import rukun
 from kombu.transport import virtual  # type: ignore[import]
 from rukun import process, urls
+from rukun.backends import settings as checks
 
 from . import settings, worker
 from .broker import Broker
@@ -15,6 +18,28 @@ from .link import CONNECTION_ERRORS
 
 #: For a connection without a timeout, which is what Celery's gevent pool asks for.
 _DEADLINE = 5.0
+_BARE_HOST = re.compile(r"[^:/?@]+")
+
+
+def _for_failover(url: str, known: Any) -> str:
+    """kombu parses an alternate URL only in an outage, and then fails for good if the URL has
+    spaces around it, or a parameter that a connection does not take."""
+    base, _, query = url.strip().partition("?")
+    kept = []
+    for name, value in parse_qsl(query):
+        if name in known or name.startswith("ssl_"):
+            kept.append((name, value))
+        else:
+            checks.warn(f"{name!r} in the URL", checks.advice_for(name), settings.LOGGER)
+    return f"{base}?{urlencode(kept)}" if kept else base
+
+
+def _prepare_failover(connection: Any) -> None:
+    given = getattr(connection, "alt", [])
+    usable = [_for_failover(url, connection._initial_params) for url in given]
+    if usable != given:
+        connection.alt, connection.cycle = usable, connection.failover_strategy(usable)
+        next(connection.cycle)
 
 
 class Transport(virtual.Transport):  # type: ignore[misc]
@@ -35,6 +60,7 @@ class Transport(virtual.Transport):  # type: ignore[misc]
     def __init__(self, client: Any, **kwargs: Any) -> None:
         super().__init__(client, **kwargs)
         self._brokers: dict[int, Broker] = {}  # By process.
+        _prepare_failover(client)
         worker.prepare()
 
     @property
@@ -73,7 +99,11 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         alternates = urls.parse(params.alt, params.ssl or is_secure)
         options = dict(alternates.options, deadline=params.connect_timeout or _DEADLINE)
         if params.hostname:
-            first = urls.endpoint(params.hostname, params.port, is_secure)
+            # After a failover to an alternate without a scheme, all its text is the host name.
+            if params.hostname in params.alt and not _BARE_HOST.fullmatch(params.hostname):
+                first = urls.parse(params.hostname, is_secure).options["endpoints"]
+            else:
+                first = urls.endpoint(params.hostname, params.port, is_secure)
             others = options.get("endpoints", first).split(",")
             options["endpoints"] = ",".join(dict.fromkeys([first, *others]))
         if params.password:
