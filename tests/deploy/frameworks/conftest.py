@@ -14,7 +14,7 @@ from harness.rukun_cluster import Cluster
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
             "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0", "opentelemetry-sdk",
             "flask==3.1.3", "fastapi==0.168.3", "httpx==0.28.1", "flask-caching", "flask-limiter",
-            "flask-session", "slowapi",
+            "flask-session", "slowapi", "gunicorn",
             *(f"{name}=={version}" for name, version in VERSIONS.items())]
 
 
@@ -45,7 +45,7 @@ def install(folder):
     pip = folder / "environment/bin/pip"
     subprocess.run([pip, "-q", "install", *PACKAGES], check=True)
     for name, version in VERSIONS.items():
-        subprocess.run([pip, "-q", "download", "--no-deps", "--no-binary", ":all:",
+        subprocess.run([pip, "-q", "download", "--no-deps", "--no-binary", name,
                         "-d", folder, f"{name}=={version}"], check=True)
         with tarfile.open(folder / f"{name}-{version}.tar.gz") as sources:
             sources.extractall(folder)

@@ -54,8 +54,7 @@ def counts(said):
 def on_the_page(suite, rukun, redis):
     """The page tells what is seen here."""
     row = f"| {suite} | {rukun[0]} of {sum(rukun[:2])} | {redis[0]} of {sum(redis[:2])} |"
-    page = "django.md" if suite.startswith("Django") else "celery.md"
-    assert row in (ROOT / "docs/clients" / page).read_text(), row
+    assert row in (ROOT / "docs/reference/adapter-differences.md").read_text(), row
 
 
 def test_django(folder, environment, redis):
@@ -93,6 +92,20 @@ def test_kombu(folder, environment, redis):
     rukun, other = map(end, running)
     assert counts(rukun)[1] == 0, rukun[-5000:]
     on_the_page(f"kombu {VERSIONS['kombu']}, integration", counts(rukun), counts(other))
+
+
+def test_limits(folder, environment, redis, tmp_path):
+    """The tests that take a storage. Some measure milliseconds, so they get further attempts."""
+    shutil.copytree(folder / f"limits-{VERSIONS['limits']}/tests", tmp_path / "tests")
+    said = [end(begin(
+        folder, environment | {"KIND": url.split(":")[0], "STORAGE": url}, "-m", "pytest", "-q",
+        "-c", "/dev/null", "--rootdir=.", "--noconftest", "-p", "limits_suite", "--reruns=5",
+        "tests/test_strategy.py", "tests/test_storage.py::TestConcreteStorages",
+        "tests/integration/test_concurrency.py::TestConcurrency", cwd=tmp_path))
+        for url in (f"rukun://{environment['RUKUN_ENDPOINTS']}/suite",
+                    f"redis://127.0.0.1:{redis}")]
+    assert counts(said[0])[1] == 0, said[0][-5000:]
+    on_the_page(f"limits {VERSIONS['limits']}, storages", *map(counts, said))
 
 
 def names(said, *verdicts):
