@@ -54,7 +54,8 @@ matrix/sdks           20
 matrix/tls            20
 matrix/sqs            20
 matrix/sqs-clients    20
-matrix/frameworks     20
+matrix/adapters       20
+matrix/frameworks     30
 matrix/celery         20
 matrix/inventory      10
 upgrades/comparison   20
@@ -174,6 +175,7 @@ step_sdk() {
         run_on redis "${basic_conformance[@]}" -m gate
     run_on embedded tests/sdk/bindings -m gate
     workers=3 run_on embedded tests/sdk/native -m gate
+    workers=2 run_on embedded tests/sdk/adapters -m gate
 }
 
 step_compat_latest() {
@@ -348,6 +350,12 @@ celery_suite=tests/deploy/frameworks/test_suites.py::test_celery
 
 step_matrix_celery() {
     RUKUN_FRAMEWORKS_DIR=$frameworks dist=loadgroup run_pytest "$celery_suite"
+}
+
+step_matrix_adapters() {
+    local workers=$jobs dist=load
+    run_on embedded tests/sdk/adapters -m faults
+    run_on redis tests/sdk/adapters
 }
 
 step_matrix_frameworks() {

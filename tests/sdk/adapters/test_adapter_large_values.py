@@ -1,0 +1,139 @@
+"""The option max_value_bytes of Django's and cachelib's backends."""
+
+import pickle
+import random
+from typing import Any
+
+import django_rukun
+import pytest
+import rukun
+from django.core.exceptions import ImproperlyConfigured
+from rukun.backends import store
+from rukun.backends.cachelib import RukunCache
+
+pytestmark = pytest.mark.filterwarnings("ignore::django.core.cache.CacheKeyWarning")
+
+LARGE, OTHER = (random.Random(seed).randbytes(1_200_000) for seed in (1, 2))
+CHUNKS = 5
+
+
+def django(url: str, **options: Any) -> Any:
+    return django_rukun.RukunCache(url, {"OPTIONS": options})
+
+
+def cachelib(url: str, **options: Any) -> Any:
+    return RukunCache(url, key_prefix="app/", **options)
+
+
+both = pytest.mark.parametrize("create", [django, cachelib])
+
+
+def names(cache: Any) -> list[str]:
+    found, after = set(), {}
+    while True:
+        page = cache._cache._call("cache.find", limit=200, **after)
+        found |= {line["key"] for line in page["keys"]}
+        if "after" not in page:
+            return sorted(found)
+        after = {"after": page["after"]}
+
+
+@both
+@pytest.mark.parametrize("key", ["chart", "é" * 252])
+def test_no_chunk_outlives_its_value(url: str, create: Any, key: str) -> None:
+    cache = create(url, max_value_bytes=8 << 20)
+    assert cache.set(key, LARGE * 2) and cache.get(key) == LARGE * 2
+    for remove, left in [(lambda: cache.set(key, "small"), 1), (lambda: cache.delete(key), 0),
+                         (lambda: cache.set_many({key: 1}), 1), (cache.clear, 0),
+                         (lambda: cache.set(key, LARGE * 7), 0)]:
+        assert cache.set(key, LARGE) and len(names(cache)) == 1 + CHUNKS
+        remove()
+        assert len(names(cache)) == left
+
+
+@both
+@pytest.mark.parametrize("fault", ["missing", "foreign"])
+def test_a_wrong_chunk_is_a_miss(url: str, create: Any, fault: str) -> None:
+    cache = create(url, max_value_bytes=8 << 20)
+    for replacement in OTHER, "small":
+        cache.set("chart", OTHER)
+        chunk = names(cache)[-1]
+        earlier = cache._cache.get(chunk)
+        cache.set("chart", LARGE)
+        assert not cache.add("chart", replacement) and cache.get("chart") == LARGE
+        if fault == "missing":
+            cache._cache.delete(chunk)
+        else:
+            cache._cache.put(chunk, earlier)
+        assert cache.get("chart") is None
+        if create is django:
+            assert not (cache.get_many(["chart"]) or cache.touch("chart") or cache.ttl("chart"))
+        else:
+            assert cache.get_many("chart") == [None] and not cache.has("chart")
+        assert cache.add("chart", replacement) and cache.get("chart") == replacement
+    assert len(names(cache)) == 1
+
+
+def test_an_add_that_loses_a_race_leaves_a_value(url: str) -> None:
+    """The loser's chunks have replaced those of the winner."""
+    first, second = (cachelib(url, max_value_bytes=8 << 20) for _ in range(2))
+    put_many = second._cache.put_many
+
+    def overtaken(*arguments: Any, **named: Any) -> None:
+        second._cache.put_many = put_many
+        assert first.add("chart", LARGE)
+        put_many(*arguments, **named)
+    second._cache.put_many = overtaken
+    assert second.add("chart", OTHER) and first.get("chart") == OTHER
+
+
+def test_timeouts_cover_the_chunks_and_keys_hides_them(url: str) -> None:
+    cache = django(url, max_value_bytes=8 << 20)
+    keys = ["chart", "x" * 600]
+    cache.set_many(dict.fromkeys(keys, LARGE), 1000)
+    for timeout, expected in (9000, {9}), (None, {0}), (2000, {2}):
+        assert all(cache.touch(key, timeout) for key in keys)
+        assert {round(cache._cache._call("cache.get", key=name).get("ttl_ms", 0) / 1e6)
+                for name in names(cache)} == expected
+    assert sorted(cache.keys("*")) == keys and cache.get_many(keys) == dict.fromkeys(keys, LARGE)
+    assert cache.delete_pattern("*") == 2 and names(cache) == []
+
+
+@both
+def test_without_the_option_nothing_is_chunked(url: str, create: Any,
+                                               caplog: pytest.LogCaptureFixture) -> None:
+    cache = create(url)
+    assert [cache.set(key, LARGE) for key in "ab"] == [False] * 2 and names(cache) == []
+    (record,) = caplog.records
+    assert "max_value_bytes" in record.getMessage()
+    create(url, max_value_bytes=8 << 20).set("a", LARGE)
+    assert cache.get("a") == LARGE
+
+
+@pytest.mark.parametrize("limit", [0, (64 << 20) + 1, "8MB", True])
+def test_an_invalid_limit_is_rejected_at_startup(url: str, limit: object) -> None:
+    with pytest.raises(ValueError, match="max_value_bytes"):
+        cachelib(url, max_value_bytes=limit)
+    with pytest.raises(ImproperlyConfigured, match="max_value_bytes"):
+        django(url, max_value_bytes=limit)
+
+
+def test_the_stored_format(url: str) -> None:
+    cache, write_id, data = django(url), b"0123456789abcdef", pickle.dumps("text")
+    head = b"N.\0rukun-chunks-1\0" + write_id + b"\0\0\0\2"
+    cache._cache.put_many({":1:k": head, ":1:k\x1fchunk/0": write_id + data[:5],
+                           ":1:k\x1fchunk/1": write_id + data[5:]})
+    assert cache.get("k") == "text"
+    assert pickle.loads(head) is None, "what an earlier release reads"
+
+
+@pytest.mark.nightly
+def test_the_largest_value(url: str) -> None:
+    cache = cachelib(url, max_value_bytes=store.VALUE_BYTES_MAX)
+    try:
+        cache._cache.configure(bytes_max=512 << 20)
+    except rukun.Error as error:
+        assert error.code == "unsupported", "Redis has no limit for one cache"
+    value = random.Random(3).randbytes(store.VALUE_BYTES_MAX - 100)
+    assert cache.set("chart", value) and cache.get("chart") == value
+    assert cache.set("chart", value + bytes(100)) is False and names(cache) == []
