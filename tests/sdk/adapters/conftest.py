@@ -1,39 +1,15 @@
 """The real libraries that the adapters plug into, a node, and a Redis server to compare with."""
 
-import fcntl
-import hashlib
-import os
-import subprocess
-import sys
 import uuid
 from collections.abc import Iterator
 
 import pytest
-from harness.paths import BUILD, ROOT, TESTS
 from harness.redis_server import Redis
 from harness.rukun_cluster import Cluster
 
-PACKAGES = ["django", "django-redis", "redis", "cachelib", "flask-caching", "limits"]
-PINS = TESTS / "support/pins/pip.txt"
+from sdk.adapters import libraries
 
-
-def install() -> str:
-    """Installs the libraries into the build directory, once for each set of pins."""
-    digest = hashlib.sha256(PINS.read_bytes() + repr(PACKAGES).encode()).hexdigest()[:12]
-    target = BUILD / f"tests/sdk/adapter-libraries-{digest}"
-    target.mkdir(parents=True, exist_ok=True)
-    with open(target / "installed", "a") as installed:
-        fcntl.flock(installed, fcntl.LOCK_EX)
-        if os.fstat(installed.fileno()).st_size == 0:
-            subprocess.run([sys.executable, "-m", "pip", "-q", "install", "--no-compile",
-                            "--upgrade", "--target", target, *PACKAGES], check=True,
-                           env=os.environ | {"PIP_CONSTRAINT": PINS.as_uri()})
-            print(*PACKAGES, file=installed)
-    return str(target)
-
-
-# The test modules import the libraries, so a fixture would be too late.
-sys.path[:0] = [install(), str(ROOT / "bindings/python/django-rukun")]
+libraries.add_to_path()  # The test modules import the libraries, so a fixture would be too late.
 
 
 @pytest.fixture(scope="session", autouse=True)
