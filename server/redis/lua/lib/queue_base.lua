@@ -4,8 +4,8 @@
 local call, format = redis.call, string.format
 local now = math.floor(now_us / 1000)
 
--- The values of `:summary`, `:client:<client>`, `:awaited` and `:waited` of the request's topic, if the
--- batch script has read them for a fast path that then declined.
+-- The values of `:summary`, `:client:<client>`, `:awaited` and `:waited` of the request's topic,
+-- if the batch script has read them for a fast path that then declined.
 local prefetched
 
 -- %d is several times faster, but has only 32 bits on some platforms.
