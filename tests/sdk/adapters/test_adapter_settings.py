@@ -1,5 +1,6 @@
 """Each setting for Redis takes effect, or causes one warning at startup."""
 
+import re
 from typing import Any
 
 import django_rukun
@@ -10,6 +11,7 @@ import pytest
 import rukun
 import rukun.backends.limits
 from django.core.exceptions import ImproperlyConfigured
+from harness.paths import ROOT
 from rukun.backends.cachelib import RukunCache
 
 
@@ -68,3 +70,13 @@ def test_django_rejects_at_startup_what_would_fail_each_call(location: str,
                                                              options: dict[str, Any]) -> None:
     with pytest.raises(ImproperlyConfigured, match="CACHES"):
         django_rukun.RukunCache(location, {"OPTIONS": options})
+
+
+@pytest.mark.embedded("Redis has no limit for one cache")
+@pytest.mark.parametrize("guide, name", [("django", "shop"), ("flask", "shop:flask")])
+def test_the_guides_limit_the_page_cache(cluster: Any, guide: str, name: str) -> None:
+    page, address = (ROOT / f"docs/clients/{guide}.md").read_text(), cluster.nodes[0].rpc
+    (example,) = re.findall(r"```python\n(.*bytes_max.*)\n```", page)
+    cache = django_rukun.RukunCache(address, {})
+    exec(example.replace("10.0.0.1:7500", address), {"cache": cache, "rukun": rukun})
+    assert cache.client.cache(name).stats()["bytes_max"] == pytest.approx(32 << 20, abs=100)
