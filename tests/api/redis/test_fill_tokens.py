@@ -29,11 +29,12 @@ def world(redis: Redis) -> Iterator[World]:
 
 @contextlib.contextmanager
 def reply_held(world: World) -> Iterator[threading.Event]:
-    """Holds the next response to a read. The event is set when Redis has sent it."""
+    """Holds the responses to reads, also to one that the node resends after a stall of the machine.
+    The event is set when Redis has sent the first."""
     is_held, may_pass = threading.Event(), threading.Event()
 
     def hold(reply: bytes) -> None:
-        if GET_REPLY in reply and not is_held.is_set():
+        if GET_REPLY in reply and not may_pass.is_set():
             is_held.set()
             may_pass.wait(60)
     world.tap.before_reply = hold
@@ -43,8 +44,14 @@ def reply_held(world: World) -> Iterator[threading.Event]:
         may_pass.set()
 
 
+def wait_for_token(world: World) -> None:
+    wait_until(lambda: world.redis("HEXISTS", TOKENS, "reader"), what="the read takes the token")
+
+
 def lose_connection(world: World) -> None:
-    for one in world.tap.sockets[1:]:
+    """The next connection's responses pass."""
+    sockets, world.tap.before_reply = world.tap.sockets[1:], lambda reply: None
+    for one in sockets:
         with contextlib.suppress(OSError):
             one.shutdown(2)
 
@@ -54,6 +61,7 @@ def test_a_resent_read_gets_the_same_token(world: World, is_full: bool) -> None:
     with world.node.connect() as rpc, reply_held(world) as is_held:
         sent = rpc.send("cache.get", **FILL)
         assert is_held.wait(20)
+        wait_for_token(world)
         issued = world.redis("HGET", TOKENS, "last")
         world.redis("CONFIG", "SET", "maxmemory", int(is_full))
         lose_connection(world)
@@ -68,6 +76,7 @@ def test_a_resent_read_leaves_the_later_token_of_an_older_node(world: World) -> 
     with world.node.connect() as rpc, reply_held(world) as is_held:
         sent = rpc.send("cache.get", key="k", fill_ms=600_000)
         assert is_held.wait(20)
+        wait_for_token(world)
         world.redis("HINCRBY", TOKENS, "last", 1)  # such a node does not change `reader`
         lose_connection(world)
         assert "fill_token" not in rpc.wait(sent)
