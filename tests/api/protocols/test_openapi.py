@@ -331,7 +331,7 @@ def use_job_sets(api):
     topic = next(api.names)
     api.do("queue.configure", topic=topic, keep_ms=LONG_MS)
     for name in "ab":
-        api.do("jobset.open", topic=topic, name=name,
+        api.do("jobset.open", topic=topic, name=name, origin=1,
                **dict.fromkeys(SET_STEPS, {"topic": next(api.names), "data": 1}))
     api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3,
            jobset_keys=list("xyz"))

@@ -19,10 +19,14 @@ from .connection import failing_fast, open_cache
 from .store import Store
 from .windows import MovingWindow, SlidingWindow
 
-#: These base classes apply `wrap_exceptions`. Older versions of `limits` lack some.
-_STRATEGIES: list[Any] = [
-    base for name in ("MovingWindowSupport", "SlidingWindowCounterSupport")
-    if (base := getattr(importlib.import_module("limits.storage"), name, None))]
+
+def _base_class(name: str) -> Any:
+    """These base classes apply `wrap_exceptions`. Older versions of `limits` lack some."""
+    return getattr(importlib.import_module("limits.storage"), name, type(name, (), {}))
+
+
+_MovingWindowSupport = _base_class("MovingWindowSupport")
+_SlidingWindowSupport = _base_class("SlidingWindowCounterSupport")
 
 
 def _checked(expiry: int) -> int:
@@ -31,7 +35,7 @@ def _checked(expiry: int) -> int:
     return expiry
 
 
-class RukunStorage(Storage, *_STRATEGIES):  # type: ignore[misc]
+class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # type: ignore
     """Keeps the windows in `cache`. Other options go to `rukun.Client`.
 
     A client's next request can reach another process, so all reads are linearizable."""
