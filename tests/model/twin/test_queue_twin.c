@@ -82,14 +82,15 @@ static void call(struct dice *dice, struct rk_request *request)
 }
 
 /* Redis runs a timer with the next request. Which notices share an entry depends on when
- * that is, so with them it gets one for each timer. */
+ * that is, and so does the age of a set's notice. With those, it gets one for each timer.
+ */
 static void pass(struct dice *dice, uint64_t ms)
 {
     struct bench *bench = dice->bench;
     struct rk_request request;
     uint64_t until = bench->now + ms, due;
     rk_request_init(&request, RK_OP_QUEUE_LIST);
-    while ((dice->features & DEAD_TOPICS) != 0 &&
+    while ((dice->features & (DEAD_TOPICS | SETS)) != 0 &&
            (due = rk_machine_next_due(bench->machine)) <= until) {
         bench_pass(bench, due > bench->now ? due - bench->now : 0);
         (void)bench_query(bench, &request);
@@ -392,13 +393,10 @@ static void do_set(struct dice *dice)
         if (!once_in(dice, 4)) request.on_complete = &steps[0];
         if (!once_in(dice, 4)) request.on_success = &steps[1];
         if (is_new && once_in(dice, 2)) request.on_abort = &steps[2];
+        if (rk_machine_version(dice->bench->machine) >= RK_SET_OWNERS_VERSION)
+            MAYBE(checksum, ORIGIN, UINT32_MAX - pick(dice, 9));
         request.ttl_ms = 100 + pick(dice, 1500);
         request.keep_ms = 100 + pick(dice, 600);
-        if (rk_machine_version(dice->bench->machine) >= RK_SET_OWNERS_VERSION &&
-            request.ttl_ms % 2 == 0) {
-            request.checksum = UINT32_MAX - request.keep_ms;
-            RK_SET(&request, ORIGIN);
-        }
     } else if (request.op == RK_OP_JOBSET_SEAL) {
         MAYBE(added, ADDED, pick(dice, 2));
         if (is_new) MAYBE(checksum, DIGEST, 1 + pick(dice, 9));
