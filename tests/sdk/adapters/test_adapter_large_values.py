@@ -39,7 +39,7 @@ def names(cache: Any) -> list[str]:
 
 
 @both
-@pytest.mark.parametrize("key", ["chart", "é" * 252])
+@pytest.mark.parametrize("key", ["chart", "é" * 229, "é" * 252])
 def test_no_chunk_outlives_its_value(url: str, create: Any, key: str) -> None:
     cache = create(url, max_value_bytes=8 << 20)
     assert cache.set(key, LARGE * 2) and cache.get(key) == LARGE * 2
@@ -52,19 +52,12 @@ def test_no_chunk_outlives_its_value(url: str, create: Any, key: str) -> None:
 
 
 @both
-@pytest.mark.parametrize("fault", ["missing", "foreign"])
-def test_a_wrong_chunk_is_a_miss(url: str, create: Any, fault: str) -> None:
+def test_a_missing_chunk_is_a_miss(url: str, create: Any) -> None:
     cache = create(url, max_value_bytes=8 << 20)
     for replacement in OTHER, "small":
-        cache.set("chart", OTHER)
-        chunk = names(cache)[-1]
-        earlier = cache._cache.get(chunk)
         cache.set("chart", LARGE)
         assert not cache.add("chart", replacement) and cache.get("chart") == LARGE
-        if fault == "missing":
-            cache._cache.delete(chunk)
-        else:
-            cache._cache.put(chunk, earlier)
+        cache._cache.delete(names(cache)[-1])
         assert cache.get("chart") is None
         if create is django:
             assert not (cache.get_many(["chart"]) or cache.touch("chart") or cache.ttl("chart"))
@@ -74,17 +67,58 @@ def test_a_wrong_chunk_is_a_miss(url: str, create: Any, fault: str) -> None:
     assert len(names(cache)) == 1
 
 
-def test_an_add_that_loses_a_race_leaves_a_value(url: str) -> None:
-    """The loser's chunks have replaced those of the winner."""
-    first, second = (cachelib(url, max_value_bytes=8 << 20) for _ in range(2))
-    put_many = second._cache.put_many
+def before(owner: Any, method: str, action: Any) -> None:
+    """Runs the action once, ahead of the next call of the method."""
+    original = getattr(owner, method)
 
-    def overtaken(*arguments: Any, **named: Any) -> None:
-        second._cache.put_many = put_many
-        assert first.add("chart", LARGE)
-        put_many(*arguments, **named)
-    second._cache.put_many = overtaken
-    assert second.add("chart", OTHER) and first.get("chart") == OTHER
+    def overtaken(*arguments: Any, **named: Any) -> Any:
+        setattr(owner, method, original)
+        action()
+        return original(*arguments, **named)
+    setattr(owner, method, overtaken)
+
+
+@pytest.mark.parametrize("moment", ["put_many", "_put_entry"])
+@pytest.mark.parametrize("method, is_stored", [("add", False), ("set", True)])
+def test_writes_that_overlap_leave_one_whole_value(url: str, moment: str, method: str,
+                                                   is_stored: bool) -> None:
+    first, second = (cachelib(url, max_value_bytes=8 << 20) for _ in range(2))
+    before(second._cache if moment == "put_many" else second._store, moment,
+           lambda: first.add("chart", LARGE))
+    assert getattr(second, method)("chart", OTHER) is is_stored
+    assert first.get("chart") == (OTHER if is_stored else LARGE)
+    assert len(names(first)) == 1 + CHUNKS
+
+
+def test_a_value_is_readable_throughout_its_replacement(url: str) -> None:
+    reader, writer = (cachelib(url, max_value_bytes=8 << 20) for _ in range(2))
+    writer.set("chart", LARGE)
+    seen = []
+    before(writer._store, "_put_entry", lambda: seen.append(reader.get("chart")))
+    writer.set("chart", OTHER)
+    before(reader._store, "_read_many", lambda: writer.set("chart", LARGE))
+    assert seen == [LARGE] and reader.get("chart") == LARGE
+
+
+def test_a_write_over_a_quota_leaves_only_the_old_value(url: str) -> None:
+    cache = cachelib(url, max_value_bytes=16 << 20)
+    cache._cache._client.call("quota.set", prefix=cache._cache.name, bytes_max=4 << 20)
+    cache.set("chart", LARGE)
+    with pytest.raises(rukun.Full):
+        cache.set("chart", OTHER * 8)
+    assert cache.get("chart") == LARGE and len(names(cache)) == 1 + CHUNKS
+
+
+@pytest.mark.embedded("Redis has no limit for one cache")
+def test_a_full_cache_keeps_a_new_large_value(url: str) -> None:
+    cache = cachelib(url, max_value_bytes=16 << 20)
+    cache._cache.configure(bytes_max=24 << 20)
+    for batch in range(30):
+        keys = [f"{batch}.{number}" for number in range(20)]
+        cache.set_many(dict.fromkeys(keys, bytes(50_000)))
+        assert cache.get_many(*keys) == cache.get_many(*keys)
+    for key in "abc":
+        assert cache.set(key, LARGE * 4) and cache.get(key) == LARGE * 4
 
 
 def test_timeouts_cover_the_chunks_and_keys_hides_them(url: str) -> None:
@@ -121,8 +155,8 @@ def test_an_invalid_limit_is_rejected_at_startup(url: str, limit: object) -> Non
 def test_the_stored_format(url: str) -> None:
     cache, write_id, data = django(url), b"0123456789abcdef", pickle.dumps("text")
     head = b"N.\0rukun-chunks-1\0" + write_id + b"\0\0\0\2"
-    cache._cache.put_many({":1:k": head, ":1:k\x1fchunk/0": write_id + data[:5],
-                           ":1:k\x1fchunk/1": write_id + data[5:]})
+    chunk = f":1:k\x1fchunk/{write_id.hex()}/"
+    cache._cache.put_many({":1:k": head, f"{chunk}0": data[:5], f"{chunk}1": data[5:]})
     assert cache.get("k") == "text"
     assert pickle.loads(head) is None, "what an earlier release reads"
 

@@ -79,4 +79,4 @@ def test_the_guides_limit_the_page_cache(cluster: Any, guide: str, name: str) ->
     (example,) = re.findall(r"```python\n(.*bytes_max.*)\n```", page)
     cache = django_rukun.RukunCache(address, {})
     exec(example.replace("10.0.0.1:7500", address), {"cache": cache, "rukun": rukun})
-    assert cache.client.cache(name).stats()["bytes_max"] == pytest.approx(32 << 20, abs=100)
+    assert cache.client.cache(name).stats()["bytes_max"] == pytest.approx(128 << 20, abs=100)

@@ -65,18 +65,24 @@ class RukunCache(BaseCache):  # type: ignore[misc]
         super().__init__(params)
         try:  # Django's checks create each backend, so they report a mistake.
             options = self._options = cache_options.parse(location, params.get("OPTIONS") or {})
-            self._stores = process.Local(lambda: Store(
-                shared_client(options.endpoints, options.client).cache(options.cache_name),
-                options.max_value_bytes, "django_rukun"))
-            self._stores.get()
+            shared_client(options.endpoints, options.client).cache(options.cache_name)
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"invalid LOCATION or OPTIONS in CACHES: {error}") from error
+        self._stores: dict[int, Store] = {}  # by process
         self._reverse_key = params.get("REVERSE_KEY_FUNCTION")
         self._last_outage: rukun.Error | None = None
 
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy looks up the client of its own process."""
+        return {**self.__dict__, "_stores": {}}
+
     @property
     def _store(self) -> Store:
-        return self._stores.get()
+        if (store := self._stores.get(process.current())) is None:
+            store = self._stores[process.current()] = Store(
+                self.client.cache(self._options.cache_name), self._options.max_value_bytes,
+                "django_rukun")
+        return store
 
     @property
     def _cache(self) -> rukun.Cache:
@@ -85,7 +91,7 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     @property
     def client(self) -> rukun.Client:
         """The client, for queues and other features."""
-        return self._cache._client
+        return shared_client(self._options.endpoints, self._options.client)
 
     def lock(self, key: str, version: int | None = None, timeout: float | None = None,
              sleep: float | None = None, blocking: bool | None = None,

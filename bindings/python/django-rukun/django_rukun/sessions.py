@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import sys
+import time
 from typing import Any
 
 import rukun
-from rukun import retries
+from rukun import _rukun, retries
 from rukun.backends.store import Store
 
 from .cache_options import setting
 
 OUTAGES = (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown)
+#: The least time for the local read, if the linearizable one has used up the deadline.
+_LOCAL_READ_SECONDS = 1.0
 
 
 def _engine() -> Any:
@@ -34,8 +37,12 @@ def read(store: Store, name: str) -> Any:
     """A visitor's next request can reach another process, which must see the login or logout.
 
     Django takes an error for a missing session, and deletes the cookie. Without a quorum, a node's
-    own copy is therefore the better result."""
+    own copy is therefore the better result. Both reads share one deadline."""
+    began = time.monotonic()
     try:
         return retries.call_with_fallback(True, lambda: store.get(name, True))
     except OUTAGES:
+        _rukun.deadline_use(own_ms := _rukun.deadline_use(0))
+    whole = (own_ms or store.cache._client._options["deadline_ms"]) / 1000
+    with rukun.deadline(max(whole - (time.monotonic() - began), min(whole, _LOCAL_READ_SECONDS))):
         return store.get(name)

@@ -57,6 +57,10 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     def _unpacked(self, value: Any) -> Any:
         return value if value is None or type(value) is int else self.serializer.loads(value)
 
+    def _is_overridden(self, method: str) -> bool:
+        """A subclass's own method for one key also applies to each key of a batch."""
+        return getattr(getattr(self, method), "__func__", None) is not getattr(RukunCache, method)
+
     # A user's next request can reach another process, so all reads are linearizable.
 
     @failing_fast
@@ -65,6 +69,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
 
     @failing_fast
     def get_many(self, *keys: str) -> list[Any]:
+        if self._is_overridden("get"):
+            return list(BaseCache.get_many(self, *keys))
         prefix = self._prefix()
         names = [entries.prefixed(prefix, key) for key in keys]
         found = self._store.get_many(list(dict.fromkeys(names)), True)
@@ -93,6 +99,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     def set_many(self, mapping: Mapping[str, Any],
                  timeout: int | datetime.timedelta | None = None) -> list[str]:
         """Returns the keys that were stored."""
+        if self._is_overridden("set"):
+            return list(BaseCache.set_many(self, mapping, timeout))
         prefix, ttl = self._prefix(), self._ttl(timeout)
         names = {key: entries.prefixed(prefix, key) for key in mapping}
         packed = {names[key]: self._packed(value) for key, value in mapping.items()}
@@ -112,6 +120,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     @failing_fast
     def delete_many(self, *keys: str) -> list[str]:
         """Returns the keys that have no entry now, which are all of them."""
+        if self._is_overridden("delete"):
+            return list(BaseCache.delete_many(self, *keys))
         self._store.delete_many([self._name(key) for key in keys])
         return list(keys)
 

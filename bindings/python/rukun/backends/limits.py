@@ -86,7 +86,7 @@ class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # typ
 
     @failing_fast
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return self._moving(key, expiry).acquire(limit, amount)
+        return self._moving(key, expiry).acquire(limit, math.ceil(amount))
 
     @failing_fast
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
@@ -100,7 +100,7 @@ class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # typ
     @failing_fast
     def acquire_sliding_window_entry(self, key: str, limit: int, expiry: int,
                                      amount: int = 1) -> bool:
-        return self._sliding(key, expiry).acquire(limit, amount)
+        return self._sliding(key, expiry).acquire(limit, math.ceil(amount))
 
     @failing_fast
     def get_sliding_window(self, key: str, expiry: int) -> tuple[int, float, int, float]:

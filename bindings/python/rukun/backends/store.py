@@ -1,22 +1,27 @@
 """The entries of Django's and cachelib's backends: integers, and bytes of any size up to a limit.
 
 A large value is stored in chunks, and its key holds a head with the ID of the write and the number
-of chunks. Chunks are named after the key, so the next write reuses them. Each starts with the ID. A
-chunk that was evicted, or that belongs to another write, turns the value into a miss."""
+of chunks. Chunks are named after the key and that ID, so writes that overlap do not disturb each
+other, and a value stays readable until its head is replaced. The write that replaces a head deletes
+its chunks. A chunk that was evicted turns the value into a miss."""
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
+import itertools
 import math
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeVar, cast
 
-from .. import _rukun, entries, errors, notices, values
+from .. import _rukun, entries, errors, notices, retries, values
 from ..cache import Cache
 
 T = TypeVar("T")
+#: Stores a value or its head under the key. Returns False if the key keeps its value instead.
+_Publish = Callable[[Any], bool]
 
 VALUE_BYTES_MAX = 64 << 20
 CHUNK_BYTES = 256 << 10
@@ -28,21 +33,18 @@ _HEAD = b"N.\0rukun-chunks-1\0"
 _ID_BYTES = 16
 _CHUNKS_MAX = VALUE_BYTES_MAX // CHUNK_BYTES
 _CHUNKS_PER_READ = 32
-#: Chunks are written before their head, and must outlive it.
-_CHUNK_GRACE = 60
-_CHUNK_NAME = re.compile(r"\x1fchunk/\d+\Z")
-_STEM_BYTES_MAX = 500
+#: How often missing chunks are written again, and how often a read follows a replaced head.
+_ROUNDS_MAX = 4
+_CHUNK_NAME = re.compile(r"\x1fchunk/[0-9a-f]{32}/\d+\Z")
+_STEM_BYTES_MAX = 464
+
+
+class _Dropped(Exception):
+    """A value is too large. The argument says why."""
 
 
 def is_chunk(name: str) -> bool:
     return _CHUNK_NAME.search(name) is not None
-
-
-def _chunk_names(name: str, numbers: Iterable[int]) -> list[str]:
-    """The names start as the key does, so that an invalidation by prefix covers them."""
-    if len(data := name.encode()) > _STEM_BYTES_MAX:
-        name = data[:400].decode(errors="ignore") + hashlib.sha256(data).hexdigest()
-    return [f"{name}\x1fchunk/{number}" for number in numbers]
 
 
 def _is_head(value: object) -> bool:
@@ -50,12 +52,12 @@ def _is_head(value: object) -> bool:
 
 
 def _chunks_of(name: str, head: bytes) -> list[str]:
-    count = int.from_bytes(head[len(_HEAD) + _ID_BYTES:], "big")
-    return _chunk_names(name, range(min(count, _CHUNKS_MAX)))
-
-
-def _chunk_ttl(ttl: float | None) -> float | None:
-    return None if ttl is None else min(ttl + _CHUNK_GRACE, entries.TTL_MAX)
+    """The names start as the key does, so that an invalidation by prefix covers them."""
+    if len(data := name.encode()) > _STEM_BYTES_MAX:
+        name = data[:400].decode(errors="ignore") + hashlib.sha256(data).hexdigest()
+    write_id, count = head[len(_HEAD):][:_ID_BYTES], head[len(_HEAD) + _ID_BYTES:]
+    return [f"{name}\x1fchunk/{write_id.hex()}/{number}"
+            for number in range(min(int.from_bytes(count, "big"), _CHUNKS_MAX))]
 
 
 def _in_parts(write: Callable[[T], Any], parts: Iterable[T], has_begun: bool = False) -> list[Any]:
@@ -110,16 +112,27 @@ class Store:
         return (self._read_many(names[:middle], is_latest) |
                 self._read_many(names[middle:], is_latest))
 
-    def _joined(self, name: str, head: bytes, is_latest: bool) -> bytes | None:
-        write_id = head[len(_HEAD):len(_HEAD) + _ID_BYTES]
-        names, parts = _chunks_of(name, head), []
+    def _read_chunks(self, names: list[str], is_latest: bool) -> Iterator[tuple[str, Any]]:
         for first in range(0, len(names), _CHUNKS_PER_READ):
             batch = names[first:first + _CHUNKS_PER_READ]
-            for chunk in map(self._read_many(batch, is_latest).get, batch):
-                if not isinstance(chunk, bytes) or not chunk.startswith(write_id):
-                    return None
-                parts.append(memoryview(chunk)[_ID_BYTES:])
-        return b"".join(parts)
+            yield from zip(batch, map(self._read_many(batch, is_latest).get, batch))
+
+    def _joined(self, name: str, head: bytes, is_latest: bool) -> Any:
+        """A chunk can be missing because the key has a newer value, which is then returned."""
+        for _ in range(_ROUNDS_MAX):
+            names = _chunks_of(name, head)
+            parts = list(itertools.takewhile(
+                lambda chunk: isinstance(chunk, bytes),
+                (chunk for _, chunk in self._read_chunks(names, is_latest))))
+            if len(parts) == len(names):
+                return b"".join(parts)
+            current = self._read_many([name], is_latest).get(name)
+            if not _is_head(current):
+                return current
+            if current == head:
+                break
+            head = cast(bytes, current)
+        return None
 
     def _value(self, name: str, found: Any, is_latest: bool) -> Any:
         if found is None:
@@ -161,37 +174,44 @@ class Store:
         options = condition if ttl is None else {"ttl_ms": math.ceil(ttl * 1000), **condition}
         _rukun.cache_put(handle, cache._name, name, encoded, options)
 
-    def _write(self, name: str, value: Any, ttl: float | None, **condition: Any) -> int | None:
-        """Returns the number of chunks, or None if the value is too large."""
+    def _write(self, name: str, value: Any, ttl: float | None, publish: _Publish) -> bool:
         size = len(value) if isinstance(value, bytes) else 0
         if self._limit is not None and size > self._limit:
-            self._report_dropped(f"it has {size} bytes, and the limit is {self._limit}")
-            return None
+            raise _Dropped(f"it has {size} bytes, and the limit is {self._limit}")
         may_chunk = self._limit is not None and size > CHUNK_BYTES
         try:
             if not may_chunk or size <= _ENTRY_BYTES:
                 try:
-                    self._put_entry(name, value, ttl, condition)
-                    return 0
+                    return publish(value)
                 except errors.Error as error:
                     if not (may_chunk and entries.is_too_large(error)):
                         raise
-            return self._write_chunks(name, value, ttl, condition)
+            return self._write_chunks(name, value, ttl, publish)
         except errors.Error as error:
             if not entries.is_too_large(error):
                 raise
-            self._report_dropped(str(error))
-            return None
+            raise _Dropped(str(error)) from error
 
-    def _write_chunks(self, name: str, value: bytes, ttl: float | None,
-                      condition: dict[str, Any]) -> int:
-        write_id, data = os.urandom(_ID_BYTES), memoryview(value)
-        chunks = [write_id + data[at:at + CHUNK_BYTES] for at in range(0, len(data), CHUNK_BYTES)]
-        self.cache.put_many(dict(zip(_chunk_names(name, range(len(chunks))), chunks)),
-                            ttl=_chunk_ttl(ttl))
-        head = _HEAD + write_id + len(chunks).to_bytes(4, "big")
-        _in_parts(lambda it: self._put_entry(name, it, ttl, condition), [head], True)
-        return len(chunks)
+    def _write_chunks(self, name: str, value: bytes, ttl: float | None, publish: _Publish) -> bool:
+        """A full cache first evicts new entries that nobody has read, such as the earlier chunks of
+        this value. Reading them back protects them, and so does writing them again."""
+        parts = [value[at:at + CHUNK_BYTES] for at in range(0, len(value), CHUNK_BYTES)]
+        head = _HEAD + os.urandom(_ID_BYTES) + len(parts).to_bytes(4, "big")
+        missing = chunks = dict(zip(_chunks_of(name, head), parts))
+        is_published = False
+        try:
+            for _ in range(_ROUNDS_MAX):
+                self.cache.put_many(missing, ttl=ttl)
+                missing = {chunk: chunks[chunk] for chunk, found in
+                           self._read_chunks(list(chunks), True) if found is None}
+                if not missing:
+                    is_published = publish(head)
+                    return is_published
+            raise _Dropped(f"it has {len(value)} bytes, and the cache evicts its chunks")
+        finally:
+            if not is_published:
+                with contextlib.suppress(errors.Error):  # They also expire, or are evicted.
+                    retries.call_with_fallback(True, lambda: self._delete_chunks({name: head}))
 
     def _report_dropped(self, reason: str) -> None:
         notices.warn_once(
@@ -200,49 +220,64 @@ class Store:
             "further such values are not logged", self.cache.name, reason,
             subject=self.cache.name, logger=self._logger)
 
-    def _trim(self, counts: Mapping[str, int]) -> None:
-        """Deletes the chunks that follow the first `count` of each key."""
+    def _previous(self, names: list[str]) -> dict[str, Any]:
+        """The entries that a write is about to replace, if their chunks are to be deleted."""
         if self._limit is None:
-            return
+            return {}
+        return {name: value for batch in entries.batches(names)
+                for name, value in self._read_many(batch, True).items() if _is_head(value)}
 
-        def trim(firsts: list[str]) -> None:
-            for first in self._read_many(firsts, True):
-                name = owners[first]
-                self.cache.delete_many(_chunk_names(name, range(counts[name], _CHUNKS_MAX)))
-        owners = {_chunk_names(name, [count])[0]: name for name, count in counts.items()}
-        _in_parts(trim, entries.batches(list(owners)), True)
+    def _delete_chunks(self, replaced: Mapping[str, Any]) -> None:
+        _in_parts(self.cache.delete_many, (_chunks_of(name, head) for name, head in replaced.items()
+                                           if _is_head(head)), True)
+
+    def _replace(self, name: str, value: Any, ttl: float | None, only_a_miss: bool) -> bool:
+        """A compare-and-set, so that each replaced head has exactly one writer to clean up."""
+        while True:
+            found = self.read(name, True)
+            if only_a_miss and self._value(name, found, True) is not None:
+                return False
+            with contextlib.suppress(errors.Exists, errors.VersionMismatch):
+                self._put_entry(name, value, ttl, {"if_absent": True} if found is None else
+                                {"if_version": _rukun.value_version(found)})
+                break
+        if found is not None:
+            self._delete_chunks({name: values.of_value(found)})
+        return True
 
     def put(self, name: str, value: Any, ttl: float | None) -> bool:
         """Returns False if the value is too large. A cache may drop any value, so that is no
         error, but the value that it was to replace must not stay."""
-        count = self._write(name, value, ttl)
-        if count is None:
-            self.delete(name)
-        elif self._limit is not None:
-            self._trim({name: count})
-        return count is not None
+        def publish(entry: Any) -> bool:
+            if entry is not value:
+                return self._replace(name, entry, ttl, False)
+            previous = self._previous([name])
+            self._put_entry(name, entry, ttl, {})
+            if previous:
+                self._delete_chunks(previous)
+            return True
+        try:
+            return self._write(name, value, ttl, publish)
+        except _Dropped as dropped:
+            self._report_dropped(str(dropped))
+        self.delete(name)
+        return False
 
     def add(self, name: str, value: Any, ttl: float | None) -> bool:
         """Stores the value unless the key has one."""
-        # The chunks of a large value would overwrite those of an existing one.
-        must_read = self._limit is not None and isinstance(value, bytes) and \
-            len(value) > CHUNK_BYTES
-        while True:
-            found = self.read(name, True) if must_read else None
-            if self._value(name, found, True) is not None:
-                return False
-            condition = {"if_absent": True} if found is None else \
-                {"if_version": _rukun.value_version(found)}
-            try:
-                count = self._write(name, value, ttl, **condition)
-            except (errors.Exists, errors.VersionMismatch):
-                if self._limit is None:
-                    return False
-                must_read = True  # The entry may be a head without its chunks.
-                continue
-            if count is not None and found is not None:
-                self._trim({name: count})
-            return count is not None
+        def publish(entry: Any) -> bool:
+            with contextlib.suppress(errors.Exists):
+                self._put_entry(name, entry, ttl, {"if_absent": True})
+                return True
+            # The entry may be a head without its chunks.
+            return self._limit is not None and self._replace(name, entry, ttl, True)
+        is_large = self._limit is not None and isinstance(value, bytes) and len(value) > CHUNK_BYTES
+        try:
+            return not (is_large and self.get(name, True) is not None) and \
+                self._write(name, value, ttl, publish)
+        except _Dropped as dropped:
+            self._report_dropped(str(dropped))
+            return False
 
     def put_many(self, given: Mapping[str, Any], ttl: float | None) -> list[str]:
         """Returns the names whose values are too large."""
@@ -250,8 +285,9 @@ class Store:
         small = {name: value for name, value in given.items()
                  if not isinstance(value, bytes) or len(value) <= most}
         try:
+            previous = self._previous(list(small))
             self.cache.put_many(small, ttl=ttl)
-            self._trim(dict.fromkeys(small, 0))
+            self._delete_chunks(previous)
             rest = [name for name in given if name not in small]
         except errors.Error as error:
             if not entries.is_too_large(error):
@@ -277,15 +313,17 @@ class Store:
         if found is not None and _is_head(head := values.of_value(found)):
             if self._joined(name, head, True) is None:
                 return False
-            _in_parts(lambda chunk: self._set_ttl(chunk, _chunk_ttl(ttl)), _chunks_of(name, head))
+            _in_parts(lambda chunk: self._set_ttl(chunk, ttl), _chunks_of(name, head))
         return self._set_ttl(name, ttl)
 
     def delete(self, name: str) -> bool:
+        previous = self._previous([name])
         is_deleted = self.cache.delete(name)
-        self._trim({name: 0})
+        self._delete_chunks(previous)
         return is_deleted
 
     def delete_many(self, names: list[str]) -> None:
-        counts = dict.fromkeys(names, 0)
-        _in_parts(self.cache.delete_many, entries.batches(list(counts)))
-        self._trim(counts)
+        names = list(dict.fromkeys(names))
+        previous = self._previous(names)
+        _in_parts(self.cache.delete_many, entries.batches(names))
+        self._delete_chunks(previous)
