@@ -171,7 +171,8 @@ RK_MUST_CHECK enum rk_status rk_machine_keepalive(struct rk_machine *machine,
                                                   struct rk_slice session, uint64_t now,
                                                   uint64_t *ttl_ms);
 /* Completes the response to a successful keepalive with the fencing tokens of the session's
- * locks, and the token up to which that list is complete. RK_ENOMEM. */
+ * locks, and the token up to which that list is complete. It adds nothing if a holder
+ * may know its lock by a token that the machine has forgotten. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_machine_session_locks(const struct rk_machine *machine,
                                                       struct rk_slice session,
                                                       struct rk_arena *arena,

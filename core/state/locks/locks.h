@@ -96,6 +96,8 @@ struct rk_hold {
     uint8_t mode;
 };
 
+#define RK_FENCE_UNKNOWN UINT64_MAX
+
 struct rk_grant {
     struct rk_object object;
     struct rk_map_node by_fence; /* in locks->by_fence unless its key is empty */
@@ -105,11 +107,13 @@ struct rk_grant {
     struct rk_list session_link;
     struct rk_terms terms;
     uint64_t fence;
-    uint64_t former_fence; /* which its holder may still use, or 0; of this node alone */
-    uint64_t granted_ms;   /* group time */
-    uint64_t renewed_ms;   /* group time of the grant or of its last renewal in the log */
-    uint64_t told;         /* how often its owner was told of it: answers and renewals */
-    uint32_t count;        /* releases until it is free */
+    /* Its holder may still use this one. 0: it has had no other. Not stored, so it can be
+     * RK_FENCE_UNKNOWN. */
+    uint64_t former_fence;
+    uint64_t granted_ms; /* group time */
+    uint64_t renewed_ms; /* group time of the grant or of its last renewal in the log */
+    uint64_t told;       /* how often its owner was told of it: answers and renewals */
+    uint32_t count;      /* releases until it is free */
     uint32_t hold_count;
     struct rk_hold holds[];
 };
