@@ -86,7 +86,8 @@ struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call)
     if (rk_redis_take_headroom(caches->redis, key, size)) return RK_SLICE_EMPTY;
     caches->check[0] = '1';
     return rk_slice_of(caches->check,
-                       1 + rk_redis_memory_reading(caches->check + 1, caches->redis, key));
+                       1 + rk_redis_memory_reading(caches->check + 1, caches->redis, key,
+                                                   RK_READING_WITH_PENDING));
 }
 
 /* A JSON text: names are UTF-8 without NUL. */

@@ -80,16 +80,23 @@ void rk_redis_note_scripts(struct rk_redis *redis, uint32_t number, bool has_inf
 }
 
 size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
-                               struct rk_slice key)
+                               struct rk_slice key, enum rk_redis_reading kind)
 {
     struct rk_redis_link *link = master_of(redis, key);
     if (link == NULL || !link->server.scripts_lack_info) return 0;
     if (is_usable(link) && link->server.maxmemory != 0 &&
         rk_redis_now() - link->headroom.read_us > SCRIPT_READING_TTL_US)
         reading_start(link);
+    /* Many of the pending bytes may replace others, so they count for at most the part of
+     * the memory that caches leave free. */
+    uint64_t pending_max =
+        kind == RK_READING_MEASURED
+            ? 0
+            : link->server.maxmemory - rk_redis_cache_limit(&link->server);
+    uint64_t pending =
+        link->headroom.taken_size < pending_max ? link->headroom.taken_size : pending_max;
     return (size_t)snprintf(out, RK_REDIS_READING_SIZE, " %" PRIu64 "/%" PRIu64,
-                            link->server.memory_used + link->headroom.taken_size,
-                            link->server.maxmemory);
+                            link->server.memory_used + pending, link->server.maxmemory);
 }
 
 void rk_redis_headroom_read(struct rk_redis_link *link, const struct redisReply *reply)

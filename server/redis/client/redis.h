@@ -276,10 +276,14 @@ bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_
  * services allow only on a connection. Call it regularly: if not, it reads the memory use.
  */
 void rk_redis_note_scripts(struct rk_redis *redis, uint32_t number, bool has_info);
+enum rk_redis_reading {
+    RK_READING_MEASURED,     /* for scripts that evict, which a guess must not cause */
+    RK_READING_WITH_PENDING, /* also counts the cache writes since the measurement */
+};
 /* Writes what a script needs instead of INFO, as lua/lib/memory.lua reads it, and returns
  * its size. That is 0 if the scripts of the key's master can run INFO. */
 size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
-                               struct rk_slice key);
+                               struct rk_slice key, enum rk_redis_reading kind);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
 bool rk_redis_has_reserves(const struct rk_redis *redis); /* `reserve` in its URL */

@@ -105,7 +105,8 @@ static void set_features(struct rk_args *args, const struct rk_ask *call)
     if (is_packed) flags[size++] = RK_FEATURE_PACKED;
     if (is_packed || (io->has_worker_forms != NULL && io->has_worker_forms(io->context)))
         flags[size++] = RK_FEATURE_WORKERS;
-    size += rk_redis_memory_reading(flags + size, store->redis, call->topic->key);
+    size += rk_redis_memory_reading(flags + size, store->redis, call->topic->key,
+                                    RK_READING_MEASURED);
     if (size != 0)
         set_required(args, RK_ARG_FEATURES,
                      rk_arena_copy(args->arena, rk_slice_of(flags, size)));

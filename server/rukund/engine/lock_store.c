@@ -127,8 +127,8 @@ static void args_begin(struct rk_lock_store *store, const char *operation, uint6
     rk_lock_args_put_number(&store->args, term);
     rk_lock_args_put_number(&store->args, history);
     rk_lock_args_put_number(&store->args, store->process_id);
-    size_t size =
-        rk_redis_memory_reading(store->reading, store->redis, store->key_slices[0]);
+    size_t size = rk_redis_memory_reading(store->reading, store->redis,
+                                          store->key_slices[0], RK_READING_MEASURED);
     rk_lock_args_put(&store->args, rk_slice_of(store->reading, size));
 }
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import threading
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -15,6 +16,7 @@ MAXMEMORY = 16 << 20
 
 class World(NamedTuple):
     redis: Redis
+    tap: Tap
     node: Node
     rpc: Rpc
 
@@ -44,7 +46,7 @@ def world() -> Iterator[World]:
         with Cluster(1, ["--engine", "redis", "--redis-url", tap.url()]) as nodes, \
                 nodes.wait_ready()["n1"].connect() as rpc:
             assert wait_until(lambda: findings(nodes["n1"])) == ["note"]
-            yield World(redis, nodes["n1"], rpc)
+            yield World(redis, tap, nodes["n1"], rpc)
 
 
 def test_caches_leave_the_last_tenth_to_queues(world: World) -> None:
@@ -56,6 +58,23 @@ def test_caches_leave_the_last_tenth_to_queues(world: World) -> None:
     assert all(world.accepts("queue.publish", topic="t", data="m" * 2000) for _ in range(200))
     world.rpc.call("cache.delete", keys=stored[:200])
     wait_until(lambda: world.accepts("cache.put", key="again", value="v" * 30_000))
+
+
+def test_a_burst_of_overwrites_does_not_count_as_a_full_redis(world: World) -> None:
+    """The node sends all the values before its next reading. Only a larger value is checked."""
+    may_pass, count, sizes = threading.Event(), 24, []
+    world.redis("SETRANGE", "other", MAXMEMORY // 3, "x")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(world.node.connect()) for _ in range(count)]
+        assert world.accepts("cache.put", key="page", value="v" * 400_000)
+        world.tap.before_reply = lambda reply: may_pass.wait(60)
+        world.tap.before = lambda data: sizes.append(len(data))
+        stack.callback(may_pass.set)
+        sent = [rpc.send("cache.put", key="page", value="v" * (400_000 + number))
+                for number, rpc in enumerate(clients, 1)]
+        wait_until(lambda: sum(sizes) > count * 400_000, what="all values are sent")
+        may_pass.set()
+        assert len({rpc.wait(one)["version"] for rpc, one in zip(clients, sent)}) == count
 
 
 def test_the_reserve_of_publishes_ends_in_an_overdrawn_redis(world: World) -> None:
