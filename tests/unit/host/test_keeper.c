@@ -327,30 +327,19 @@ static void test_a_keepalive_lists_the_locks_during_a_stall(void **state)
     assert_int_equal(reply->results[0].version, shared);
     assert_int_equal(reply->results[1].version, kept);
     assert_int_equal(reply->results[2].version, reply->fence);
-}
 
-/* The client may have missed the response to the upgrade, and know only the first token. */
-static void test_a_keepalive_lists_nothing_if_a_token_is_forgotten(void **state)
-{
-    (void)state;
-    char session[64], keepalive[128];
-    const struct rk_reply *reply =
-        cluster_ask(cluster, 0, RK_OP_SESSION_OPEN, "{\"ttl_ms\":60000}");
-    snprintf(session, sizeof(session), "%.*s", (int)reply->session.size,
-             (const char *)reply->session.data);
-    snprintf(keepalive, sizeof(keepalive), "{\"session\":\"%s\"}", session);
-    (void)granted(0, in_session(session, "upgraded", "shared"));
-    (void)granted(0, in_session(session, "upgraded", "exclusive"));
+    /* The next leader does not know the first token, which the client may still use. */
+    store->is_away = false;
+    (void)granted(0, TAKE("stored", "y"));
     kill_leader();
     (void)granted(0, TAKE("other", "y"));
-    uint32_t at = leader();
+    at = leader();
     store->is_away = true;
     (void)cluster_send(cluster, at,
                        cluster_request(cluster, RK_OP_LOCK_ACQUIRE, TAKE("stalled", "y")));
     cluster_run(cluster, 400);
     reply = cluster_ask(cluster, at, RK_OP_SESSION_KEEPALIVE, keepalive);
-    assert_true(reply->ok);
-    assert_int_equal(reply->fence, 0);
+    assert_true(reply->ok && reply->fence == 0);
 }
 
 /* Its node tells the client so, and gives back what it never heard of. */
@@ -782,8 +771,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_sessions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_keepalive_lists_the_locks_during_a_stall,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_keepalive_lists_nothing_if_a_token_is_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_grant_whose_answer_is_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_emptied_store_is_filled_again, setup,
                                         teardown),
