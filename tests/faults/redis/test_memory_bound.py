@@ -159,7 +159,7 @@ def test_as_many_messages_fit_as_in_release_030(call: Bounded) -> None:
 
 def test_a_large_publish_counts_its_own_size(call: Bounded) -> None:
     assert call("queue.publish", topic="t", data=1)
-    call.redis("SETRANGE", "other data", 7 << 20, "x")
+    call.redis("SETRANGE", "other data", 6 << 20, "x")
     assert call.share() < 0.9
     with pytest.raises(RpcError, match="full"):
         call.rpc.call("queue.publish", topic="t", messages=[{"data": "x" * 1_000_000}] * 5)
