@@ -73,7 +73,7 @@ def test_django(folder, environment, redis):
             cwd=tests))
         ran = int(re.search(r"Ran (\d+) tests", said).group(1))
         kinds = {name: int(number) for name, number in re.findall(
-            r"(failures|errors|skipped)=(\d+)", said.splitlines()[-2] + said.splitlines()[-1])}
+            r"(failures|errors|skipped)=(\d+)", re.findall(r"(?m)^(?:OK|FAILED).*", said)[-1])}
         failed = kinds.get("failures", 0) + kinds.get("errors", 0)
         found.append((ran - failed - kinds.get("skipped", 0), failed, kinds.get("skipped", 0)))
         assert failed == 0, said[-5000:]
