@@ -144,15 +144,16 @@ static void on_confirmed(void *context, const struct rk_reply *reply)
     scheduler->asked_at = 0;
 }
 
-/* A deposed leader must not fire a schedule that was paused or deleted under its successor.
- * A linearizable read proves that this replica was current at the time of the request. */
+/* An empty log entry proves that this replica has every pause, delete and correction of the
+ * calendar up to `now`, and that every later one has a later time. A read would miss those
+ * that are not committed yet, and a new leader's clock can be slightly behind. */
 static void confirm(struct rk_scheduler *scheduler, uint64_t now)
 {
     struct rk_request request;
-    rk_request_init(&request, RK_OP_SCHEDULE_LIST);
-    request.limit = 1;
+    rk_request_init(&request, RK_OP_SCHEDULE_ADVANCE);
+    request.value.encoding = RK_ENCODING_RAW;
     request.deadline_ms = RK_SCHEDULER_DEADLINE_MS;
-    RK_SET(&request, LIMIT);
+    RK_SET(&request, VALUE);
     scheduler->asked_term = scheduler->term;
     if (rk_broker_send(scheduler->broker, &request, on_confirmed, scheduler) != 0)
         scheduler->asked_at = now;

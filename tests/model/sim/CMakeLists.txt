@@ -47,6 +47,7 @@ if(RK_TESTS)
     rk_sim_seed(stuck_disk_fills 35)
     rk_sim_seed(resend_after_pause 84)
     rk_sim_seed(leader_has_old_table 10 --nodes 5)
+    rk_sim_seed(firing_meets_correction 1)
     add_test(NAME sim_soak COMMAND sim --days 2)
     add_test(NAME sim_soak_long
         COMMAND sh -c "exec \"$0\" --days $((5 * \${RUKUN_TEST_SCALE:-1}))" $<TARGET_FILE:sim>)

@@ -44,6 +44,7 @@ void schedules_init(struct sim *sim)
 {
     sim->schedules = sim_alloc(1, sizeof(*sim->schedules));
     sim->schedules->is_on = sim->config.days == 0 && sim_chance(sim, 40);
+    sim->schedules->is_on |= sim->expected == SIM_FIRING_MEETS_CORRECTION;
 }
 
 static void answered(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
@@ -116,17 +117,30 @@ static void note_pause(struct sim_schedules *schedules, bool is_paused, uint64_t
     schedules->is_paused = is_paused;
 }
 
+/* `now` is the time of the entry that has changed the offset. */
+static void note_correction(struct sim_node *node, int64_t offset, uint64_t now)
+{
+    struct sim_schedules *schedules = node->sim->schedules;
+    int64_t former = schedules->offsets[schedules->correction_count];
+    uint64_t period_ms = definitions[CRON].period_ms;
+    uint64_t proposed_at = now + (uint64_t)former;
+    uint64_t applied_at = rk_host_group_time(node->host, 0) + (uint64_t)former;
+    if (offset < former && schedules->created[CRON].to != 0 &&
+        applied_at / period_ms > proposed_at / period_ms)
+        sim_situation_record(node->sim, SIM_FIRING_MEETS_CORRECTION);
+    if (++schedules->correction_count == OFFSETS_MAX)
+        sim_fail(node->sim, "the calendar is corrected again and again");
+    schedules->offsets[schedules->correction_count] = offset;
+}
+
 void schedules_state(struct sim_node *node)
 {
     struct sim_schedules *schedules = node->sim->schedules;
     const struct rk_machine *machine = rk_host_machine(node->host, 0);
     uint64_t now = rk_machine_time(machine);
     if (!schedules->is_on) return;
-    if (rk_calendar_offset(machine) != schedules->offsets[schedules->correction_count]) {
-        if (++schedules->correction_count == OFFSETS_MAX)
-            sim_fail(node->sim, "the calendar is corrected again and again");
-        schedules->offsets[schedules->correction_count] = rk_calendar_offset(machine);
-    }
+    if (rk_calendar_offset(machine) != schedules->offsets[schedules->correction_count])
+        note_correction(node, rk_calendar_offset(machine), now);
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_reply reply = list(node, &arena);

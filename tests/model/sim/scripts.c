@@ -121,6 +121,28 @@ static void stuck_disk_fills(struct sim *sim)
     }
 }
 
+/* Slow disks delay each correction. Some clocks step earlier, so that leaders give way too.
+ */
+static void firing_meets_correction(struct sim *sim)
+{
+    enum { CORRECTIONS = 12, BACK_MS = 2500, SECOND_US = 1000000 };
+    const struct sim_config *config = &sim->config;
+    for (uint32_t i = 0; i < config->nodes; i++)
+        sim->nodes[i].disk_min_us = sim->nodes[i].disk_max_us = 250 * config->election_ms;
+    for (int count = 0; count < (has_occurred(sim) ? CORRECTIONS : ATTEMPTS); count++) {
+        uint64_t gap_us = sim_chance(sim, 50) ? 0 : sim_below(sim, SECOND_US);
+        for (uint32_t i = 0; i < config->nodes; i++) {
+            sim->nodes[i].wall_lead_ms -= BACK_MS;
+            sim_run_until(sim, sim->now_us + gap_us);
+        }
+        sim_run_until(sim, sim->now_us + sim_between(sim, 4 * SECOND_US, 5 * SECOND_US));
+    }
+    for (uint32_t i = 0; i < config->nodes; i++) {
+        sim->nodes[i].disk_min_us = config->disk_min_us;
+        sim->nodes[i].disk_max_us = config->disk_max_us;
+    }
+}
+
 bool sim_script_drops(struct sim_node *to, const struct sim_section *section)
 {
     struct rk_raft_message message;
@@ -140,6 +162,7 @@ void sim_script_run(struct sim *sim)
         [SIM_LEADER_HAS_OLD_TABLE] = leader_has_old_table,
         [SIM_STUCK_DISK_FILLS] = stuck_disk_fills,
         [SIM_QUORUM_NEEDS_REFETCH] = quorum_needs_refetch,
+        [SIM_FIRING_MEETS_CORRECTION] = firing_meets_correction,
     };
     if (scripts[sim->expected] == NULL) return;
     sim->is_operator_away = true;
