@@ -48,15 +48,9 @@ void rk_shard_clock_advanced(struct rk_shard *shard, uint64_t passed_ms)
         if (!RK_MUTANT(pause_counted)) postpone(shard->groups[id], pause);
 }
 
-void rk_group_transfer_tick(struct rk_group *group)
-{
-    if (rk_raft_transferee(group->raft) != RK_RAFT_NONE)
-        postpone(group, (struct rk_pause){.lost_ms = group->loop->tick_ms});
-}
-
 /* A follower whose disk hangs still responds, so the leader stays in office. The renewals
  * that wait for it carry old timestamps, which the grace makes up for. */
-void rk_group_commit_tick(struct rk_group *group)
+void rk_group_pause_tick(struct rk_group *group)
 {
     const struct rk_loop *loop = group->loop;
     uint64_t committed = rk_raft_committed(group->raft);
@@ -64,12 +58,12 @@ void rk_group_commit_tick(struct rk_group *group)
                       committed < rk_raft_last_index(group->raft);
     group->last_committed = committed;
     group->uncommitted_ms = is_stalled ? group->uncommitted_ms + loop->tick_ms : 0;
-    if (group->uncommitted_ms <= loop->election_timeout_ms || RK_MUTANT(stall_counted))
-        return;
-    postpone(group, (struct rk_pause){.lost_ms = loop->tick_ms,
-                                      .grace_ms =
-                                          group->uncommitted_ms - loop->election_timeout_ms,
-                                      .is_stall = true});
+    struct rk_pause pause = {.lost_ms = loop->tick_ms};
+    pause.is_stall =
+        group->uncommitted_ms > loop->election_timeout_ms && !RK_MUTANT(stall_counted);
+    if (pause.is_stall) pause.grace_ms = group->uncommitted_ms - loop->election_timeout_ms;
+    if (pause.is_stall || rk_raft_transferee(group->raft) != RK_RAFT_NONE)
+        postpone(group, pause);
 }
 
 /* --- transfers ----------------------------------------------------------------------- */

@@ -71,8 +71,7 @@ static void tick(struct rk_group *group)
         rk_loop_now(loop) - loop->started_ms < 4 * (uint64_t)loop->heartbeat_ms &&
         !outside->may_campaign(outside->context, group))
         return;
-    rk_group_transfer_tick(group);
-    rk_group_commit_tick(group);
+    rk_group_pause_tick(group);
     /* As a leader, a paused node would make the healthy majority wait for it. */
     rk_raft_hold_campaigns(group->raft, group->shard->is_paused);
     /* Without memory the tick counted and what was due comes next time. */

@@ -169,7 +169,7 @@ struct rk_group {
     uint64_t touched_ms;
     uint64_t relief_index; /* of the last rk_relief, see rk_group_has_applied */
     struct rk_succession succession;
-    uint64_t last_committed, uncommitted_ms; /* see rk_group_commit_tick */
+    uint64_t last_committed, uncommitted_ms; /* see rk_group_pause_tick */
     struct rk_suspension suspension;
     struct rk_lookahead lookahead;
     struct rk_spills spills;
@@ -294,10 +294,9 @@ void rk_group_store_poll(struct rk_group *group);
 void rk_group_stall_check(struct rk_group *group); /* at each heartbeat */
 
 /* continuity.c */
-void rk_group_transfer_tick(struct rk_group *group);
-/* Postpones the timers while entries have waited for an election timeout without a commit.
- */
-void rk_group_commit_tick(struct rk_group *group);
+/* Postpones the timers while entries have waited for an election timeout without a commit,
+ * or a transfer blocks proposals. */
+void rk_group_pause_tick(struct rk_group *group);
 /* For each Raft message that is sent or received. */
 void rk_group_succession_observe(struct rk_group *group,
                                  const struct rk_raft_message *message);

@@ -2,6 +2,8 @@
 #include "stalls.h"
 
 #include "base/slot.h"
+#include "host/driver/host_internal.h"
+#include "state/kernel/object.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,6 +43,7 @@ struct run {
     uint64_t begin_us, end_us;     /* of the next or current occurrence */
     uint32_t at;                   /* the faulty node */
     bool is_faulty;
+    uint64_t stalled_us;       /* in all, with a bare majority */
     uint64_t transfer_us;      /* when an operator next moves a leader; UINT64_MAX: never */
     uint64_t crash_us;         /* when the leader of group 0 crashes; likewise */
     uint64_t service_limit_us; /* between two writes of a group; likewise */
@@ -257,6 +260,23 @@ static void transfer(struct run *run)
     run->transfer_us = sim->now_us + sim_between(sim, 2 * SECOND_US, 5 * SECOND_US);
 }
 
+/* Such a transfer blocks proposals during a stall, and must not pause the timers twice. */
+static void transfer_to_stalled(struct run *run)
+{
+    struct sim *sim = run->sim;
+    struct sim_node *leader = leader_of(sim, 0), *stalled = &sim->nodes[run->at];
+    if (!run->is_faulty || !sim_node_is_up(leader)) return;
+    uint64_t paused_ms = rk_host_machine(leader->host, 0)->paused_ms;
+    if (paused_ms > run->stalled_us / 1000)
+        sim_fail(sim, "stalls of %" PRIu64 " ms pause the timers for %" PRIu64 " ms",
+                 run->stalled_us / 1000, paused_ms);
+    run->stalled_us += STEP_US;
+    if (sim->now_us < run->begin_us + SECOND_US || leader == stalled) return;
+    sim_node_touch(leader);
+    (void)!rk_raft_transfer(rk_group_mutable_raft(rk_shard_group(leader->host->shard, 0)),
+                            stalled->number);
+}
+
 /* --- the run ------------------------------------------------------------------------- */
 
 static void step(struct run *run)
@@ -264,6 +284,7 @@ static void step(struct run *run)
     struct sim *sim = run->sim;
     if (sim->now_us >= (run->is_faulty ? run->end_us : run->begin_us)) faults_toggle(run);
     if (sim->now_us >= run->transfer_us) transfer(run);
+    if (has_bare_majority(sim)) transfer_to_stalled(run);
     if (sim->now_us >= run->crash_us) {
         sim_node_kill(leader_of(sim, 0), RK_MEMFS_CRASH_KEEP_ALL, sim_chance(sim, 50));
         run->crash_us = UINT64_MAX;
