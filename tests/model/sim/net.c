@@ -83,7 +83,8 @@ static void deliver(struct sim *sim, struct sim_node *node, void *context, uint6
             free;
         return;
     }
-    if (packet->epoch < conn->receiver_from) {
+    /* The sender may have turned to another address of that member meanwhile. */
+    if (packet->epoch < conn->receiver_from || receiver(sim, conn) != node) {
         sim->counts.frames_lost++;
         free(packet);
         return;
