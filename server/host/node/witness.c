@@ -40,14 +40,33 @@ static bool save(struct rk_node *node, const struct rk_witness *next)
     struct rk_loop *loop = node->loop;
     rk_buf_reset(&loop->scratch);
     rk_buf_varint(&loop->scratch, next->offset);
-    rk_buf_varint(&loop->scratch, next->gap_from);
-    rk_buf_varint(&loop->scratch, next->gap_to);
+    for (uint32_t i = 0; i < next->gap_count; i++) {
+        rk_buf_varint(&loop->scratch, next->gaps[i].from);
+        rk_buf_varint(&loop->scratch, next->gaps[i].to);
+    }
+    for (int i = 0; next->gap_count == 0 && i < 2; i++)
+        rk_buf_varint(&loop->scratch, 0);
     if (rk_buf_check(&loop->scratch) != RK_OK ||
         rk_wal_batch_meta(loop->filling, 0, rk_buf_slice(&loop->scratch)) != RK_OK)
         return false;
     node->witness = *next;
     loop->is_urgent = true;
     return true;
+}
+
+/* A full list keeps its first gap, which is the only one that older releases read. */
+static void add_gap(struct rk_witness *own, struct rk_witness_gap gap)
+{
+    if (own->gap_count == RK_WITNESS_GAPS_MAX)
+        memmove(own->gaps + 1, own->gaps + 2, (--own->gap_count - 1) * sizeof(gap));
+    own->gaps[own->gap_count++] = gap;
+}
+
+static bool is_in_gap(const struct rk_witness *own, uint64_t position)
+{
+    for (uint32_t i = 0; i < own->gap_count; i++)
+        if (position > own->gaps[i].from && position < own->gaps[i].to) return true;
+    return false;
 }
 
 /* Moves the position above every one that this log, or a newer copy of it, has had. It gets
@@ -59,19 +78,16 @@ static void advance_position(struct rk_node *node, bool records_gap)
         max_of(max_of(next.floor, next.batch + next.offset), rk_node_index_floor(node));
     next.offset = next.floor - next.batch;
     next.has_advanced = true;
-    if (records_gap) {
-        next.gap_from = next.position;
-        next.gap_to = next.floor;
-    }
+    if (records_gap) add_gap(&next, (struct rk_witness_gap){next.position, next.floor});
     (void)save(node, &next);
 }
 
-static void forget_gap(struct rk_node *node)
+static void forget_gaps(struct rk_node *node)
 {
     struct rk_witness next = node->witness;
     for (uint32_t i = 0; i < node->member_count; i++)
         if (node->members[i]->witness.is_left_behind) return;
-    next.gap_from = next.gap_to = 0;
+    next.gap_count = 0;
     (void)save(node, &next);
 }
 
@@ -138,8 +154,11 @@ static void load_positions(struct rk_node *node, const struct rk_wal_recovered *
     struct rk_reader in;
     rk_reader_init(&in, rk_buf_slice(&found->groups[0].meta));
     own->offset = rk_read_varint(&in); /* all are 0 without a record */
-    own->gap_from = rk_read_varint(&in);
-    own->gap_to = rk_read_varint(&in);
+    while (rk_reader_left(&in) > 0 && !in.is_failed) {
+        struct rk_witness_gap gap = {.from = rk_read_varint(&in)};
+        gap.to = rk_read_varint(&in);
+        if (gap.to != 0) add_gap(own, gap);
+    }
     own->batch = found->last_sequence;
     own->start_position = own->position = own->batch + own->offset;
     for (uint32_t i = 0; i < found->peers.count; i++) {
@@ -208,7 +227,7 @@ void rk_witness_beat(struct rk_node *node)
     struct rk_witness *own = &node->witness;
     uint64_t now = rk_loop_now(node->loop);
     if (node->self->is_outdated) check_caught_up(node);
-    if (own->gap_to != 0 && has_all_reports(node)) forget_gap(node);
+    if (own->gap_count != 0 && has_all_reports(node)) forget_gaps(node);
     if (!own->is_waiting) return;
     if (own->wait_from_ms == 0 && could_elect(node)) own->wait_from_ms = now;
     if (own->wait_from_ms != 0 && now - own->wait_from_ms >= wait_ms(node))
@@ -225,7 +244,7 @@ void rk_witness_sending(struct rk_node *node, const struct rk_raft_message *mess
     node->witness.has_voted = true;
     if (!has_all_reports(node) &&
         rk_machine_version(rk_group_machine(node->groups[0].of)) >= RK_COPIES_VERSION)
-        advance_position(node, node->witness.gap_to == 0);
+        advance_position(node, true);
 }
 
 /* --- positions ----------------------------------------------------------------------- */
@@ -319,8 +338,7 @@ void rk_witness_receive(struct rk_node *node, struct rk_member *from, struct rk_
         seen = 0;
     bool is_first = !from->witness.has_reported;
     bool is_ahead = seen > (is_first ? own->start_position : own->position);
-    bool is_late = is_first && ((is_ahead && own->has_voted) ||
-                                (seen > own->gap_from && seen < own->gap_to));
+    bool is_late = is_first && ((is_ahead && own->has_voted) || is_in_gap(own, seen));
     if (is_late && !RK_MUTANT(late_report_ignored))
         leave_behind(node, from);
     else if (is_ahead && !from->witness.is_left_behind)

@@ -16,6 +16,8 @@
 struct rk_node;
 struct rk_member;
 
+enum { RK_WITNESS_GAPS_MAX = 16 };
+
 /* This node's log. A position is a batch number plus an offset. */
 struct rk_witness {
     uint64_t start_position; /* at the start of the process, or after catching up */
@@ -24,9 +26,12 @@ struct rk_witness {
     uint64_t offset;         /* for the batch that is being filled */
     uint64_t writing_offset; /* for the batch that is being written */
     uint64_t floor;          /* while outdated: the position must get above this */
-    /* The positions between these two were skipped when the node voted without all reports.
-     * A peer can know one of them only from a lost copy of the log. Both 0: no such gap. */
-    uint64_t gap_from, gap_to;
+    /* The positions within a gap were skipped when the node voted without all reports. A
+     * peer can know one of them only from a lost copy of the log. */
+    struct rk_witness_gap {
+        uint64_t from, to;
+    } gaps[RK_WITNESS_GAPS_MAX]; /* the oldest first */
+    uint32_t gap_count;
     uint64_t wait_from_ms; /* boot time at which the wait for reports began; 0: not yet */
     bool is_waiting;       /* for the reports of the peers; the node does not vote */
     bool has_voted;        /* since the start, as an intact node */

@@ -107,7 +107,11 @@ static void log_take(struct sim_node *node, uint32_t id, struct log *log)
     uint64_t commit = status.hard_state.commit < status.durable_index
                           ? status.hard_state.commit
                           : status.durable_index;
-    if (commit > log->commit && commit >= base && commit <= last) log->commit = commit;
+    /* While a snapshot is being installed, the log still has the entries that it replaces.
+     */
+    bool is_installing = status.first_index > base + 1;
+    if (commit > log->commit && commit >= base && commit <= last && !is_installing)
+        log->commit = commit;
     log->term = status.hard_state.term;
 }
 
@@ -207,9 +211,23 @@ static void run_timeouts(struct sim_restores *run, uint32_t count, bool has_writ
         step(run, has_writes);
 }
 
+/* The commit index on disk can lag. If no peer knows of the rollback, a node that has
+ * restarted can protect only the entries up to that index. */
+static void forget_unsaved_commits(struct sim_restores *run, const struct sim_node *node)
+{
+    if (!run->may_diverge || !sim_node_is_up(node)) return;
+    for (uint32_t id = 0; id <= run->sim->config.groups; id++) {
+        struct log *log = &run->members[node->at].now.logs[id];
+        uint64_t saved = rk_raft_committed(node->host->shard->groups[id]->raft);
+        if (saved < log->commit) log->commit = saved;
+    }
+}
+
 static void start(struct sim_restores *run, struct sim_node *node)
 {
-    if (node->host == NULL && !run->members[node->at].has_diverged) sim_node_start(node);
+    if (node->host != NULL || run->members[node->at].has_diverged) return;
+    sim_node_start(node);
+    forget_unsaved_commits(run, node);
 }
 
 /* Nodes whose bits in `side` differ cannot reach each other. */
@@ -349,6 +367,8 @@ static void start_together(struct sim_restores *run)
         if (run->members[i].is_restored && has_forgotten(run, &run->members[i]) &&
             !has_witness(run, &sim->nodes[i]))
             run->may_diverge = true;
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        forget_unsaved_commits(run, &sim->nodes[i]);
 }
 
 static bool have_all_reported(const struct sim *sim)
@@ -380,6 +400,15 @@ static void run_noticed(struct sim_restores *run, enum plan plan)
     }
 }
 
+/* A bare majority then has no leader, so the node votes without the reports of the rest. */
+static void restart_slowly(struct sim_restores *run, struct sim_node *node)
+{
+    sim_node_kill(node, RK_MEMFS_CRASH_KEEP_ALL, false);
+    run_timeouts(run, 3, true);
+    start(run, node);
+    (void)await_service(run, RECOVERY_TIMEOUTS);
+}
+
 static void run_unnoticed(struct sim_restores *run)
 {
     struct sim *sim = run->sim;
@@ -393,10 +422,14 @@ static void run_unnoticed(struct sim_restores *run)
         else
             sim_node_kill(&sim->nodes[(first + n) % count], RK_MEMFS_CRASH_KEEP_ALL, false);
     run_timeouts(run, 1, true);
+    for (uint64_t left = sim_below(sim, 3); left > 0; left--)
+        restart_slowly(run, &sim->nodes[first]);
     struct member *victim = &run->members[first];
     rk_memfs_free(victim->copy);
     victim->copy = rk_memfs_clone(sim->nodes[first].disk);
     victim->copied = victim->now;
+    /* Both histories then use the next term. */
+    if (sim_chance(sim, 50)) restart_slowly(run, &sim->nodes[(first + count - 1) % count]);
     run_timeouts(run, (uint32_t)sim_between(sim, 3, 10), true);
     restore(run, UINT64_C(1) << first, true);
     run->may_diverge = true;
