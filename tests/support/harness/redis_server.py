@@ -394,11 +394,14 @@ class _Servers:
 
 
 class Sentinels(_Servers):
-    """A master with two replicas, watched by three Sentinels."""
+    """A master with two replicas, watched by three Sentinels.
+
+    After a failover, a Sentinel can wait a second before it connects to the new master. With a
+    shorter down_after_ms, it replaces that healthy master too, which loses acknowledged writes."""
 
     name = "main"
 
-    def __init__(self, password=None, down_after_ms=600, **options):
+    def __init__(self, password=None, down_after_ms=2000, **options):
         super().__init__()
         try:
             self._start(password, down_after_ms, options)

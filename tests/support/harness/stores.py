@@ -169,7 +169,7 @@ class Store:
             return redis_server.Redis(aof=True, tls=self.certificates)
         if ENGINE == "redis-sentinel":
             # A master that is only busy must stay: its unplanned failover could lose writes.
-            deployment, faults = redis_server.Sentinels(aof=True, down_after_ms=2000), Failovers
+            deployment, faults = redis_server.Sentinels(aof=True), Failovers
         else:
             assert ENGINE == "redis-cluster", f"RUKUN_TEST_ENGINE: there is no {ENGINE}"
             deployment, faults = redis_server.Cluster(node_timeout_ms=15000), Moves
