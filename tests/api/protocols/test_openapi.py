@@ -89,11 +89,12 @@ def with_defaults(schema, value):
 def comparable(value, name, key=""):
     """Without what differs between two equal requests: names, IDs, counters and clocks."""
     if isinstance(value, dict):
-        return {inner: comparable(item, name, inner) for inner, item in value.items()}
+        return {inner: comparable(item, name, inner) for inner, item in value.items()
+                if inner != "idle_ms"}  # A job set omits it while it is 0.
     if isinstance(value, list):
         return [comparable(item, name, key) for item in value]
     if re.fullmatch(r"(message_)?ids?|fence|version|session|token|hash|after|detail|.*_at|"
-                    r".*ttl_ms|(oldest|held|idle)_ms|bytes|incarnation", key):
+                    r".*ttl_ms|(oldest|held)_ms|bytes|incarnation", key):
         return type(value)
     if key == "lease_left_ms":
         return value > LONG_MS / 2
