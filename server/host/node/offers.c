@@ -18,8 +18,11 @@ static const struct rk_member *live_leader(const struct rk_node *node)
 void rk_offers_beat(struct rk_node *node)
 {
     struct rk_offers *offers = &node->offers;
-    *(live_leader(node) != NULL ? &offers->led_ms : &offers->unled_ms) =
-        rk_loop_now(node->loop);
+    uint64_t now = rk_loop_now(node->loop);
+    if (live_leader(node) != NULL)
+        offers->led_ms = now;
+    else if (now - offers->led_ms >= node->loop->election_timeout_ms)
+        offers->outage_ms = now;
 }
 
 static struct rk_offer *offer_of(struct rk_node *node, struct rk_slice table)
@@ -46,11 +49,11 @@ bool rk_offers_accept(struct rk_node *node, const struct rk_member *from,
     struct rk_offer *offer = offer_of(node, table);
     if (offer->is_abandoned && !RK_MUTANT(abandoned_table_forgotten)) return false;
     rk_offers_beat(node);
-    if (offers->unled_ms == now)
+    if (live_leader(node) == NULL)
         return now - (offers->led_ms != 0 ? offers->led_ms : loop->started_ms) >= wait_ms;
     /* Remembering the table keeps it out during a later outage too. */
     uint64_t from_ms =
-        offer->since_ms > offers->unled_ms ? offer->since_ms : offers->unled_ms;
+        offer->since_ms > offers->outage_ms ? offer->since_ms : offers->outage_ms;
     if (offer->is_abandoned || now - from_ms < wait_ms + DELIVERY_MS) return false;
     offer->is_abandoned = true;
     rk_loop_log(loop, RK_LOG_ERROR,

@@ -20,7 +20,9 @@ struct rk_offer {
 };
 
 struct rk_offers {
-    uint64_t led_ms, unled_ms; /* the last boot times with and without a leader */
+    uint64_t led_ms; /* the last boot time with a leader */
+    /* The last one after an election timeout without a leader. A transfer takes less. */
+    uint64_t outage_ms;
     struct rk_offer recent[RK_HOST_PEERS_MAX];
     uint32_t next; /* the place that is reused next */
 };

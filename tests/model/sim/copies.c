@@ -293,6 +293,27 @@ static void disturb(struct sim_copies *run, struct sim_node *node, bool may_isol
     }
 }
 
+/* The moment without a leader, which slow disks prolong, must not restart the wait after
+ * which a table counts as abandoned. */
+static void work_through_a_transfer(struct sim_copies *run)
+{
+    enum { SLOW_DISK_US = 60000 };
+    struct sim *sim = run->sim;
+    struct rk_request request;
+    for (uint32_t i = 0; i < NODES; i++)
+        sim->nodes[i].disk_min_us = sim->nodes[i].disk_max_us = SLOW_DISK_US;
+    rk_request_init(&request, RK_OP_CLUSTER_TRANSFER);
+    request.to = rk_slice_of_string(sim->nodes[sim_below(sim, NODES)].name);
+    RK_SET(&request, GROUP_ID);
+    RK_SET(&request, TO);
+    sim_stalls_send(&sim->nodes[0], &request, NULL, NULL);
+    sim_copies_work(run, 2 * SIM_COPIES_STEPS);
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim->nodes[i].disk_min_us = sim->config.disk_min_us;
+        sim->nodes[i].disk_max_us = sim->config.disk_max_us;
+    }
+}
+
 static void run_abandoned(struct sim_copies *run)
 {
     struct sim *sim = run->sim;
@@ -306,7 +327,9 @@ static void run_abandoned(struct sim_copies *run)
     restore_in_place(run, copies);
     for (uint32_t i = 0; i < added; i++)
         if (i == 0 || sim_chance(sim, 50)) sim_node_start(&sim->nodes[NODES + i]);
-    sim_copies_work(run, 12 * SIM_COPIES_STEPS);
+    sim_copies_work(run, 7 * SIM_COPIES_STEPS);
+    work_through_a_transfer(run);
+    sim_copies_work(run, 3 * SIM_COPIES_STEPS);
     for (int i = 0; i < 2; i++) {
         disturb(run, &sim->nodes[sim_below(sim, NODES)], i == 0);
         sim_copies_await_service(run, RECOVERY_TIMEOUTS, "beside an abandoned member");
