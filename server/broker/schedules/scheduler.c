@@ -144,16 +144,15 @@ static void on_confirmed(void *context, const struct rk_reply *reply)
     scheduler->asked_at = 0;
 }
 
-/* An empty log entry proves that this replica has every pause, delete and correction of the
- * calendar up to `now`, and that every later one has a later time. A read would miss those
- * that are not committed yet, and a new leader's clock can be slightly behind. */
+/* A deposed leader must not fire a schedule that was paused or deleted under its successor.
+ * A linearizable read proves that this replica was current at the time of the request. */
 static void confirm(struct rk_scheduler *scheduler, uint64_t now)
 {
     struct rk_request request;
-    rk_request_init(&request, RK_OP_SCHEDULE_ADVANCE);
-    request.value.encoding = RK_ENCODING_RAW;
+    rk_request_init(&request, RK_OP_SCHEDULE_LIST);
+    request.limit = 1;
     request.deadline_ms = RK_SCHEDULER_DEADLINE_MS;
-    RK_SET(&request, VALUE);
+    RK_SET(&request, LIMIT);
     scheduler->asked_term = scheduler->term;
     if (rk_broker_send(scheduler->broker, &request, on_confirmed, scheduler) != 0)
         scheduler->asked_at = now;
@@ -180,7 +179,9 @@ static uint64_t lead(struct rk_scheduler *scheduler, const struct rk_machine *ma
     if (due_at <= scheduler->confirmed_at || scheduler->asked_at != 0) return UINT64_MAX;
     if (due_at < scheduler->ask_after) due_at = scheduler->ask_after;
     if (due_at > now) return due_at - now;
-    confirm(scheduler, now);
+    /* A correction accounts only for the firings up to the time of its entry. */
+    if (!rk_host_is_correcting(rk_broker_host(scheduler->broker), 0))
+        confirm(scheduler, now);
     return RK_SCHEDULER_RETRY_MS;
 }
 

@@ -38,7 +38,7 @@ struct rk_scheduler {
     struct rk_arena arena; /* of one tick */
 
     uint64_t term;         /* in which this node leads group 0, or 0 */
-    uint64_t confirmed_at; /* the log has reached this group time */
+    uint64_t confirmed_at; /* it was still the leader at this group time */
     uint64_t asked_at;     /* the same for the confirmation in flight, or 0 */
     uint64_t asked_term;
     uint64_t ask_after;

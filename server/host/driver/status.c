@@ -247,6 +247,12 @@ uint64_t rk_host_group_time(const struct rk_host *host, uint32_t group)
     return found == NULL ? 0 : rk_group_time(found);
 }
 
+bool rk_host_is_correcting(const struct rk_host *host, uint32_t group)
+{
+    const struct rk_group *found = group_of(host, group);
+    return found != NULL && rk_group_is_correcting(found);
+}
+
 struct rk_host_time rk_host_now(const struct rk_host *host)
 {
     return host->loop.now;

@@ -241,7 +241,8 @@ bool rk_group_is_leader(const struct rk_group *group);
 bool rk_group_is_serving(const struct rk_group *group); /* and its no-op is applied */
 /* Group time: ms since 1970. On a follower it is a lower bound. */
 uint64_t rk_group_time(const struct rk_group *group);
-bool rk_group_has_leader(const struct rk_group *group); /* as of its last turn */
+bool rk_group_is_correcting(const struct rk_group *group); /* see rk_host_is_correcting */
+bool rk_group_has_leader(const struct rk_group *group);    /* as of its last turn */
 /* It was led here until the majority was gone: no higher term ended that. */
 bool rk_group_is_lone(const struct rk_group *group);
 uint64_t rk_group_changed_ms(const struct rk_group *group); /* boot time, of the leader */

@@ -121,8 +121,19 @@ static void stuck_disk_fills(struct sim *sim)
     }
 }
 
-/* Slow disks delay each correction. Some clocks step earlier, so that leaders give way too.
- */
+static void transfer_group_0(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        if (!sim_node_is_up(node) || !rk_host_leads(node->host, 0)) continue;
+        sim_node_touch(node);
+        (void)!rk_raft_transfer(rk_group_mutable_raft(rk_shard_group(node->host->shard, 0)),
+                                sim->nodes[(i + 1) % sim->config.nodes].number);
+    }
+}
+
+/* Slow disks delay each correction. The clocks step one by one, or together with a
+ * transfer, whose new leader has a time that is behind. */
 static void firing_meets_correction(struct sim *sim)
 {
     enum { CORRECTIONS = 12, BACK_MS = 2500, SECOND_US = 1000000 };
@@ -135,6 +146,7 @@ static void firing_meets_correction(struct sim *sim)
             sim->nodes[i].wall_lead_ms -= BACK_MS;
             sim_run_until(sim, sim->now_us + gap_us);
         }
+        if (gap_us == 0) transfer_group_0(sim);
         sim_run_until(sim, sim->now_us + sim_between(sim, 4 * SECOND_US, 5 * SECOND_US));
     }
     for (uint32_t i = 0; i < config->nodes; i++) {

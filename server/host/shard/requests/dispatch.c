@@ -282,6 +282,7 @@ void rk_group_calls_unlead(struct rk_group *group)
     rk_buf_reset(&group->own);
     group->spills.count = 0;
     group->relief_index = group->compaction.index = group->change_index = 0;
+    group->correction_index = 0;
     rk_list_splice_back(&group->unled, &group->proposed);
     rk_list_splice_back(&group->unled_parked, &group->parked);
     rk_list_splice_back(&group->unled_reads, &group->reads_paged);
