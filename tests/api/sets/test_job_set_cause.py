@@ -128,7 +128,9 @@ def test_sets_beside_a_cache_stop_no_publisher(small_redis: Rpc) -> None:
     rpc = small_redis
     for number in range(90):
         rpc.call("cache.put", cache="files", key=str(number), value="x" * 100_000)
-    run_sets(rpc, "parts", range(600), 20_000)
+    run_sets(rpc, "parts", range(10), 20_000)
+    check_topics(rpc, "parts")  # Otherwise Redis can be full before the node knows of any set.
+    run_sets(rpc, "parts", range(10, 600), 20_000)
     assert len(sizes(rpc, "parts")) == 600 > count_whole(rpc, "parts")
 
 
@@ -145,11 +147,12 @@ def test_sets_over_half_of_redis_last_until_it_is_short(small_redis: Rpc) -> Non
         return sum(sum(sizes(rpc, topic)) for topic in ("few", *topics))
 
     def have_given_way() -> bool:
-        fill(rpc, "queue.publish", topic="mail", data="x" * 20_000)
+        """Redis fills slowly, because a rejected write would take more than the excess."""
+        rpc.call("queue.publish", topic="mail", data="x" * 40_000)
         check_topics(rpc, *topics)
         return held() <= 6 << 20
 
-    wait_until(have_given_way)
+    wait_until(have_given_way, 60)
     assert held() > 0.95 * (6 << 20)
     assert [len(sizes(rpc, topic)) for topic in topics] == [90] * 5
     assert count_whole(rpc, "few") == 20
