@@ -2,8 +2,20 @@
 
 /* The clocks of the nodes, as far as they are heard. */
 
+enum { CLOCK_STEP_MS = 250 }; /* more than clocks drift between two frames */
+
+/* After a step of this node's clock, an older sample would make the peer seem to have
+ * stepped too. */
+static bool has_stepped_since_frame(const struct rk_loop *loop,
+                                    const struct rk_member *member)
+{
+    uint64_t step = loop->now.wall_ms - rk_loop_now(loop) - member->own_epoch_ms;
+    return step > CLOCK_STEP_MS && 0 - step > CLOCK_STEP_MS;
+}
+
 /* The median of (wall clock - ours) over the nodes heard lately, this one included. False
- * if these are no majority. The lower one of two middles: never ahead of half of them. */
+ * if these are no majority, or this node's clock has just stepped. The lower one of two
+ * middles: never ahead of half of them. */
 bool rk_node_median_lead(const struct rk_node *node, int64_t *out)
 {
     const struct rk_loop *loop = node->loop;
@@ -17,6 +29,7 @@ bool rk_node_median_lead(const struct rk_node *node, int64_t *out)
             (member->heard_ms == 0 ||
              rk_loop_now(loop) - member->heard_ms > 2 * loop->election_timeout_ms))
             continue;
+        if (member != node->self && has_stepped_since_frame(loop, member)) return false;
         int64_t lead = member == node->self ? 0 : member->wall_lead_ms;
         uint32_t at = count++;
         for (; at > 0 && leads[at - 1] > lead; at--)

@@ -346,6 +346,7 @@ void rk_node_receive(struct rk_node *node, const char *from, struct rk_slice fra
         member->silent_checks = 0;
         rk_incumbent_heard(member);
         member->wall_lead_ms = (int64_t)(header.wall_ms - loop->now.wall_ms);
+        member->own_epoch_ms = loop->now.wall_ms - rk_loop_now(loop);
     } else if (loop->is_running && header.cluster.high == node->cluster.high &&
                header.cluster.low == node->cluster.low) {
         rk_node_table_send(node, member);

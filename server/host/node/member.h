@@ -85,6 +85,7 @@ struct rk_member {
     uint64_t unheard_ms;        /* boot time since which it reports not hearing this node */
     bool is_deaf;               /* it has kept reporting that */
     int64_t wall_lead_ms;       /* its wall clock minus ours, as of then */
+    uint64_t own_epoch_ms;      /* our wall clock minus boot time, as of then */
     uint64_t down_ms;        /* boot time at which the bulk link fell; 0: up or never up */
     uint64_t leads_until_ms; /* boot time until which it counts as busy with own entries */
     uint64_t reads_until_ms; /* and as serving reads of groups that are led here */

@@ -178,6 +178,20 @@ static void test_a_leader_whose_clock_is_ahead_ends_no_delay_early(void **state)
     expect_ready_at(due_ms);
 }
 
+/* The steps come at different times between a peer's last frame and the leader's check. */
+static void test_a_step_of_the_leaders_clock_alone_moves_no_calendar(void **state)
+{
+    (void)state;
+    for (uint32_t count = 0; count < 100; count++) {
+        uint32_t leader = (uint32_t)cluster_leader(cluster, 0);
+        cluster->nodes[leader].wall_lead_ms = count % 2 == 0 ? 4000 : -4000;
+        cluster_run(cluster, 310);
+        cluster->nodes[leader].wall_lead_ms = 0;
+        cluster_run(cluster, 300);
+        assert_null(rk_host_machine(cluster->nodes[leader].host, 0)->calendar);
+    }
+}
+
 static void test_a_visibility_timeout_restarts_with_the_leader(void **state)
 {
     (void)state;
@@ -477,6 +491,7 @@ int main(void)
         TEST(test_delays_continue_while_all_nodes_are_down),
         TEST(test_delays_continue_when_the_clocks_are_set_back),
         TEST(test_a_leader_whose_clock_is_ahead_ends_no_delay_early),
+        TEST(test_a_step_of_the_leaders_clock_alone_moves_no_calendar),
         TEST(test_a_visibility_timeout_restarts_with_the_leader),
         TEST(test_a_holder_writes_at_a_node_that_has_not_seen_its_grant),
         TEST(test_the_check_of_a_holder_takes_one_round_trip),
