@@ -81,6 +81,10 @@ struct rk_schedule_advance {
 void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_advance *item);
 
 uint64_t rk_schedules_count(const struct rk_machine *machine);
+/* Whether the first unrecorded firing of an active cron schedule is in this period of
+ * calendar time. A step back over the period would count it as fired. */
+bool rk_schedules_are_due_between(const struct rk_machine *machine, uint64_t after_ms,
+                                  uint64_t until_ms);
 
 /* Each replica has a queue of the active schedules, ordered by due time. It is local to the
  * node and not part of the replicated state, so these functions take a const machine. */

@@ -392,8 +392,7 @@ uint32_t rk_host_group_count(const struct rk_host *host);
 /* The group's Raft term and its time in ms since 1970, as known here; 0 before birth. */
 uint64_t rk_host_term(const struct rk_host *host, uint32_t group);
 uint64_t rk_host_group_time(const struct rk_host *host, uint32_t group);
-/* Whether this leader has found that the calendar needs a correction, which is not applied
- * yet. */
+/* Whether this leader has proposed a correction of the calendar that is not applied yet. */
 bool rk_host_is_correcting(const struct rk_host *host, uint32_t group);
 /* The time of the last tick. */
 struct rk_host_time rk_host_now(const struct rk_host *host);

@@ -82,16 +82,38 @@ void rk_schedule_change_clock(const struct rk_machine *machine,
                             : rk_calendar_group_time(machine, schedule->last_at);
 }
 
+/* A firing that is due may have been delivered, although it is not recorded yet. While none
+ * is planned, that can be any after `since`. */
+static uint64_t first_unrecorded(const struct rk_machine *machine,
+                                 const struct rk_schedule_timing *timing)
+{
+    bool is_unplanned = timing->next_at == 0 && machine->version >= UNPLANNED_DUE_VERSION;
+    return is_unplanned ? timing->since + 1 : timing->next_at;
+}
+
+bool rk_schedules_are_due_between(const struct rk_machine *machine, uint64_t after_ms,
+                                  uint64_t until_ms)
+{
+    if (rk_schedules_count(machine) == 0) return false;
+    struct rk_names_walk walk;
+    const struct rk_slice none = {0};
+    rk_names_walk_begin(&walk, &machine->schedules->names, none, none);
+    for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;) {
+        const struct rk_schedule *schedule =
+            &RK_CONTAINER(node, struct rk_schedule_object, order)->schedule;
+        if (schedule->timing.every_ms != 0 || schedule->is_paused) continue;
+        uint64_t due_at = first_unrecorded(machine, &schedule->timing);
+        if (after_ms < due_at && due_at <= until_ms) return true;
+    }
+    return false;
+}
+
 static void step_back(const struct rk_machine *machine, struct rk_schedule *schedule,
                       struct rk_calendar_step step)
 {
     const struct rk_schedule_timing *timing = &schedule->timing;
     uint64_t back_ms = step.before_ms - step.after_ms;
-    /* A firing that is due may have been delivered, although it is not recorded yet. While
-     * none is planned, that can be any after `since`. */
-    uint64_t due_at = timing->next_at;
-    if (due_at == 0 && machine->version >= UNPLANNED_DUE_VERSION)
-        due_at = timing->since + 1;
+    uint64_t due_at = first_unrecorded(machine, timing);
     bool is_due = due_at != 0 && due_at <= step.before_ms;
     assume_past(schedule);
     if (timing->since > step.after_ms && timing->since > schedule->former_since)

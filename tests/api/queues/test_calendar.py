@@ -111,6 +111,16 @@ def test_schedules_go_on_after_a_step_back_and_repeat_no_time(clock):
 
 
 @pytest.mark.full
+def test_a_firing_that_waits_for_a_full_topic_does_not_prevent_a_step_back(clock):
+    with start(clock) as cluster:
+        node = cluster.wait_ready()["n1"]
+        ok(node, "/queue/configure", topic="t", messages_max=1)
+        ok(node, "/schedule/set", name="cron", topic="t", data=1, cron="* * * * * *")
+        wait_until(lambda: node.metric("rukun_schedule_delivery_errors_total") > 0)
+        step(cluster, clock, -HOUR)
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("correct", [pytest.param(step, marks=pytest.mark.full), reboot])
 def test_a_start_with_a_slow_clock_misses_nothing_and_expires_nothing(clock, correct):
     with start(clock) as cluster:

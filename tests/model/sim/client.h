@@ -141,6 +141,9 @@ void backlog_end(struct sim *sim);
 
 void schedules_init(struct sim *sim);
 bool schedules_next(struct sim_client *client);
+bool schedules_have_cron(const struct sim *sim);
+/* Every cron time so far must reach the topic, although the calendar was corrected. */
+void schedules_expect_no_gap(struct sim *sim);
 void schedules_state(struct sim_node *node);
 void schedules_left(struct sim *sim);
 

@@ -38,13 +38,26 @@ struct sim_schedules {
     uint32_t correction_count;    /* offsets[0] is 0 */
     uint64_t cron_times[CRON_FIRINGS_MAX];
     uint32_t cron_count;
+    uint64_t calendar_max;  /* the latest calendar time of an entry */
+    uint64_t gapless_until; /* see schedules_expect_no_gap */
 };
 
 void schedules_init(struct sim *sim)
 {
     sim->schedules = sim_alloc(1, sizeof(*sim->schedules));
     sim->schedules->is_on = sim->config.days == 0 && sim_chance(sim, 40);
-    sim->schedules->is_on |= sim->expected == SIM_FIRING_MEETS_CORRECTION;
+    sim->schedules->is_on |= sim->expected == SIM_FIRING_MEETS_CORRECTION ||
+                             sim->expected == SIM_CORRECTION_MEETS_ELECTION;
+}
+
+bool schedules_have_cron(const struct sim *sim)
+{
+    return sim->schedules->planned[CRON] != 0;
+}
+
+void schedules_expect_no_gap(struct sim *sim)
+{
+    sim->schedules->gapless_until = sim->schedules->calendar_max;
 }
 
 static void answered(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
@@ -141,6 +154,8 @@ void schedules_state(struct sim_node *node)
     if (!schedules->is_on) return;
     if (rk_calendar_offset(machine) != schedules->offsets[schedules->correction_count])
         note_correction(node, rk_calendar_offset(machine), now);
+    if (rk_calendar_time(machine, now) > schedules->calendar_max)
+        schedules->calendar_max = rk_calendar_time(machine, now);
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_reply reply = list(node, &arena);
@@ -214,6 +229,20 @@ static void check_corrected_cron(struct sim *sim, uint64_t time)
         schedules->cron_times[schedules->cron_count++] = time;
 }
 
+static void check_no_gap(struct sim *sim)
+{
+    const struct sim_schedules *schedules = sim->schedules;
+    for (uint64_t time = schedules->cron_times[0]; time < schedules->gapless_until;
+         time += definitions[CRON].period_ms) {
+        uint32_t at = 0;
+        while (at < schedules->cron_count && schedules->cron_times[at] != time)
+            at++;
+        if (at == schedules->cron_count)
+            sim_broken(sim, SIM_RULE_FIRINGS, "the cron schedule never fired for %" PRIu64,
+                       time);
+    }
+}
+
 static void check_topic(struct sim_node *node, uint64_t last[COUNT], struct rk_arena *arena)
 {
     uint32_t group = rk_host_group_of(node->host, rk_slot_of_topic(TOPIC));
@@ -254,6 +283,7 @@ void schedules_left(struct sim *sim)
     struct rk_arena arena;
     rk_arena_init(&arena);
     check_topic(node, last, &arena);
+    check_no_gap(node->sim);
     struct rk_reply reply = list(node, &arena);
     for (uint32_t i = 0; i < reply.schedule_count; i++) {
         const struct rk_schedule_line *line = &reply.schedules[i];

@@ -155,6 +155,33 @@ static void firing_meets_correction(struct sim *sim)
     }
 }
 
+/* The disks are healthy, so each firing can be recorded before the calendar steps back. */
+static void correction_meets_election(struct sim *sim)
+{
+    enum { CORRECTIONS = 6, SECOND_US = 1000000 };
+    RUN_UNTIL(sim, schedules_have_cron(sim));
+    for (int count = 0; count < CORRECTIONS; count++) {
+        uint64_t back_ms = sim_between(sim, 2000, 14000);
+        uint64_t end_us = sim->now_us + 1000 * back_ms + sim_below(sim, SECOND_US);
+        struct sim_node *leader = leader_of(sim, 0);
+        for (uint32_t i = 0; i < sim->config.nodes; i++)
+            sim->nodes[i].wall_lead_ms -= (int64_t)back_ms;
+        if (count % 2 == 0) {
+            transfer_group_0(sim);
+        } else {
+            sim_node_kill(leader, RK_MEMFS_CRASH_KEEP_ALL, false);
+            run_timeouts(sim, 4);
+            sim_node_start(leader);
+        }
+        if (schedules_have_cron(sim))
+            sim_situation_record(sim, SIM_CORRECTION_MEETS_ELECTION);
+        sim_run_until(sim, end_us);
+        run_timeouts(sim, 10);
+    }
+    schedules_expect_no_gap(sim);
+    run_timeouts(sim, 10);
+}
+
 bool sim_script_drops(struct sim_node *to, const struct sim_section *section)
 {
     struct rk_raft_message message;
@@ -175,6 +202,7 @@ void sim_script_run(struct sim *sim)
         [SIM_STUCK_DISK_FILLS] = stuck_disk_fills,
         [SIM_QUORUM_NEEDS_REFETCH] = quorum_needs_refetch,
         [SIM_FIRING_MEETS_CORRECTION] = firing_meets_correction,
+        [SIM_CORRECTION_MEETS_ELECTION] = correction_meets_election,
     };
     if (scripts[sim->expected] == NULL) return;
     sim->is_operator_away = true;
