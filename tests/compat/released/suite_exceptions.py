@@ -74,6 +74,11 @@ LONG_SUSPECT = ("conformance/test_job_life.py", """(QUIET_SECONDS) is None
     stop(worker, started(worker))
 """)
 
+# An addition: only a coroutine can have a timeout.
+MEMOIZE_TIMEOUT = (
+    "bindings/test_python_aio.py", "== parameters(member), name", """== parameters(member) + (
+                name == "memoize") * [("timeout", inspect.Parameter.KEYWORD_ONLY, None)], name""")
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
@@ -127,10 +132,11 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
-    "e5ec8546": [*EXTENSION, OWN_OPTION, PINNED_HTTPX, *ONE_POLL],
+    "e5ec8546": [*EXTENSION, OWN_OPTION, PINNED_HTTPX, *ONE_POLL, MEMOIZE_TIMEOUT],
     "b43979c4": [
         *EXTENSION,
         OWN_OPTION,
+        MEMOIZE_TIMEOUT,
         # A wrong result: the retry of a hung attempt failed without running.
         ("bindings/test_python_scheduler.py", """    worker.now = 61
     assert advance(worker.scheduler.admit(retry)).request[0] == "queue_fail"\n""", ""),
@@ -142,6 +148,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     "39b9cda1": [
         *EXTENSION,
         LONG_SUSPECT,
+        MEMOIZE_TIMEOUT,
         # The client now reconnects with a new token by itself, which can end before the next poll.
         ("bindings/test_lua_connection.py", "while client:connection().state",
          "while count == 1 and client:connection().state"),
@@ -150,9 +157,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     ],
     "e1be994d": [
         LONG_SUSPECT,
-        # An addition: only a coroutine can have a timeout.
-        ("bindings/test_python_aio.py", "== parameters(member), name", """== parameters(member) + (
-                name == "memoize") * [("timeout", inspect.Parameter.KEYWORD_ONLY, None)], name"""),
+        MEMOIZE_TIMEOUT,
         # A wrong result: cachelib's -1 means no expiry, but the entry was deleted.
         ("frameworks/backends_flask.py", 'set("t", 1, -1)', 'set("t", 1, -2)'),
         # Additions: these strategies now work, and an option for Redis only causes a warning.
