@@ -103,7 +103,10 @@ def test_a_single_node_starts_from_an_archive_of_its_live_files(fresh, tmp_path)
         return None if "reserve" in member.name else member
 
     with tarfile.open(tmp_path / "nightly.tar", "w") as archive:
-        archive.add(node.data, node.data.name, filter=write_more)
+        for path in sorted(node.data.rglob("*")):
+            # Like tar, go on if the node has renamed a file since it was listed.
+            with contextlib.suppress(FileNotFoundError):
+                archive.add(path, path.relative_to(node.data.parent), False, filter=write_more)
     node.kill()
     node.wipe()
     shutil.unpack_archive(tmp_path / "nightly.tar", node.data.parent)

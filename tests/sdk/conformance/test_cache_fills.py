@@ -96,7 +96,7 @@ class Expired:
 
 class TestStaleIfError:
     def test_callers_wait_for_a_function_that_works(self, sdk: Sdk) -> None:
-        expired = Expired(sdk)
+        expired = Expired(sdk, wait_ms=LONG_MS)
         assert expired.read()["value"] == "old"  # an ordinary entry, which older SDKs can read
         first = expired.start_running()
         waiters = [expired.start_waiting() for _ in range(2)]

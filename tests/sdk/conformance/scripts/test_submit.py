@@ -79,8 +79,8 @@ def test_invalid_options_send_no_request(sdk, options):
 
 
 def test_a_job_that_cannot_be_encoded_leaves_the_set_unsealed(sdk):
-    script = Submit(sdk, [1, UNENCODABLE])
-    script.ignored.add("jobset.open")  # Some SDKs encode the jobs first.
+    # Some SDKs encode the jobs before they open the set.
+    script = Submit(sdk, [1, UNENCODABLE], ignored=["jobset.open"])
     assert script.call.error().code == "invalid"
     script.forbid()
 

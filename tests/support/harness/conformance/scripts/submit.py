@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from ..drivers import Fields
@@ -13,8 +14,9 @@ from .script import Script
 class Submit(Script):
     """Starts a `jobset.submit`. The extra field `jobs` lists the data of a `queue.publish`."""
 
-    def __init__(self, sdk: Sdk, items: list[Any], **options: Any):
+    def __init__(self, sdk: Sdk, items: list[Any], ignored: Iterable[str] = (), **options: Any):
         super().__init__(sdk, ["jobset.open", "jobset.info", "jobset.seal", "queue.publish"])
+        self.ignored.update(ignored)
         self.key = key_of(sdk)
         self.call = submit(self.client, self.key, items, **options)
 
