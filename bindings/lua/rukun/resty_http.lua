@@ -69,6 +69,14 @@ local function process_id()
     return type(ngx.worker) == "table" and ngx.worker.pid() or 0 -- 0: a test double of nginx
 end
 
+-- If the handshake needs no wait and the certificate is rejected, older versions of lua-resty-core
+-- raise an error instead of returning one. With `false` for the session, they would report success.
+local function handshake(socket, name)
+    local has_returned, ok, problem = pcall(socket.sslhandshake, socket, nil, name, true)
+    if has_returned then return ok, problem end
+    return nil, "certificate verification failed (" .. tostring(ok) .. ")"
+end
+
 local function connect(self, address, limit_ms)
     local host, port = address:match("^(.+):(%d+)$")
     local socket = ngx.socket.tcp()
@@ -80,7 +88,7 @@ local function connect(self, address, limit_ms)
                               self.pools[address] or 0 }, "/"),
         pool_size = self.pool_size })
     if ok and name then
-        ok, problem = socket:sslhandshake(nil, name, true)
+        ok, problem = handshake(socket, name)
         if not ok then socket:close() end
     end
     if not ok then return nil, problem end
