@@ -62,6 +62,9 @@ bool rk_backlog_is_failing(const struct rk_backlog *backlog);
 /* Writes fail, or the disk would not hold what is in memory if more were added. The node
  * then reports at least RK_LEVEL_HIGH for its disk. */
 bool rk_backlog_is_disk_low(const struct rk_backlog *backlog);
+/* Reports the node's latest measurement. The log and the snapshots can fill the disk while
+ * the backlog writes nothing, and so measures only at each beat. */
+void rk_backlog_note_free_space(struct rk_backlog *backlog, uint64_t free_bytes);
 
 /* --- snapshots ----------------------------------------------------------------------- */
 

@@ -14,9 +14,9 @@ enum {
 
 /* Draining frees space only through a snapshot, which needs every segment on disk. So all
  * that is in memory must still fit when publishing stops, beside the largest snapshot. */
-void rk_space_review(struct rk_backlog *backlog)
+static uint64_t required_space(const struct rk_backlog *backlog, uint64_t *out_messages)
 {
-    struct rk_host_metrics *metrics = &backlog->loop->metrics;
+    const struct rk_host_metrics *metrics = &backlog->loop->metrics;
     uint64_t messages = backlog->totals.unwritten_bytes, snapshot = 0;
     for (uint32_t id = 0; id <= backlog->loop->group_count; id++) {
         struct rk_machine *machine = backlog->groups[id].machine;
@@ -30,8 +30,23 @@ void rk_space_review(struct rk_backlog *backlog)
     uint64_t log_growth = rk_excess(metrics->log_limit, metrics->log_space);
     uint64_t required = backlog->reserve_bytes + messages + snapshot + margin +
                         rk_smaller(log_growth, margin) + backlog->hysteresis_bytes;
-    if (backlog->totals.file_count == 0) required = 0; /* the reserve alone decides */
-    metrics->backlog_required_bytes = required;
+    *out_messages = messages;
+    return backlog->totals.file_count == 0 ? 0 : required; /* 0: only the reserve counts */
+}
+
+/* The figure can be older than the backlog's own, so it only triggers a measurement. */
+void rk_backlog_note_free_space(struct rk_backlog *backlog, uint64_t free_bytes)
+{
+    uint64_t messages;
+    if (!backlog->is_disk_low && free_bytes < required_space(backlog, &messages))
+        backlog->is_space_due = true;
+}
+
+void rk_space_review(struct rk_backlog *backlog)
+{
+    uint64_t messages, required = required_space(backlog, &messages);
+    uint64_t margin = rk_disk_margin(backlog->space.total_bytes);
+    backlog->loop->metrics.backlog_required_bytes = required;
     bool is_low = backlog->space.free_bytes < required;
     if (is_low == backlog->is_disk_low) return;
     backlog->is_disk_low = is_low;

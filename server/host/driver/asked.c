@@ -104,6 +104,8 @@ void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_
     memcpy(usage.figures, figures, sizeof(usage.figures));
     usage.figures[RK_FIGURE_STATE_BYTES] = rk_shard_bytes(host->shard);
     rk_node_set_usage(host->node, &usage);
+    if (figures[RK_FIGURE_DISK_SIZE] != 0 && !host->loop.is_dead)
+        rk_backlog_note_free_space(host->loop.backlog, figures[RK_FIGURE_DISK_FREE]);
 }
 
 void rk_host_set_tls_unusable(struct rk_host *host, bool is_unusable)

@@ -134,11 +134,15 @@ static void claim_disk(struct review *review)
                     review->call->request.size > SMALL_REQUEST_SIZE;
     bool is_being_freed = is_recent(review, review->account->compacting_ms, EVICTING_MS) ||
                           (review->may_wait && loop->is_log_shrinking);
-    if (!rk_disk_admits(use, growth->purpose, standing)) {
+    bool is_admitted = rk_disk_admits(use, growth->purpose, standing);
+    /* The snapshot that frees evicted results can make the disk full until it is done. */
+    bool should_wait = is_admitted ? is_large && outlook->disk > RK_DISK_LOW
+                                   : growth->purpose == RK_FOR_RESULTS;
+    if (should_wait && is_being_freed) {
+        review->verdict = RK_WAIT;
+    } else if (!is_admitted) {
         rk_explain_disk(review->why, outlook, review->request.op);
         review->verdict = RK_REJECT;
-    } else if (is_large && is_being_freed && outlook->disk > RK_DISK_LOW) {
-        review->verdict = RK_WAIT;
     }
 }
 

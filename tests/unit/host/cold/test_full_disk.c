@@ -82,6 +82,34 @@ static void snapshots_that_do_not_fit_become_rare(void **state)
     traffic_run(20000);
 }
 
+/* Resizes the disk of node 0, and returns its level 20 ms after it has measured that. */
+static enum rk_host_level level_with_free_space(uint64_t free_bytes)
+{
+    const struct node *node = &traffic.cluster->nodes[0];
+    uint64_t size = rk_memfs_used(node->disk) + free_bytes;
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_DISK_SIZE] = size, [RK_FIGURE_DISK_FREE] = free_bytes};
+    rk_memfs_set_capacity(node->disk, size);
+    rk_host_set_figures(node->host, figures);
+    cluster_run(traffic.cluster, 20);
+    struct rk_host_status status;
+    rk_host_status(node->host, &status);
+    return status.disk_level;
+}
+
+/* Job results fill the disk through the log and the snapshots, without writing a segment.
+ * Several rounds rule out a periodic measurement that happens to be due. */
+static void a_low_disk_is_noticed_without_a_spill(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 3; round++) {
+        (void)level_with_free_space(100 * MIB);
+        traffic_run(1100);
+        assert_int_equal(level_with_free_space(100 * MIB), RK_LEVEL_CALM);
+        assert_int_equal(level_with_free_space(100 * KIB), RK_LEVEL_HIGH);
+    }
+}
+
 static const struct rk_reply *consume(const char *topic)
 {
     return traffic_answer(
@@ -157,6 +185,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_paused_member_gets_snapshots_only_if_they_free_space),
         TEST(snapshots_that_do_not_fit_become_rare),
+        TEST(a_low_disk_is_noticed_without_a_spill),
         TEST(jobs_that_keep_failing_do_not_fill_memory),
         TEST(failing_jobs_do_not_slow_other_topics),
         TEST(failing_jobs_do_not_stop_a_fixed_worker),

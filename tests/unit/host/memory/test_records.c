@@ -90,17 +90,28 @@ static void test_records_of_unfinished_jobs_are_limited(void **state)
     assert_int_equal(take(20)->message_count, 20);
 }
 
+static uint64_t start_ack_with_result(struct rk_slice id)
+{
+    char text[4096];
+    (void)snprintf(text, sizeof(text), "{\"id\":\"%.*s\",\"value\":\"%02000d\"}",
+                   (int)id.size, (const char *)id.data, 0);
+    return cluster_call(cluster, 0, RK_OP_QUEUE_ACK, text);
+}
+
+static void add_results(int count)
+{
+    add_jobs(count);
+    for (int i = 0; i < count; i++) {
+        uint64_t ack = start_ack_with_result(take(1)->messages[0].id);
+        assert_int_equal(cluster_answer(cluster, ack, 1000)->status, RK_OK);
+    }
+}
+
 static void test_results_lose_their_guarantee_when_memory_is_critical(void **state)
 {
     (void)state;
-    enum { JOBS = 20, LIMIT = 1000000 };
-    add_jobs(JOBS);
-    for (int i = 0; i < JOBS; i++) {
-        struct rk_slice id = take(1)->messages[0].id;
-        assert_true(ask(RK_OP_QUEUE_ACK, "{\"id\":\"%.*s\",\"value\":\"%02000d\"}",
-                        (int)id.size, (const char *)id.data, 0)
-                        ->status == RK_OK);
-    }
+    enum { LIMIT = 1000000 };
+    add_results(20);
     uint64_t before = held_bytes(RK_HOLDS_JOBS);
     report_use(LIMIT, RK_NEAR_FULL - 1);
     cluster_run(cluster, 1000);
@@ -108,6 +119,41 @@ static void test_results_lose_their_guarantee_when_memory_is_critical(void **sta
     report_use(LIMIT, RK_NEAR_FULL + 1);
     cluster_run(cluster, 1000);
     assert_in_range(held_bytes(RK_HOLDS_JOBS), 0, LIMIT / 256);
+}
+
+static void report_full_disks(bool is_full)
+{
+    enum { LIMIT = 1000000, DISK_SIZE = 1 << 30 };
+    const uint64_t figures[RK_FIGURE_COUNT] = {[RK_FIGURE_MEMORY_BOUND] = LIMIT,
+                                               [RK_FIGURE_DISK_SIZE] = DISK_SIZE,
+                                               [RK_FIGURE_DISK_FREE] =
+                                                   is_full ? 1000 : DISK_SIZE};
+    for (uint32_t node = 0; node < 3; node++) {
+        struct rk_host *host = cluster->nodes[node].host;
+        rk_host_set_figures(host, figures);
+        rk_host_set_level(host, RK_ROOM_DISK, is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
+    }
+    cluster_run(cluster, 40);
+}
+
+static void test_a_result_waits_while_older_ones_leave_a_full_disk(void **state)
+{
+    (void)state;
+    add_results(100);
+    add_jobs(2);
+    const struct rk_reply *taken = take(2);
+    report_full_disks(true);
+    uint64_t ack = start_ack_with_result(taken->messages[0].id);
+    cluster_run(cluster, 50);
+    assert_false(cluster_has_answer(cluster, ack));
+    report_full_disks(false);
+    assert_int_equal(cluster_answer(cluster, ack, 100)->status, RK_OK);
+
+    /* With nothing left to evict, the worker does not wait for its error. */
+    report_full_disks(true);
+    cluster_run(cluster, 1000);
+    ack = start_ack_with_result(taken->messages[1].id);
+    assert_int_equal(cluster_answer(cluster, ack, 50)->status, RK_EFULL);
 }
 
 static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
@@ -198,6 +244,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_results_lose_their_guarantee_when_memory_is_critical, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_result_waits_while_older_ones_leave_a_full_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
