@@ -26,7 +26,8 @@ void rk_group_clock_lead(struct rk_group *group)
     int64_t lead;
     /* The time since the last stamp counts even if the wall clocks were set back. */
     rk_group_clock_applied(group);
-    group->lead_boot_ms = group->calendar_valid_ms = rk_loop_now(loop);
+    group->lead_boot_ms = rk_loop_now(loop);
+    group->delayed_checks = 0;
     group->lead_base_ms = followed_time(group);
     if (!outside->median_lead(outside->context, &lead)) return;
     /* A negative offset may stem from a slow clock that is right again. Counting it as
@@ -50,8 +51,8 @@ static bool must_delay_step_back(const struct rk_group *group, uint64_t from_ms,
     if (rk_raft_transferee(group->raft) != RK_RAFT_NONE ||
         rk_loop_now(loop) - group->lead_boot_ms < loop->election_timeout_ms)
         return true;
-    /* A topic can stay full, so the wait is limited. */
-    return rk_loop_now(loop) - group->calendar_valid_ms <
+    /* A topic can stay full, so the wait is limited. Time in a pause does not count. */
+    return (uint64_t)group->delayed_checks * CALENDAR_CHECK_MS <
                FIRINGS_WAIT_TIMEOUTS * loop->election_timeout_ms + FIRINGS_WAIT_MS &&
            rk_schedules_are_due_between(group->machine, to_ms, from_ms);
 }
@@ -82,15 +83,18 @@ void rk_group_calendar_check(struct rk_group *group)
     uint64_t time = rk_group_time(group), median;
     uint64_t calendar = rk_calendar_time(group->machine, time);
     if (!needs_correction(group, calendar, &median) || !rk_group_has_contact(group)) {
-        group->calendar_valid_ms = rk_loop_now(loop);
+        group->delayed_checks = 0;
         return;
     }
-    if (median < calendar && must_delay_step_back(group, calendar, median)) return;
+    if (median < calendar && must_delay_step_back(group, calendar, median)) {
+        group->delayed_checks++;
+        return;
+    }
     rk_buf_reset(&loop->scratch);
     rk_calendar_request((int64_t)(median - time), &loop->scratch);
     rk_group_own(group, &loop->scratch);
     group->correction_index = RK_INDEX_UNKNOWN;
-    group->calendar_valid_ms = rk_loop_now(loop);
+    group->delayed_checks = 0;
     group->calendar_after_ms = rk_loop_now(loop) + loop->election_timeout_ms;
     rk_loop_log(loop, group->id == 0 ? RK_LOG_WARN : RK_LOG_DEBUG,
                 "group %u: correcting calendar time by %lld ms to follow the nodes' clocks",

@@ -167,7 +167,7 @@ struct rk_group {
     uint64_t changed_ms;        /* boot time of the last change of leader */
     uint64_t calendar_after_ms; /* the next time that it may propose a correction */
     uint64_t correction_index;  /* of a pending one, see rk_group_has_applied; 0: none */
-    uint64_t calendar_valid_ms; /* the last time that it had none to propose */
+    uint32_t delayed_checks;    /* in a row, that put off a step back */
     uint64_t touched_ms;
     uint64_t relief_index; /* of the last rk_relief, see rk_group_has_applied */
     struct rk_succession succession;

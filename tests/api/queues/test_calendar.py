@@ -121,6 +121,21 @@ def test_a_firing_that_waits_for_a_full_topic_does_not_prevent_a_step_back(clock
 
 
 @pytest.mark.full
+def test_a_firing_survives_a_step_back_during_a_long_pause(clock):
+    with start(clock) as cluster:
+        node = cluster.wait_ready()["n1"]
+        due = time.time() + 3
+        ok(node, "/schedule/set", name="daily", topic="t", data=1, missed="all",
+           cron=time.strftime("%S %M %H * * *", time.gmtime(due)))
+        node.pause()
+        time.sleep(8)  # longer than a step back waits for firings
+        clock.set(-HOUR)
+        node.resume()
+        wait_followed(cluster, clock)
+        assert len(drain(node, "t")) == 1
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("correct", [pytest.param(step, marks=pytest.mark.full), reboot])
 def test_a_start_with_a_slow_clock_misses_nothing_and_expires_nothing(clock, correct):
     with start(clock) as cluster:
