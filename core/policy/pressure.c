@@ -70,6 +70,7 @@ void rk_outlook_add(struct rk_outlook *out, const char *name, const struct rk_us
     }
     if (!has_least) return;
     out->disk_bytes = disk_bytes;
+    out->disk_size = figures[RK_FIGURE_DISK_SIZE];
     /* The log has a margin too. */
     out->disk_margin = 2 * rk_disk_margin(figures[RK_FIGURE_DISK_SIZE]);
 }

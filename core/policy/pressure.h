@@ -55,6 +55,7 @@ struct rk_outlook {
     enum rk_disk_use disk;
     uint64_t disk_bytes;  /* the least free space beyond the reserve; UINT64_MAX: unknown */
     uint64_t disk_margin; /* the part of that which is left when the disk becomes low */
+    uint64_t disk_size;   /* of the disk with that free space */
     struct rk_fullest by_memory, by_disk;
 };
 

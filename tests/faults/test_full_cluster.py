@@ -144,6 +144,23 @@ def test_workers_cannot_exhaust_a_full_disk(work):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("memory", ["256MiB", "4GiB"])
+def test_results_alone_cannot_fill_a_disk(memory):
+    """Without a backlog, the node reports no low disk before the disk is full."""
+    mounts.need_mounts()
+    with mounts.DiskCluster(1, megabytes=200, flags=["--memory-bytes", memory]) as cluster:
+        node = leader(cluster, RESOURCES_VERSION)
+        with node.connect() as rpc:
+            rpc.call("queue.configure", topic="kept", keep_ms=600_000)
+            for _ in range(5):
+                rpc.call("queue.publish", topic="kept", messages=[{"data": 1}] * 1000)
+            for _ in range(5000):
+                report_result(rpc)
+                rpc.call("lock.acquire", resource="r", owner="o")
+        assert "snapshot failed" not in node.log_text()
+
+
+@pytest.mark.slow
 def test_dead_lettering_a_full_disk_keeps_it_usable():
     """Priorities leave a third of each segment dead, while the dead letters need new ones."""
     mounts.need_mounts()

@@ -83,6 +83,10 @@ static enum rk_disk_use expected_disk_use(const struct review *review)
         DISK_COPIES * (review->in_flight + review->reserved.in_flight_bytes) >
             outlook->disk_bytes)
         return RK_DISK_TIGHT;
+    /* Without a backlog, a disk is not low before it is full. */
+    if (outlook->disk == RK_DISK_FREE && growth->purpose == RK_FOR_RESULTS &&
+        outlook->disk_bytes < outlook->disk_margin)
+        return RK_DISK_TIGHT;
     if (outlook->disk != RK_DISK_FREE || growth->shared_bytes == 0 ||
         growth->spillable_bytes == 0)
         return outlook->disk;
@@ -136,8 +140,9 @@ static void claim_disk(struct review *review)
                           (review->may_wait && loop->is_log_shrinking);
     bool is_admitted = rk_disk_admits(use, growth->purpose, standing);
     /* The snapshot that frees evicted results can make the disk full until it is done. */
-    bool should_wait = is_admitted ? is_large && outlook->disk > RK_DISK_LOW
-                                   : growth->purpose == RK_FOR_RESULTS;
+    bool should_wait = growth->purpose == RK_FOR_RESULTS
+                           ? use > RK_DISK_LOW
+                           : is_admitted && is_large && outlook->disk > RK_DISK_LOW;
     if (should_wait && is_being_freed) {
         review->verdict = RK_WAIT;
     } else if (!is_admitted) {

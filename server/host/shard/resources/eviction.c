@@ -15,6 +15,10 @@ enum {
     FLOOR_STEP = 4,        /* by which the job records that an owner keeps are divided */
     PARTS = 4,             /* one round evicts a part of the excess: the measurement lags */
     JOBS_DISK_DIVISOR = 4, /* of the free space of a low disk */
+    JOBS_FREE_DIVISOR = 2, /* of the free space of any other disk, for one group */
+    /* The formula for a disk's size in docs/operations/sizing.md. */
+    DISK_FACTOR = 7,
+    DISK_OVERHEAD = 2000000000,
 };
 
 static uint64_t group_share(const struct rk_group *group, uint64_t divisor)
@@ -143,15 +147,43 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
     return true;
 }
 
-/* Only snapshots free disk space, and the disk must have room for the next ones. */
-static void evict_for_disk(struct rk_shard *shard)
+/* The job records that one group's snapshot has space for. A disk of the documented size
+ * holds all of them, also while other files fill it. */
+static uint64_t group_jobs_limit(const struct rk_outlook *outlook)
+{
+    uint64_t by_free = outlook->disk_bytes / JOBS_FREE_DIVISOR;
+    uint64_t overhead = rk_smaller(DISK_OVERHEAD, outlook->disk_size / 2);
+    uint64_t by_size = (outlook->disk_size - overhead) / DISK_FACTOR;
+    return by_free > by_size ? by_free : by_size;
+}
+
+static bool evict_excess_jobs(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
+{
+    struct rk_holdings held = {{0}};
+    (void)bytes;
+    rk_machine_holdings(group->machine, &held);
+    uint64_t excess = rk_excess(held.bytes[RK_HOLDS_JOBS],
+                                group_jobs_limit(&group->shard->account.outlook));
+    return evict_jobs(group, excess, out);
+}
+
+static bool may_have_excess_jobs(const struct rk_shard_account *account)
+{
+    return account->holdings.bytes[RK_HOLDS_JOBS] > group_jobs_limit(&account->outlook);
+}
+
+/* Only snapshots free disk space, and the disk must have room for the next ones. Without a
+ * backlog, a disk is not low before it is full, so each group has a limit too. */
+static bool evict_for_disk(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;
     uint64_t bytes = rk_excess(account->holdings.bytes[RK_HOLDS_JOBS],
                                account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
     if (account->outlook.disk != RK_DISK_FREE && bytes != 0 &&
         evict_all_jobs(shard, bytes * shard->loop->group_count))
-        account->compacting_ms = rk_loop_now(shard->loop);
+        return true;
+    account->jobs_floor = 0;
+    return may_have_excess_jobs(account) && rk_shard_relieve(shard, evict_excess_jobs, 0);
 }
 
 void rk_shard_evict(struct rk_shard *shard)
@@ -159,6 +191,7 @@ void rk_shard_evict(struct rk_shard *shard)
     struct rk_shard_account *account = &shard->account;
     uint64_t now = rk_loop_now(shard->loop), used = account->outlook.settled_bytes;
     bool is_urgent = account->outlook.disk != RK_DISK_FREE || account->wanted_bytes != 0 ||
+                     may_have_excess_jobs(account) ||
                      rk_outlook_reaches(&account->outlook, RK_PAST_EVICTING);
     if (now - shard->eviction_ms < (is_urgent ? URGENT_CHECK_MS : CHECK_MS)) return;
     shard->eviction_ms = now;
@@ -174,7 +207,7 @@ void rk_shard_evict(struct rk_shard *shard)
         rk_excess(account->record_bytes,
                   rk_percent(account->record_share.bytes, RK_RECORDS_EVICT_PERCENT));
     bool is_short = bytes != 0;
-    evict_for_disk(shard);
+    if (evict_for_disk(shard)) account->compacting_ms = now;
     uint64_t lacking = account->wanted_bytes;
     if (bytes < lacking) bytes = lacking;
     account->wanted_bytes = 0;

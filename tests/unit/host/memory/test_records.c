@@ -90,10 +90,11 @@ static void test_records_of_unfinished_jobs_are_limited(void **state)
     assert_int_equal(take(20)->message_count, 20);
 }
 
+/* The request is too large for a flat reservation. */
 static uint64_t start_ack_with_result(struct rk_slice id)
 {
-    char text[4096];
-    (void)snprintf(text, sizeof(text), "{\"id\":\"%.*s\",\"value\":\"%02000d\"}",
+    char text[8192];
+    (void)snprintf(text, sizeof(text), "{\"id\":\"%.*s\",\"value\":\"%04200d\"}",
                    (int)id.size, (const char *)id.data, 0);
     return cluster_call(cluster, 0, RK_OP_QUEUE_ACK, text);
 }
@@ -111,7 +112,7 @@ static void test_results_lose_their_guarantee_when_memory_is_critical(void **sta
 {
     (void)state;
     enum { LIMIT = 1000000 };
-    add_results(20);
+    add_results(10);
     uint64_t before = held_bytes(RK_HOLDS_JOBS);
     report_use(LIMIT, RK_NEAR_FULL - 1);
     cluster_run(cluster, 1000);
@@ -121,25 +122,54 @@ static void test_results_lose_their_guarantee_when_memory_is_critical(void **sta
     assert_in_range(held_bytes(RK_HOLDS_JOBS), 0, LIMIT / 256);
 }
 
-static void report_full_disks(bool is_full)
+static void report_disks(uint64_t size, uint64_t free_bytes, enum rk_host_level level)
 {
-    enum { LIMIT = 1000000, DISK_SIZE = 1 << 30 };
+    enum { LIMIT = 1000000 };
     const uint64_t figures[RK_FIGURE_COUNT] = {[RK_FIGURE_MEMORY_BOUND] = LIMIT,
-                                               [RK_FIGURE_DISK_SIZE] = DISK_SIZE,
-                                               [RK_FIGURE_DISK_FREE] =
-                                                   is_full ? 1000 : DISK_SIZE};
+                                               [RK_FIGURE_DISK_SIZE] = size,
+                                               [RK_FIGURE_DISK_FREE] = free_bytes};
     for (uint32_t node = 0; node < 3; node++) {
-        struct rk_host *host = cluster->nodes[node].host;
-        rk_host_set_figures(host, figures);
-        rk_host_set_level(host, RK_ROOM_DISK, is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
+        rk_host_set_figures(cluster->nodes[node].host, figures);
+        rk_host_set_level(cluster->nodes[node].host, RK_ROOM_DISK, level);
     }
     cluster_run(cluster, 40);
+}
+
+static void report_full_disks(bool is_full)
+{
+    enum { DISK_SIZE = 1 << 30 };
+    report_disks(DISK_SIZE, is_full ? 1000 : DISK_SIZE,
+                 is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
+}
+
+static void test_results_fit_a_small_disk_before_it_is_full(void **state)
+{
+    (void)state;
+    enum { FREE = 120000 };
+    add_results(50);
+    add_jobs(1);
+    struct rk_slice id = take(1)->messages[0].id;
+    uint64_t before = held_bytes(RK_HOLDS_JOBS);
+    report_disks(7 * before + UINT64_C(2000000000), FREE,
+                 RK_LEVEL_CALM); /* as documented */
+    cluster_run(cluster, 1000);
+    assert_int_equal(held_bytes(RK_HOLDS_JOBS), before);
+
+    report_disks(5 * FREE, FREE, RK_LEVEL_CALM);
+    for (int i = 0; i < 300 && held_bytes(RK_HOLDS_JOBS) == before; i++)
+        cluster_run(cluster, 10);
+    uint64_t ack = start_ack_with_result(id);
+    cluster_run(cluster, 50);
+    assert_false(cluster_has_answer(cluster, ack));
+    assert_int_equal(cluster_answer(cluster, ack, 1000)->status, RK_OK);
+    cluster_run(cluster, 100);
+    assert_in_range(held_bytes(RK_HOLDS_JOBS), FREE / 2 - 5000, FREE / 2);
 }
 
 static void test_a_result_waits_while_older_ones_leave_a_full_disk(void **state)
 {
     (void)state;
-    add_results(100);
+    add_results(50);
     add_jobs(2);
     const struct rk_reply *taken = take(2);
     report_full_disks(true);
@@ -246,6 +276,8 @@ int main(void)
             test_results_lose_their_guarantee_when_memory_is_critical, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_a_result_waits_while_older_ones_leave_a_full_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_results_fit_a_small_disk_before_it_is_full,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
