@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import sys
+import time
 
 import firing
 from probes import PROBES
@@ -44,6 +45,9 @@ def observe(world, situation, rules):
         world.cluster.failures.clear()
         return {"begins": str(failure)}
     outcomes = {"begins": ""} | run_checks(pool, "during", checks)
+    if situation.metrics_delay:
+        world.scrape()
+        time.sleep(situation.metrics_delay)
     outcomes |= {f"alerts/{fact}": "" for fact in firing.facts(rules, pages, world.scrape(), world.cluster.folder)}
     next(steps, None)
     outcomes["ends"] = outcome_of(lambda: (world.cluster.wait_ready(30), world.retry("cache.put", key="k", value=1)))

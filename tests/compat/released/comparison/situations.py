@@ -140,6 +140,7 @@ class Situation:
     size: int = 3
     flags: tuple[str, ...] = ()
     leader: str = "n1"  # of every group
+    metrics_delay: float = 0  # seconds; after a start, the metrics of topics may be that late
 
 
 SITUATIONS = {
@@ -153,6 +154,6 @@ SITUATIONS = {
     "full-quota": Situation(full_quota, size=1),
     "full-cache": Situation(full_cache, size=1, flags=SMALL),
     "full-redis": Situation(full_redis, ("redis",), 1),
-    "restored-volumes": Situation(restored_volumes),
+    "restored-volumes": Situation(restored_volumes, metrics_delay=2),
     "recovered-node": Situation(recovered_node, ("embedded",), 1),
 }
