@@ -3277,7 +3277,7 @@ paths:
                 map_version: 1
                 engine: "embedded"
                 durability: "fsync on a majority"
-                version: "0.7.0"
+                version: "0.8.0"
                 members_version: 1
                 reconciled: true
                 placement: "together"

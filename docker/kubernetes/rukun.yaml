@@ -417,7 +417,7 @@ spec:
               app.kubernetes.io/instance: "rukun"
       containers:
         - name: rukund
-          image: "rukun:0.7.0"
+          image: "rukun:0.8.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
