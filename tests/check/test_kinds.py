@@ -17,6 +17,7 @@ HEADER = """
 import pathlib, time, pytest
 from harness import rukun_cluster
 from harness.crashes import NodeProcess
+from harness.timing import sensitive_to_timing
 
 def runs():
     with open("runs", "a+") as file:
@@ -131,25 +132,32 @@ def test_random_pauses_stop_and_continue_a_node(project: Project) -> None:
     assert done.returncode == 0, done.stdout
 
 
+MARKED = "def test_a(server):\n with sensitive_to_timing('why'):\n  "
+
+
 @pytest.mark.parametrize("workers", ["0", "1"])
-def test_a_flaky_process_test_passes_and_is_named(project: Project, workers: str) -> None:
-    project.write("def test_a(server): assert runs() > 1")
+def test_a_failure_on_timing_is_rerun_and_named(project: Project, workers: str) -> None:
+    project.write(MARKED + "assert runs() > 1")
     done = project.pytest("-m", "gate", "-n", workers)
     assert (done.returncode, project.runs()) == (0, 4), done.stdout
     assert (project.root / "flaky").read_text() == "tests/faults/test_a.py::test_a\n"
 
 
-FIRST = "def test_a(server):\n if runs() == 1: "
+FIRST = MARKED + "if runs() == 1: "
 NOT_COVERED = {
-    "fails again": ("def test_a(server): assert runs() in (2, 3)", 4),
+    "not marked": ("def test_a(server): assert runs() > 1", 1),
+    "outside the marked block": (MARKED + "pass\n assert runs() > 1, 'a message is lost'", 1),
+    "beside a marked test": (MARKED + "assert runs() > 1\ndef test_b(server): assert runs() > 2", 2),
+    "in a fixture": ("@pytest.fixture\ndef node(server): assert runs() > 1\n"
+                     "def test_a(node): pass", 1),
+    "not an assertion": (FIRST + "raise KeyError", 1),
+    "fails again": (MARKED + "assert runs() in (2, 3)", 4),
     "skips itself": (FIRST + "assert False\n pytest.skip('r')", 2),
-    "deterministic": ("def test_a(): assert runs() > 1", 1),
-    "guarantee": ("@pytest.mark.guarantee\n" + FIRST + "assert False", 1),
     "node crashes": (FIRST + "server.send_signal(10); server.wait(); assert False", 1),
     "program crashes": (FIRST + "assert -11 == 0", 1),
     "sanitizer": (FIRST + "print('ERROR: AddressSanitizer: leak'); assert False", 1),
     "too many": ("@pytest.mark.parametrize('n', range(6))\n"
-                 "def test_a(server, n): assert runs() > 6", 6),
+                 + MARKED.replace("server", "server, n") + "assert runs() > 6", 6),
 }
 
 
@@ -160,8 +168,3 @@ def test_reruns_do_not_cover(project: Project, case: str) -> None:
     done = project.pytest("-m", "gate")
     assert (done.returncode, project.runs()) == (1, runs), done.stdout
     assert not (project.root / "flaky").exists()
-
-
-def test_a_file_about_locks_is_not_rerun(project: Project) -> None:
-    project.write(FIRST + "assert False", "test_locks.py")
-    assert (project.pytest("-m", "gate").returncode, project.runs()) == (1, 1)

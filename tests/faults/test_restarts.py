@@ -13,7 +13,7 @@ from harness.hangs import HANG, NEVER
 from harness.rukun_cluster import Cluster, RpcError
 from harness.waiting import wait_until
 
-pytestmark = [pytest.mark.smoke, pytest.mark.guarantee]
+pytestmark = pytest.mark.smoke
 
 NEVER_MS = NEVER * 1000
 TRANSIENT = ("unavailable", "unknown_outcome", "dropped", "not_leader", "busy")

@@ -14,7 +14,7 @@ from harness.rukun_cluster import RUKUND, Node
 from harness.secure_cluster import SecureCluster
 from harness.stores import documented_rights
 
-pytestmark = [pytest.mark.nightly, pytest.mark.guarantee]
+pytestmark = pytest.mark.nightly
 
 # What a node may send before it knows the server, and what the tests send themselves.
 CHECKS = {"auth", "info", "config|get", "select", "role", "client|setname", "hmget",

@@ -13,7 +13,7 @@ from harness.rukun_cluster import Node
 from harness.secure_cluster import SecureCluster
 from harness.stores import documented_rights
 
-pytestmark = [pytest.mark.nightly, pytest.mark.guarantee]
+pytestmark = pytest.mark.nightly
 
 LOCK = {"resource": "report", "lease_ms": 600_000, "deadline_ms": 2000}
 

@@ -24,15 +24,12 @@ REPORTS = pytest.StashKey[pathlib.Path]()
 _lock = threading.RLock()
 _watched: list[NodeProcess] = []
 _failures: list[str] = []
-started_count = 0  # of nodes
 
 
 class NodeProcess(subprocess.Popen):
     """A node that may exit only after a signal from this object, or as `allow_exit` permits."""
 
     def __init__(self, command, log: pathlib.Path, **options):
-        global started_count
-        started_count += 1
         self._name = log.stem
         self._allowed: set[int] = set()
         self._may_fail = False
@@ -90,11 +87,6 @@ class NodeProcess(subprocess.Popen):
         if not self._may_fail and FATAL.search(text):
             return f"{self._name} logged a fatal error:\n{self._tail}"
         return None
-
-
-def running_nodes() -> list[NodeProcess]:
-    with _lock:
-        return list(_watched)
 
 
 def take_failures() -> list[str]:

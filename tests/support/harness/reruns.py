@@ -1,10 +1,9 @@
-"""A pytest plugin that reports each failure at once, and reruns failed process tests of the gate.
+"""A pytest plugin that reports each failure at once, and reruns tests that failed on timing.
 
-If RUKUN_TEST_FLAKY names a file, each failed test runs alone three more times. If all of those
-runs pass, the run passes, and the file gets the names of the tests. One failure that must not be
-rerun fails the run at once."""
+If RUKUN_TEST_FLAKY names a file, a test of the gate that failed inside `sensitive_to_timing` runs
+alone three more times. If all of those runs pass, the run passes, and the file gets the names of the
+tests. Any other failure fails the run at once."""
 
-import fnmatch
 import os
 import re
 import subprocess
@@ -15,42 +14,25 @@ from typing import Any
 import pytest
 
 from harness import crashes, gate
+from harness.timing import TimingFailure
 
 RUNS = 3
 TESTS_MAX = 5  # More failures than these are not chance.
 
-#: A failed check in these files means a double grant, lost or stale data, or wrong access.
-GUARANTEES = (
-    "*lock*", "*grant*", "*election*", "test_nested_upgrades.py", "test_promises.py",
-    "test_history.py", "test_workloads.py", "test_cache_order.py", "test_reused_request_id.py",
-    "test_outcomes.py", "*migrate*", "*backup*", "*rights*", "*permission*", "*role*", "*token*",
-    "*secret*", "*security*", "*auth*", "*tls*", "test_isolation.py", "test_strangers.py")
 #: The crash of a program other than a node, or a report of Go's race detector.
 CRASH = re.compile(r"Segmentation fault|SIG(SEGV|ABRT|BUS)|core dumped|Fatal Python error|panic: "
                    r"|DATA RACE|assertion failed|the driver has exited"
                    r"|(assert|status|returncode[=:]?) ?\(?(-6|-7|-11|134|139)\b")
-SERVERS_BEFORE = pytest.StashKey[int]()
 
 _failures: list[Any] = []
 _terminal: list[Any] = []
 
 
-def uses_server(item: pytest.Function) -> bool:
-    """Whether the test has talked to a node or a fake one. Other tests are deterministic."""
-    return bool(crashes.running_nodes()) or \
-        crashes.started_count != item.stash[SERVERS_BEFORE] or \
-        "node" in item.fixturenames or hasattr(item.module, "FakeNode")
-
-
-def may_rerun(item: pytest.Function, call: pytest.CallInfo[None], report: Any) -> bool:
-    if call.excinfo is None or call.excinfo.errisinstance(gate.FaultInGate):
-        return False
-    is_guarantee = item.get_closest_marker("guarantee") or \
-        any(fnmatch.fnmatch(item.path.name, pattern) for pattern in GUARANTEES)
-    if is_guarantee and call.when != "setup":
+def may_rerun(call: pytest.CallInfo[None], report: Any) -> bool:
+    if call.excinfo is None or not call.excinfo.errisinstance(TimingFailure):
         return False
     text = "\n".join([str(call.excinfo.value), *(text for _, text in report.sections)])
-    return uses_server(item) and not CRASH.search(text) and not crashes.SANITIZER.search(text)
+    return not (CRASH.search(text) or crashes.SANITIZER.search(text))
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:
@@ -58,17 +40,11 @@ def pytest_sessionstart(session: pytest.Session) -> None:
         _terminal.append(session.config.pluginmanager.get_plugin("terminalreporter"))
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup(item: pytest.Item) -> None:
-    item.stash[SERVERS_BEFORE] = crashes.started_count
-
-
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Function,
-                              call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     """crashes.py sees the report after this hook, and can withdraw the permission."""
     report = (yield).get_result()
-    report.may_rerun = report.failed and may_rerun(item, call, report)
+    report.may_rerun = report.failed and may_rerun(call, report)
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
