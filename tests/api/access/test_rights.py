@@ -12,6 +12,7 @@ import rukun
 from harness.authority import Authority
 from harness.hangs import NEVER
 from harness.rukun_cluster import ROOT, Cluster, Rpc, RpcError, wait_until
+from harness.timing import sensitive_to_timing
 
 FLAGS = ["--election-timeout-ms", "300", "--heartbeat-ms", "30"]
 
@@ -399,6 +400,24 @@ def test_the_page_logs_in(guarded):
     assert node.request("GET", "/ui/login")["ok"] is False
     out = post("/ui/logout", {}, {**page, **cookie})
     assert out.status == 200 and "Max-Age=0" in out.headers["Set-Cookie"]
+
+
+def test_the_rate_of_a_token(guarded: Cluster) -> None:
+    """A burst gets the requests of one second, and the next one half a second later."""
+    token = make_token(guarded, "bursts", "app", limits="calls=2")
+    waits_ms = []
+    with guarded["n2"].connect(token=token) as rpc:
+        for request in [rpc.send("cache.get", key="k") for _ in range(30)]:
+            try:
+                rpc.wait(request)
+            except RpcError as error:
+                assert error.code == "busy"
+                waits_ms.append(error.problem["retry_after_ms"])
+    accepted = 30 - len(waits_ms)
+    assert accepted >= 2
+    with sensitive_to_timing("each stall of half a second within the burst admits one more request"):
+        assert accepted <= 4
+        assert 250 < max(waits_ms) <= 501
 
 
 def test_limits(guarded):
