@@ -147,7 +147,7 @@ FIRST = MARKED + "if runs() == 1: "
 NOT_COVERED = {
     "not marked": ("def test_a(server): assert runs() > 1", 1),
     "outside the marked block": (MARKED + "pass\n assert runs() > 1, 'a message is lost'", 1),
-    "beside a marked test": (MARKED + "assert runs() > 1\ndef test_b(server): assert runs() > 2", 2),
+    "beside a marked test": (MARKED + "assert runs() > 1\ndef test_b(): assert runs() > 2", 2),
     "in a fixture": ("@pytest.fixture\ndef node(server): assert runs() > 1\n"
                      "def test_a(node): pass", 1),
     "not an assertion": (FIRST + "raise KeyError", 1),

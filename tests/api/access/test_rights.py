@@ -415,7 +415,7 @@ def test_the_rate_of_a_token(guarded: Cluster) -> None:
                 waits_ms.append(error.problem["retry_after_ms"])
     accepted = 30 - len(waits_ms)
     assert accepted >= 2
-    with sensitive_to_timing("each stall of half a second within the burst admits one more request"):
+    with sensitive_to_timing("a stall within the burst admits two more requests per second"):
         assert accepted <= 4
         assert 250 < max(waits_ms) <= 501
 

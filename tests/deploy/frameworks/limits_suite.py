@@ -2,7 +2,9 @@
 
 Their own conftest.py starts many servers in containers. See test_suites.py."""
 
+import inspect
 import os
+import re
 import sys
 import types
 
@@ -11,6 +13,8 @@ import pytest
 import rukun.backends.limits  # noqa: F401
 
 STORAGE = os.environ["STORAGE"]
+#: A test that reads the clock, or uses one of the suite's helpers that wait for a window.
+TIMED = re.compile(r"\btime\.(time|sleep)\(|\bwindow\(|@fixed_start")
 sys.modules["pytest_lazy_fixtures"] = types.SimpleNamespace(lf=str)
 
 
@@ -25,6 +29,14 @@ def pytest_generate_tests(metafunc):
         node.own_markers[:] = [mark for mark in node.own_markers if mark.name != "parametrize"]
     names = [name for name in values if name in metafunc.fixturenames]
     metafunc.parametrize(names, [[values[name] for name in names]], ids=["storage"])
+
+
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    """Some tests measure milliseconds. A failed concurrency test means a miscounted hit."""
+    for item in items:
+        is_timed = TIMED.search(inspect.getsource(item.function))
+        if is_timed and item.path.name != "test_concurrency.py":
+            item.add_marker(pytest.mark.flaky(reruns=5), append=False)  # before the suite's own
 
 
 @pytest.fixture(autouse=True)

@@ -95,11 +95,11 @@ def test_kombu(folder, environment, redis):
 
 
 def test_limits(folder, environment, redis, tmp_path):
-    """The tests that take a storage. Some measure milliseconds, so they get further attempts."""
+    """The tests that take a storage. limits_suite.py reruns those that measure time."""
     shutil.copytree(folder / f"limits-{VERSIONS['limits']}/tests", tmp_path / "tests")
     said = [end(begin(
         folder, environment | {"KIND": url.split(":")[0], "STORAGE": url}, "-m", "pytest", "-q",
-        "-c", "/dev/null", "--rootdir=.", "--noconftest", "-p", "limits_suite", "--reruns=5",
+        "-c", "/dev/null", "--rootdir=.", "--noconftest", "-p", "limits_suite",
         "tests/test_strategy.py", "tests/test_storage.py::TestConcreteStorages",
         "tests/integration/test_concurrency.py::TestConcurrency", cwd=tmp_path))
         for url in (f"rukun://{environment['RUKUN_ENDPOINTS']}/suite",

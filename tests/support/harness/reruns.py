@@ -1,8 +1,8 @@
 """A pytest plugin that reports each failure at once, and reruns tests that failed on timing.
 
 If RUKUN_TEST_FLAKY names a file, a test of the gate that failed inside `sensitive_to_timing` runs
-alone three more times. If all of those runs pass, the run passes, and the file gets the names of the
-tests. Any other failure fails the run at once."""
+alone three more times. If all of those runs pass, the run passes, and the file gets the names of
+the tests. Any other failure fails the run at once."""
 
 import os
 import re

@@ -10,7 +10,7 @@ class TimingFailure(AssertionError):
 
 @contextlib.contextmanager
 def sensitive_to_timing(reason: str) -> Iterator[None]:
-    """Never put an assertion here that can detect a lost message, a double grant or wrong access."""
+    """Not for an assertion that can detect a lost message, a double grant or wrong access."""
     try:
         yield
     except AssertionError as error:
