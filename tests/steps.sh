@@ -33,7 +33,7 @@ sdk                   default sdk 350 2400
 compat/latest         default sdk 200 1200
 smoke                 default api 50  600
 docs                  default cpu 150 1200
-compat/earlier        full    -   550 1800
+compat/rest           full    -   550 1800
 EOT
     # A nightly part has a time limit in minutes. Its budget is that time on one and a half CPUs.
     awk -v scale="$scale" '{print $1, "nightly", "-", 90 * $2 * scale, 60 * $2 * scale}' <<EOT
@@ -59,8 +59,7 @@ matrix/frameworks     30
 matrix/celery         20
 matrix/inventory      10
 upgrades/comparison   20
-upgrades/rolling      50
-upgrades/suites       30
+upgrades/rolling      30
 deploy/packages       100
 deploy/docker         20
 deploy/tutorial       40
@@ -184,7 +183,7 @@ step_compat_latest() {
     variant release tests/compat/released/run "$build" --latest
 }
 
-step_compat_earlier() { tests/compat/released/run "$build" --earlier; }
+step_compat_rest() { tests/compat/released/run "$build" --rest; }
 
 step_smoke() {
     workers=0 run_on embedded tests/faults/test_restarts.py -m smoke
@@ -391,11 +390,7 @@ step_matrix_inventory() {
 # ---- nightly: upgrades, deploy and mutants -----------------------------------------------
 
 step_upgrades_comparison() { tests/compat/released/compare "$build" --jobs "$workers"; }
-step_upgrades_rolling() { tests/compat/released/upgrades "$build" --all; }
-
-step_upgrades_suites() {
-    RUKUN_FRAMEWORKS_DIR=$frameworks tests/compat/released/suites "$build" --changed --jobs "$workers"
-}
+step_upgrades_rolling() { tests/compat/released/upgrades "$build"; }
 
 build_dist() { cmd_release; }
 

@@ -16,7 +16,6 @@ from headers import INCLUDED, _package_flags
 from tree import Finding, Tree
 
 OLDER = "tests/check/unlinted.txt"
-DATA = ("tests/compat/released/3c74fb4/rukun-0.1.0.h",)  # a copy of what was released
 #: What CMake passes to single files.
 OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
              "tests/unit/api/test_operations.c": ("-DRELEASED_VERSION=1",),
@@ -28,7 +27,7 @@ PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",
 
 
 def newer_files(tree: Tree) -> list[str]:
-    older = set(tree.text(OLDER).splitlines()) | set(DATA)
+    older = set(tree.text(OLDER).splitlines())
     return [path for path in tree.paths if path not in older]
 
 

@@ -1,7 +1,10 @@
 """The table of releases is true, and every list that has to follow it does."""
 
+import io
+import lzma
 import re
 import subprocess
+import tarfile
 
 import pytest
 from harness.paths import ROOT
@@ -12,6 +15,12 @@ KIT = ROOT / "tests/compat/released"
 
 def newest(constants, name):
     return max(int(line.split()[-1]) for line in constants if re.match(name, line))
+
+
+def files_in(archive: bytes) -> dict[str, bytes]:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as members:
+        return {one.name: file.read() for one in members
+                if one.isfile() and (file := members.extractfile(one))}
 
 
 @pytest.mark.parametrize("commit, release", releases.TABLE.items())
@@ -31,10 +40,24 @@ def test_the_table_has_every_release_of_the_changelog():
 
 
 @pytest.mark.parametrize("commit", releases.RELEASES[1:])
-def test_a_release_has_recorded_names_data_and_golden_logs(commit):
-    assert (KIT / commit / "recorded").is_dir() and (KIT / commit / "data").is_dir()
-    assert 'shared("data"' in (KIT / commit / "table.py").read_text()
+def test_a_release_has_data_and_golden_logs(commit):
+    assert (KIT / commit / "data/expect.json.xz").is_file()
+    assert (KIT / commit / "stored.py").is_file()
     assert (ROOT / "tests/compat/golden" / releases.TABLE[commit].version / "expected").is_file()
+
+
+def test_only_the_last_release_has_names_and_a_manual() -> None:
+    for name in "recorded", "manual.tar.xz":
+        assert [path.parent.name for path in KIT.glob(f"*/{name}")] == [releases.RELEASES[-1]]
+
+
+def test_the_frozen_manual_is_that_of_the_release() -> None:
+    commit = releases.RELEASES[-1]
+    frozen = lzma.decompress((KIT / commit / "manual.tar.xz").read_bytes())
+    released = files_in(subprocess.check_output(["git", "archive", commit], cwd=ROOT))
+    files = files_in(frozen)
+    assert "docs/tutorial.md" in files
+    assert [name for name, content in files.items() if released.get(name) != content] == []
 
 
 def test_every_machine_version_has_recorded_data():

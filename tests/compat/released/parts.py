@@ -14,6 +14,7 @@ import tempfile
 import time
 from collections.abc import Iterable, Sequence
 
+import breaks
 from builds import CPUS
 from kit import SLOW, Cluster
 
@@ -30,6 +31,8 @@ class Part:
     #: If set, three nodes of this binary run at RUKUN_ENDPOINTS and RUKUN_HTTP.
     rukund: pathlib.Path | None = None
     seconds_max: int = 900
+    #: The texts in breaks.txt for this part.
+    breaks: Sequence[str] = ()
 
     def is_named(self, name: str) -> bool:
         return f"{self.title}/".startswith(f"{name}/")
@@ -57,7 +60,10 @@ class Runner:
             self.kill(process.pid)
             output.seek(0)
             lines = output.read().splitlines() or ["no output"]
-            return process.wait() == 0 and bool(PASSED.fullmatch(lines[-1])), lines
+            code = process.wait()
+        if part.breaks:
+            code, lines = breaks.apply(part.breaks, code, lines)
+        return code == 0 and bool(PASSED.fullmatch(lines[-1])), lines
 
     def kill(self, group: int) -> None:
         self.groups.discard(group)

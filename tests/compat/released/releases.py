@@ -32,10 +32,6 @@ def format_versions(*commit: str) -> set[str]:
         text=True).splitlines())
 
 
-def has_format_changed() -> bool:
-    return format_versions() != format_versions(RELEASES[-1])
-
-
 def newest_redis_format() -> int:
     return max(int(line.split()[-1]) for line in format_versions()
                if line.startswith("RK_STORE_FORMAT"))

@@ -16,7 +16,7 @@ import threading
 import time
 
 import releases
-from kit import HERE, SLOW, Checks, Cluster, ask, call, wait_until
+from kit import HERE, SLOW, Checks, Cluster, call, wait_until
 
 sys.path.append(str(HERE.parents[1] / "support"))
 from harness import redis_server  # noqa: E402
@@ -117,8 +117,8 @@ class Writer(Worker):
 class Holder(Worker):
     """Holds a lock all the time, by a session that it keeps alive."""
 
-    def begin(self):
-        self.session = self.call("session.open", ttl_ms=20000)[1]["session"]
+    def begin(self, ttl_ms):
+        self.session = self.call("session.open", ttl_ms=ttl_ms)[1]["session"]
         self.fence = self.call("lock.acquire", resource="held", owner="h",
                                session=self.session)[1]["fence"]
 
@@ -130,14 +130,14 @@ class Holder(Worker):
 
 
 class Load:
-    def __init__(self, cluster):
+    def __init__(self, cluster, session_ttl_ms=20000):
         self.cluster = cluster
         self.is_over = False
         self.grants, self.published, self.acked = [], {}, []
         self.workers = [kind(self, number) for kind in (Locker, Publisher, Consumer, Writer)
                         for number in range(2)]
         self.holder = Holder(self, 0)
-        self.holder.begin()
+        self.holder.begin(session_ttl_ms)
         self.workers.append(self.holder)
         for worker in self.workers:
             worker.start()
@@ -156,7 +156,7 @@ class Load:
 
 
 def replace(node, program, check):
-    """As operating.md says: stop it, start the new program, wait for /readyz."""
+    """As the manual says: stop it, start the new program, wait for /readyz."""
     code = node.stop()
     check(f"{node.name} stops as asked", code in (0, None), code)
     node.start(program)
@@ -198,14 +198,6 @@ def judge(check, load, cluster):
         check(f"{worker.name}'s last value", answer["value"] == worker.count, answer)
 
 
-def is_upgraded(cluster):
-    members = ask(cluster.nodes[0].http, "GET", "/cluster").json["nodes"]
-    known = {member.get("knows_version") for member in members}
-    return len(known) == 1 and known == {
-        group["machine_version"] for node in cluster.nodes
-        for group in ask(node.http, "GET", "/raft/state").json["groups"]}
-
-
 def format_of(redis):
     return redis("HGET", "app:rukun:meta", "format")
 
@@ -231,7 +223,7 @@ def upgrade(check, cluster, old, new, redis, old_format):
     load = Load(cluster.start())
     if redis:
         wait_until(lambda: format_of(redis) == old_format, 20, "the old nodes set their format")
-    repeat = leave_items(cluster) if int(old_format) >= 2 else list
+    repeat = leave_items(cluster)
     responses = repeat()
     check("the old nodes store items", all(status == 200 for status, _ in responses[:-1]), responses)
     first = cluster.nodes[0]
@@ -240,7 +232,7 @@ def upgrade(check, cluster, old, new, redis, old_format):
         if redis:
             check("Redis keeps the format of the old nodes", format_of(redis) == old_format)
         replace(node, program, check)
-    wait_until(lambda: is_upgraded(cluster), 20, "all groups have the newest version")
+    cluster.wait_settled()
     if redis:
         newest = str(releases.newest_redis_format())
         wait_until(lambda: format_of(redis) == newest, 20, "Redis has the newest format")

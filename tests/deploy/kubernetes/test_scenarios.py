@@ -24,7 +24,7 @@ from kube import CHART, WAIT_SECONDS, Kubernetes, Release, eventually, find_obst
 
 pytestmark = pytest.mark.slow
 
-RELEASED = ROOT / "build/released-2f6f8116"
+RELEASED = ROOT / "build/released-c88505ea"
 RELEASED_CHART = RELEASED / "docker/kubernetes/rukun"
 VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 AT_ONCE = int(os.environ.get("RUKUN_TEST_WORKERS", 4))
@@ -33,7 +33,7 @@ SCENARIOS = {}
 
 
 def scenario(function):
-    """A name with "release" also gets the image of 0.2.0, and one with "ipv6" an IPv6 cluster."""
+    """A name with "release" also gets the image of 0.7.0, and one with "ipv6" an IPv6 cluster."""
     SCENARIOS[function.__name__] = function
     return function
 
@@ -107,7 +107,7 @@ def fails(release, job, cause):
 def life_of_a_release(release):
     release.helm(chart=RELEASED_CHART, backup={"enabled": True}, **secure(release))
     release.settle(3)
-    assert release.info()["version"] == "0.2.0"
+    assert release.info()["version"] == "0.7.0"
     start_load(release)
     members = release.numbers()
 
@@ -154,7 +154,7 @@ def released_image_with_this_chart(release):
     start_load(release)
     release.helm(replicas=3)
     release.settle(3)
-    assert release.info()["version"] == "0.2.0"
+    assert release.info()["version"] == "0.7.0"
     release.finish_load()
 
 
@@ -463,10 +463,10 @@ def outcomes(request, programs):
              if item.originalname == "test_scenario"]
     builds = {VERSION: (ROOT, BUILD)}
     if any("release" in name for name in names):
-        build = "import builds; builds.build_release('2f6f8116')"
+        build = "import builds; builds.build_release('c88505ea')"
         subprocess.run([sys.executable, "-B", "-c", build], cwd=TESTS / "compat/released",
                        check=True)
-        builds["0.2.0"] = RELEASED, RELEASED / "build/release"
+        builds["0.7.0"] = RELEASED, RELEASED / "build/release"
     directory = pathlib.Path(tempfile.mkdtemp(prefix="rukun-kubernetes-", dir=DATA))
     images.write_archive(directory / "images.tar", builds)
     clusters, lock = {}, threading.Lock()

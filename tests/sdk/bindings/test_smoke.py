@@ -1,4 +1,4 @@
-"""C applications against a real cluster: memory leaks, and the structs of a release."""
+"""C applications against a real cluster, and their memory leaks."""
 
 import os
 import pathlib
@@ -69,11 +69,3 @@ def test_c_leaks_nothing(cluster, smoke_program):
     environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
     assert run(["valgrind", "-q", "--leak-check=full", "--error-exitcode=9", smoke_program,
                 endpoints(cluster), uuid.uuid4().hex], environment, 240) == EXPECTED
-
-
-def test_a_program_of_the_release_has_its_structs_to_itself(cluster, tmp_path):
-    program = tmp_path / "structs"
-    run(["gcc", "-std=gnu11", "-Wall", "-Wextra", "-Werror", HERE / "structs.c", "-o", program,
-         "-L", BUILD / "clients/c", "-lrukun"])
-    environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
-    assert "1 delivered, " in run([program, endpoints(cluster), uuid.uuid4().hex], environment)

@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 import sys
 
-from checks.stored import Opener
+from checks.stored import Opener, Stored
 from kit import SLOW, Access, Cluster
 
 
@@ -45,3 +45,6 @@ def outbox(opener: Opener) -> None:
             for value in OUTBOX_VALUES:
                 with client.queue("orders").take(wait=20)[0] as job:
                     opener.check.same("a row's value", job.data, value)
+
+
+STORED = Stored(attempts=1, scenarios=[outbox])

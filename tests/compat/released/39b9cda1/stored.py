@@ -3,9 +3,8 @@
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from checks.stored import Opener, connect
-from kit import Cluster
-from tables import Fields
+from checks.stored import Opener, Stored, connect
+from kit import Cluster, Fields
 
 ROWS = [{"id": 7, "price": 1.5, "name": "ü"}, {"id": "ü", "price": 2.0}, {"id": 9}]
 KEYS = {"key": {"key": lambda row: row["id"]}, "data": {"key_by_data": True}}
@@ -30,3 +29,6 @@ def read_with_sdks(opener: Opener, cluster: Cluster, has_locks: bool) -> None:
                 opener.check.same(f"a submit of the set {info.name}, in another order",
                                   (info.created, info.total), (False, len(ROWS)))
         opener.check.same("an old value covers for a failure", rate(client, lambda: 1 / 0), "stored")
+
+
+STORED = Stored(read_with_sdks=read_with_sdks)

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from checks.stored import Opener, connect
+from checks.stored import Opener, Stored, connect
 from kit import Cluster
 
 
@@ -18,3 +18,6 @@ def submitted(cluster: Cluster) -> Any:
 def read_with_sdks(opener: Opener, cluster: Cluster, has_locks: bool) -> None:
     info = submitted(cluster)
     opener.check.same("a repeated submit", (info.created, info.total), (False, 3))
+
+
+STORED = Stored(attempts=1, read_with_sdks=read_with_sdks)

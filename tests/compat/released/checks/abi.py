@@ -1,15 +1,12 @@
-"""The part `abi`: symbols, prototypes, constants and struct layouts of librukun."""
+"""The check `abi`: symbols, prototypes, constants and struct layouts of librukun."""
 
+import pathlib
 import re
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
 
 from checks.context import Context
-from tables import Release
-
-#: The name of a fact, and the C expression for its value.
-Row = tuple[str, str]
 
 
 def output_of(*command: str) -> str:
@@ -27,29 +24,43 @@ def soname(library: str) -> str:
     return found.group(1) if found else ""
 
 
-def declared(release: Release) -> Iterator[Row]:
-    """Everything that the headers in the release's include/ directory declare."""
-    text = "".join(file.read_text() for file in sorted((release.folder / "include").rglob("*.h")))
-    text = re.sub(r"/\*.*?\*/", "", text, flags=re.DOTALL)
-    for constant in (*re.findall(r"\b(RUKUN_\w+) = ", text),
-                     *(name for one in release.history for name in one.constants)):
-        yield f"constant {constant}", constant
+def headers(include: str) -> str:
+    """The public headers, without comments."""
+    text = "".join(file.read_text() for file in sorted(pathlib.Path(include).rglob("*.h")))
+    return re.sub(r"/\*.*?\*/", "", text, flags=re.DOTALL)
+
+
+def declared(include: str) -> Iterator[str]:
+    """The subject of a fact for everything that the headers declare."""
+    text = headers(include)
+    for constant in re.findall(r"\b(RUKUN_\w+) = ", text):
+        yield f"constant {constant}"
+    for constant in re.findall(r"^#define (RUKUN_(?!VERSION)\w+) +[-(\dU]", text, re.M):
+        yield f"constant {constant}"
     for title, body in re.findall(r"typedef struct (\w+) \{(.*?)\n\}", text, re.DOTALL):
-        yield f"size {title}", f"sizeof({title})"
-        for members in re.findall(r"(\w+(?:, \w+)*)(?:\[\d+\]|\)\([^;]*\))?;", body):
+        yield f"size {title}"
+        for members in re.findall(r"(\w+(?:, \w+)*)(?:\[\w+\]|\)\([^;]*\))?;", body):
             for member in members.split(", "):
-                yield f"offset {title}.{member}", f"offsetof({title}, {member})"
-                yield f"width {title}.{member}", f"sizeof((({title} *)0)->{member})"
+                yield f"offset {title}.{member}"
+                yield f"width {title}.{member}"
     for result, name, takes in re.findall(
-            r"^RUKUN_API (?:RUKUN_MUST_CHECK )?([\w\s*]+?)(rukun_\w+)\(([^;]*)\);", text, re.M):
-        kind = " ".join(f"{result} ({takes})".split())
-        yield f"prototype {name}", f"__builtin_types_compatible_p(__typeof__({name}), {kind})"
+            r"^(?:RUKUN_API|static inline)\s(?:RUKUN_MUST_CHECK\s)?([\w\s*]+?)(rukun_\w+)\(([^;{]*)\)\s*[;{]",
+            text, re.M):
+        yield " ".join(f"prototype {name} {result} ({takes})".split())
 
 
-def measured(include: str, rows: Sequence[Row]) -> list[str]:
-    """Compiles the rows into facts. Bisection leaves out the rows that do not compile."""
-    lines = "".join(f'printf("{what} %lld\\n", (long long)({expression}));\n'
-                    for what, expression in rows)
+def expression(subject: str) -> str:
+    """The C expression for the value of a fact."""
+    kind, name, *signature = subject.split()
+    title, _, member = name.partition(".")
+    return {"constant": name, "size": f"sizeof({name})", "offset": f"offsetof({title}, {member})",
+            "width": f"sizeof((({title} *)0)->{member})",
+            "prototype": f"__builtin_types_compatible_p(__typeof__({name}), {' '.join(signature)})"}[kind]
+
+
+def measured(include: str, rows: Sequence[str]) -> list[str]:
+    """Compiles subjects into facts. Bisection leaves out those that do not compile."""
+    lines = "".join(f'printf("{what} %lld\\n", (long long)({expression(what)}));\n' for what in rows)
     source = ("#include <rukun.h>\n#include <rukun/async.h>\n#include <stdio.h>\n"
               f"int main(void) {{\n{lines}return 0; }}\n")
     with tempfile.TemporaryDirectory() as folder:
@@ -61,11 +72,14 @@ def measured(include: str, rows: Sequence[Row]) -> list[str]:
 
 
 def abi(context: Context) -> None:
-    library = context.target.library
+    library, include = context.target.library, context.target.include
+    subjects = list(declared(include)) if context.should_record("abi.txt") else [
+        line.rsplit(" ", 1)[0] for line in context.lines("abi.txt")
+        if not line.startswith(("soname ", "symbol "))]
     facts = [f"soname {soname(library)}"]
-    facts += [f"symbol {name}" for name in sorted(symbols(library))
-              if name.startswith("rukun_")]
-    facts += measured(context.target.include, list(declared(context.release)))
+    exported = re.findall(r"^RUKUN_API\s[\w\s*]+?(rukun_\w+)\(", headers(include), re.M)
+    facts += [f"symbol {name}" for name in sorted(symbols(library)) if name.split("@")[0] in exported]
+    facts += measured(include, subjects)
     values = dict(fact.rsplit(" ", 1) for fact in facts)
 
     def has_grown(line: str) -> bool:

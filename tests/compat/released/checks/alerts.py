@@ -1,4 +1,4 @@
-"""The part `alerts`: the name, severity and labels of each alert, and the dashboard's UID."""
+"""The check `alerts`: the name, severity and labels of each alert, and the dashboard's UID."""
 
 import json
 import pathlib

@@ -1,14 +1,15 @@
-"""The part `api`: the OpenAPI document, and the statuses, headers and keys of real responses."""
+"""The check `api`: the OpenAPI document, and the statuses, headers and keys of real responses."""
 
 import json
 from collections.abc import Iterator
 
 from checks.context import Context, shape
-from checks.populated import lock_waiter, new_cluster, populate
+from checks.populated import TOURS, lock_waiter, new_cluster, populate
 from checks.schemas import compare_document, routed_schemas
 from fixtures.secured import Secured
 from kit import Answer, ask, done, wait_until
 from recording import lists
+from tours.tour import Tour
 
 
 def answer_facts(title: str, answer: Answer) -> Iterator[str]:
@@ -28,33 +29,34 @@ def answer_facts(title: str, answer: Answer) -> Iterator[str]:
             yield from (f"{title}: {fact}" for fact in shape(document))
 
 
-def api_facts(context: Context, cluster: Secured) -> Iterator[str]:
+def api_facts(tour: Tour, cluster: Secured) -> Iterator[str]:
     at = cluster.nodes[0].http
-    operations = context.release.operations(*populate(context, cluster))
+    operations = tour.operations(*populate(tour, cluster))
     with lock_waiter(cluster):
         for number, (operation, fields) in enumerate(operations, 1):
             if operation == "audit.list":
                 wait_until(lambda: len(done(at, operation)["notes"]) > 1, 20, "audit entries")
-            yield from answer_facts(f"{number} {operation}",
+            yield from answer_facts(f"{tour.name} {number} {operation}",
                                     ask(at, "POST", "/" + operation.replace(".", "/"), fields))
-    for number, (method, path, body, headers) in enumerate(context.release.requests(),
-                                                           len(operations) + 1):
-        yield from answer_facts(f"{number} {method} {path.split('?')[0]}",
+    for number, (method, path, body, headers) in enumerate(tour.requests(), len(operations) + 1):
+        yield from answer_facts(f"{tour.name} {number} {method} {path.split('?')[0]}",
                                 ask(at, method, path, body, headers))
 
 
 def reference(context: Context, at: str) -> None:
     spec = ask(at, "GET", "/openapi.json").json
-    schemas = (spec["components"]["schemas"] if context.release.pins_schema_names
-               else dict(routed_schemas(spec)))
+    schemas = dict(routed_schemas(spec))
     if context.should_record("operations.json"):
-        lists.write_operations(context.release, spec["paths"], schemas)
+        lists.write_operations(context.recorded("operations.json"), spec["paths"], schemas)
     compare_document(context.check, spec["paths"], schemas,
                      json.loads(context.recorded("operations.json").read_text()))
 
 
 def api(context: Context) -> None:
-    with new_cluster(context) as cluster:
-        cluster.start()
-        reference(context, cluster.nodes[1].http)
-        context.compare("answers.txt", api_facts(context, cluster))
+    facts: list[str] = []
+    for tour in TOURS:
+        with new_cluster(context, tour) as cluster:
+            facts += api_facts(tour, cluster.start())
+            if tour is TOURS[0]:
+                reference(context, cluster.nodes[1].http)
+    context.compare("responses.txt", facts)

@@ -1,6 +1,6 @@
-"""The part `tool`: the CLI's commands, options, exit codes and output.
+"""The check `cli`: the CLI's commands, options, exit codes and output.
 
-Each line of Release.commands has a sign, and the arguments of `rukun`. The exit code is always
+Each line of Tour.commands has a sign, and the arguments of `rukun`. The exit code is always
 recorded, and the sign selects what else is:
 
     =  the whole output         ?  the keys of the JSON output
@@ -16,10 +16,10 @@ import subprocess
 from collections.abc import Iterator, Sequence
 
 from checks.context import Context, shape
-from checks.populated import lock_waiter, new_cluster, populate
+from checks.populated import TOURS, lock_waiter, new_cluster, populate
 from fixtures.secured import Secured
 from kit import SLOW, wait_until
-from recording import lists
+from tours.tour import Tour
 
 #: A valid value for each placeholder in the CLI reference.
 VALUES = {"TIME": "5s", "N": "1", "ADDR": "127.0.0.1:1", "ROLE": "app", "calls=N,...": "calls=1",
@@ -32,14 +32,14 @@ def run_tool(cluster: Secured, words: Sequence[str],
                           cwd=cluster.folder, capture_output=True, text=True, timeout=60 * SLOW)
 
 
-def tool_facts(context: Context, cluster: Secured) -> Iterator[str]:
-    first, second = populate(context, cluster)
+def tool_facts(tour: Tour, cluster: Secured) -> Iterator[str]:
+    first, second = populate(tour, cluster)
     with lock_waiter(cluster):
-        for number, line in enumerate(context.release.commands.strip().splitlines(), 1):
+        for number, line in enumerate(tour.commands.strip().splitlines(), 1):
             command, _, given = line[2:].format(first=first, second=second,
                                                 tool=cluster.tool).partition(" < ")
             words = shlex.split(command)
-            title = " ".join([str(number), *(word for word in words[:2] if word.isalpha())])
+            title = " ".join([tour.name, str(number), *filter(str.isalpha, words[:2])])
             result = run_tool(cluster, words, given.replace("\\n", "\n"))
             yield f"{title}: exit {result.returncode}"
             if line[0] == "=":
@@ -49,8 +49,10 @@ def tool_facts(context: Context, cluster: Secured) -> Iterator[str]:
             elif line[0] == "?" and result.stdout.startswith("{"):
                 document = json.JSONDecoder().raw_decode(result.stdout)[0]
                 yield from (f"{title}: {fact}" for fact in shape(document))
-    yield from (f"certs: file {file.name}" for file in sorted((cluster.folder / "own").iterdir()))
 
+
+def doctor_facts(cluster: Secured) -> Iterator[str]:
+    """Stops a node."""
     wait_until(lambda: run_tool(cluster, ["doctor", "--quiet"]).returncode == 0, 20, "no findings")
     cluster.nodes[2].stop()
     result = run_tool(cluster, ["doctor", "-o", "json"])
@@ -70,14 +72,21 @@ def documented_options(cluster: Secured) -> Iterator[str]:
                     yield f"{command} {name} {word}".strip()
 
 
-def tool(context: Context) -> None:
-    with new_cluster(context) as cluster:
-        cluster.start()
-        context.compare("tool.txt", tool_facts(context, cluster))
-        if context.should_record("options.txt"):
-            lists.write_facts(context.release, "options.txt",
-                              dict.fromkeys(documented_options(cluster)))
-        # With --help at the end, the CLI parses a command line but does not run it.
-        for line in context.recorded("options.txt").read_text().splitlines():
-            result = run_tool(cluster, [*line.split(), "--help"])
-            context.check(f"rukun {line} is understood", result.returncode == 0, result.stderr)
+def compare_options(context: Context, cluster: Secured) -> None:
+    if context.should_record("options.txt"):
+        context.record("options.txt", documented_options(cluster))
+    # With --help at the end, the CLI parses a command line but does not run it.
+    for line in context.lines("options.txt"):
+        result = run_tool(cluster, [*line.split(), "--help"])
+        context.check(f"options.txt: {line}", result.returncode == 0, result.stderr)
+
+
+def cli(context: Context) -> None:
+    facts: list[str] = []
+    for tour in TOURS:
+        with new_cluster(context, tour) as cluster:
+            facts += tool_facts(tour, cluster.start())
+            if tour is TOURS[0]:
+                compare_options(context, cluster)
+                facts += doctor_facts(cluster)
+    context.compare("cli.txt", facts)

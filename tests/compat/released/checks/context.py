@@ -7,38 +7,67 @@ import os
 import pathlib
 import subprocess
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
-from kit import SLOW, Checks
+from kit import HERE, SLOW, Checks
 from recording import lists
-from tables import Release, Target
+
+
+class Target(NamedTuple):
+    """The paths under test. In an upgrade test, the last four belong to the last release."""
+
+    rukund: str
+    tool: str
+    build: str
+    library: str
+    include: str
+    source: str
+
+    @property
+    def bindings(self) -> str:
+        return f"{self.source}/bindings/python"
 
 
 @dataclasses.dataclass(frozen=True)
 class Context:
     check: Checks
-    release: Release
+    commit: str
     target: Target
     may_record: bool = False
 
+    @property
+    def folder(self) -> pathlib.Path:
+        return HERE / self.commit
+
     def recorded(self, name: str) -> pathlib.Path:
-        return self.release.folder / "recorded" / name
+        return self.folder / "recorded" / name
 
     def should_record(self, name: str) -> bool:
         """A list that exists is never recorded again."""
         return self.may_record and not self.recorded(name).exists()
+
+    def record(self, name: str, facts: Iterable[str]) -> None:
+        """Writes those of the facts that the release's docs show."""
+        self.recorded(name).write_text("".join(
+            f"{fact}\n" for fact in lists.pinned_facts(self.commit, name, facts)))
+
+    def lines(self, name: str) -> list[str]:
+        lines = self.recorded(name).read_text().splitlines()
+        if not lines:
+            raise ValueError(f"{name} is empty")
+        return lines
 
     def compare(self, name: str, facts: Iterable[str],
                 is_compatible: Callable[[str], bool] = lambda line: False) -> None:
         """Each line of recorded/NAME must be among the facts, or be compatible with them."""
         current = dict.fromkeys(facts)
         if self.should_record(name):
-            lists.write_facts(self.release, name, current)
-        for line in self.recorded(name).read_text().splitlines():
-            if not self.check(f"{name}: {line}", line in current or is_compatible(line)):
-                now = [fact for fact in current if fact.rsplit(" ", 1)[0] == line.rsplit(" ", 1)[0]]
-                if 0 < len(now) < 3:
-                    print("BROKEN     now:", *now, flush=True)
+            self.record(name, current)
+        for line in self.lines(name):
+            is_kept = line in current or is_compatible(line)
+            similar = [] if is_kept else [
+                fact for fact in current if fact.rsplit(" ", 1)[0] == line.rsplit(" ", 1)[0]]
+            self.check(f"{name}: {line}", is_kept, similar[:2] or None)
 
     def run(self, folder: str | pathlib.Path, *command: str | pathlib.Path,
             **variables: str) -> str:

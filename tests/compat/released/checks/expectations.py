@@ -13,8 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from kit import SLOW, Checks, Cluster, ask, call, done, lack, wait_until
-from tables import Fields
+from kit import SLOW, Checks, Cluster, Fields, ask, call, done, lack, wait_until
 
 DAY = 86400 * 1000
 TYPES = {"int": int, "str": str, "bool": bool, "list": list, "dict": dict}

@@ -1,10 +1,10 @@
-"""The part `metrics`: the names, types and labels of metrics, on both engines."""
+"""The check `metrics`: the names, types and labels of metrics, on both engines."""
 
 import contextlib
 import re
 
 from checks.context import Context
-from checks.populated import lock_waiter, new_cluster, populate
+from checks.populated import TOURS, lock_waiter, new_cluster, populate
 from fixtures.redis import redis_engine
 from fixtures.secured import Secured
 from kit import ask, bearer, call, done, wait_until
@@ -25,7 +25,7 @@ def scraped(cluster: Secured) -> set[str]:
 
 def compare_metrics(context: Context, cluster: Secured, name: str) -> None:
     at = cluster.nodes[0].http
-    populate(context, cluster)
+    populate(TOURS[-1], cluster)
     for number in range(9):  # More topics and clients than the nodes report by name.
         done(at, "queue.publish", {"User-Agent": f"client{number}"}, topic=f"t{number}", data=1)
     call(at, "cache.get", bearer("no.such"), key="k")
@@ -34,17 +34,17 @@ def compare_metrics(context: Context, cluster: Secured, name: str) -> None:
 
         def has_all() -> bool:
             facts.update(scraped(cluster))
-            return not context.should_record(name) and facts >= set(
-                context.recorded(name).read_text().splitlines())
+            return not context.should_record(name) and facts >= set(context.lines(name))
         with contextlib.suppress(TimeoutError):  # With Redis, some series take seconds to appear.
             wait_until(has_all, 10 if context.should_record(name) else 60, pause=0.3)
         context.compare(name, sorted(facts))
 
 
 def metrics(context: Context) -> None:
-    few = ["--metrics-names", "2", "--metrics-clients", "2"]
-    with new_cluster(context, few) as cluster:
+    few = ["--metrics-max-names", "2", "--metrics-max-clients", "2"]
+    with new_cluster(context, TOURS[-1], few) as cluster:
         compare_metrics(context, cluster.start(), "metrics.txt")
-    with new_cluster(context, few) as cluster, redis_engine(cluster, "--redis-hold-ms", "0"):
+    with new_cluster(context, TOURS[-1], few) as cluster, \
+            redis_engine(cluster, "--redis-lock-grace-ms", "0"):
         cluster.use_token_file()
         compare_metrics(context, cluster.start(), "metrics-redis.txt")

@@ -1,4 +1,4 @@
-"""The cluster that the parts `api`, `tool` and `metrics` examine: it has objects of every kind."""
+"""The cluster that the checks `api`, `cli` and `metrics` examine, and the tours that run on it."""
 
 import contextlib
 import subprocess
@@ -7,20 +7,24 @@ from collections.abc import Iterator, Sequence
 from checks.context import Context
 from fixtures.secured import Plaintext, Secured
 from kit import done, wait_until
+from tours import basics, failures, job_sets, keyed_sets, origins, reserves, topics
+from tours.tour import Tour
 
 HOUR = 3600 * 1000
+TOURS = [module.TOUR
+         for module in (basics, topics, failures, job_sets, keyed_sets, reserves, origins)]
 
 
-def new_cluster(context: Context, flags: Sequence[str] = ()) -> Secured:
-    kind = Secured if context.release.uses_tls else Plaintext
+def new_cluster(context: Context, tour: Tour, flags: Sequence[str] = ()) -> Secured:
+    kind = Secured if tour.uses_tls else Plaintext
     return kind(context.target.rukund, context.target.tool, flags=flags)
 
 
-def populate(context: Context, cluster: Secured) -> list[str]:
-    """Creates the objects of each release, newest first. Returns the IDs of two deliveries."""
-    for release in reversed(context.release.history):
-        if release.populate:
-            release.populate(cluster)
+def populate(tour: Tour, cluster: Secured) -> list[str]:
+    """Creates the objects of this tour and the earlier ones. Returns the IDs of two deliveries."""
+    for one in TOURS[TOURS.index(tour)::-1]:
+        if one.populate:
+            one.populate(cluster)
     at = cluster.nodes[0].http
     session = done(at, "session.open", ttl_ms=HOUR, name="worker")["session"]
     done(at, "lock.acquire", resource="busy", owner="a", session=session)

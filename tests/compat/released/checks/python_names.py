@@ -1,4 +1,4 @@
-"""The part `python`: names, signatures and error classes of the Python SDK and its adapters."""
+"""The check `python`: names, signatures and error classes of the Python SDK and its adapters."""
 
 import ast
 import importlib
@@ -6,15 +6,31 @@ import inspect
 import pathlib
 import re
 import sys
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from checks.context import Context
 from fixtures.stubs import install_stubs
-from tables import Release
 
 SPECIAL = {"__enter__", "__exit__", "__aenter__", "__aexit__", "__call__", "__iter__",
            "__aiter__", "__await__"}
+#: The public names of each module. None stands for its `__all__`.
+MODULES = {
+    "rukun": None, "rukun.aio": None, "rukun.testing": ["Node", "rukun_client", "rukun_node"],
+    "rukun.worker": ["Worker"], "rukun.outbox": ["Outbox"], "kombu_rukun": ["Channel", "Transport"],
+    "django_rukun": ["RukunCache", "LockError", "LockNotOwnedError"],
+    "rukun.backends.limits": ["RukunStorage"], "rukun.backends.cachelib": ["RukunCache"],
+    "rukun.backends.flask_caching": ["RukunCache"]}
+#: The classes whose constructors are public.
+CONSTRUCTORS = {"CallInfo", "Client", "Connection", "Entry", "Extension", "Leader", "Message", "Near",
+                "Node", "Outbox", "RukunCache", "RukunStorage", "TypedSerializer", "Worker"}
+#: Names that appear in settings files, and need Celery or Django to be imported.
+DOTTED_PATHS = """django_rukun.RukunCache kombu_rukun.beat.RukunScheduler django_rukun.tasks.RukunBackend
+    django_rukun.tasks.WorkerLost django_rukun.tasks.current_job django_rukun.outbox.enqueue
+    django_rukun.outbox.models.Message django_rukun.management.commands.rukun_worker.Command
+    django_rukun.outbox.management.commands.rukun_outbox.Command""".split()
+#: The modules that run with `python -m`.
+PROGRAMS = "rukun.worker", "rukun.outbox"
 
 
 def signature(function: Callable[..., Any]) -> str:
@@ -31,7 +47,7 @@ def function_fact(title: str, function: Callable[..., Any]) -> str:
     return f"{'async' if is_async else 'def'} {title}{signature(function)}"
 
 
-def class_facts(title: str, kind: type, constructors: Collection[str]) -> Iterator[str]:
+def class_facts(title: str, kind: type) -> Iterator[str]:
     yield f"class {title}"
     for base in kind.__mro__[1:-1]:
         if issubclass(kind, (Exception, tuple)) or base.__module__.startswith("rukun"):
@@ -40,7 +56,7 @@ def class_facts(title: str, kind: type, constructors: Collection[str]) -> Iterat
         yield f"code {title} {kind.code}"
         if kind.__name__ != "Error":
             return
-    elif kind.__name__ in constructors and not title.startswith("rukun.aio."):
+    elif kind.__name__ in CONSTRUCTORS and not title.startswith("rukun.aio."):
         yield f"def {title}{signature(kind)}"
     if title.startswith("kombu_rukun."):  # Only kombu calls their methods.
         return
@@ -54,21 +70,30 @@ def class_facts(title: str, kind: type, constructors: Collection[str]) -> Iterat
             yield function_fact(f"{title}.{name}", member)
 
 
-def python_facts(release: Release) -> Iterator[str]:
-    modules = {title: names for one in release.history for title, names in one.modules.items()}
-    constructors = {name for one in release.history for name in one.constructors}
-    for title in "rukun", "rukun.aio", *modules:
+def exists(path: str) -> bool:
+    package, *modules, name = path.split(".")
+    stem = pathlib.Path(sys.modules[package].__file__).parent.joinpath(*modules)
+    return any(file.exists() and re.search(rf"^(class |def |from .* )?{name}\b", file.read_text(), re.M)
+               for file in (stem.with_suffix(".py"), stem / "__init__.py"))
+
+
+def python_facts(context: Context) -> Iterator[str]:
+    for title, names in MODULES.items():
         module = importlib.import_module(title)
-        for name in modules.get(title) or module.__all__:
+        for name in names or module.__all__:
             member = getattr(module, name, None)
             if inspect.isclass(member):
-                yield from class_facts(f"{title}.{name}", member, constructors)
+                yield from class_facts(f"{title}.{name}", member)
             elif member is not None and title == "rukun.testing":
                 yield f"has {title}.{name}"
             elif member is not None:
                 yield function_fact(f"{title}.{name}", member)
     for scheme, transport in sys.modules["kombu.transport"].TRANSPORT_ALIASES.items():
         yield f"scheme {scheme} {transport}"
+    yield from (f"path {path}" for path in DOTTED_PATHS if exists(path))
+    for program in PROGRAMS:
+        for option in re.findall(r"--[-a-z]+", context.run(".", sys.executable, "-Bm", program, "--help")):
+            yield f"option {program} {option}"
 
 
 def parameters(fact: str) -> tuple[list[str], dict[str, str | None], ast.arg | None, ast.arg | None]:
@@ -94,22 +119,11 @@ def accepts_same_calls(was: str, now: str) -> bool:
 
 
 def python(context: Context) -> None:
-    check, release = context.check, context.release
     install_stubs(context.target.bindings)
-    facts = list(python_facts(release))
+    facts = list(python_facts(context))
     functions = {fact.split("(")[0]: fact for fact in facts if "(" in fact}
 
     def is_compatible(line: str) -> bool:
         now = functions.get(line.split("(")[0])
         return now is not None and accepts_same_calls(line, now)
     context.compare("python.txt", facts, is_compatible)
-    for path in release.dotted_paths:
-        package, *modules, name = path.split(".")
-        stem = pathlib.Path(sys.modules[package].__file__).parent.joinpath(*modules)
-        check(path, any(
-            file.exists() and re.search(rf"^(class |def |from .* )?{name}\b", file.read_text(), re.M)
-            for file in (stem.with_suffix(".py"), stem / "__init__.py")))
-    for module, options in release.module_options.items():
-        listed = re.findall(r"--[-a-z]+", context.run(".", sys.executable, "-Bm", module, "--help"))
-        for option in options.split():
-            check(f"python -m {module} {option}", option in listed)

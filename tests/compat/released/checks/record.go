@@ -1,4 +1,4 @@
-// Prints the source of a release's recorded/names.go, with every exported name of the Go SDK.
+// Prints a declaration for every exported name of the Go SDK, one per line.
 package main
 
 import (
@@ -13,16 +13,13 @@ func text(kind types.Type) string { return types.TypeString(kind, (*types.Packag
 
 func members(title string, kind types.Type) {
 	if layout, ok := kind.Underlying().(*types.Struct); ok {
-		var fields []string
 		for i := 0; i < layout.NumFields(); i++ {
 			if field := layout.Field(i); field.Exported() {
-				fields = append(fields, field.Name()+": a["+text(field.Type())+"]()")
+				fmt.Printf("var _ %s = a[%s]().%s\n", text(field.Type()), title, field.Name())
 			}
 		}
-		fmt.Printf("var _ = %s{%s}\n", title, strings.Join(fields, ", "))
-	} else {
-		fmt.Printf("var _ %s\n", title)
 	}
+	fmt.Printf("var _ %s\n", title)
 	if strings.HasPrefix(title, "api.") && strings.HasSuffix(title, "Request") {
 		return
 	}
@@ -40,23 +37,6 @@ func members(title string, kind types.Type) {
 }
 
 func main() {
-	fmt.Print(`// The exported names that COMMIT added to the Go SDK. This file is compiled, but not run.
-package names
-
-import (
-	"context"
-	"crypto/tls"
-	"testing"
-	"time"
-
-	"rukun.invalid/rukun"
-	"rukun.invalid/rukun/api"
-	"rukun.invalid/rukun/rukuntest"
-)
-
-func a[T any]() (value T) { return }
-
-`)
 	sources := importer.ForCompiler(token.NewFileSet(), "source", nil)
 	for _, path := range []string{"", "/api", "/rukuntest"} {
 		found, err := sources.Import("rukun.invalid/rukun" + path)

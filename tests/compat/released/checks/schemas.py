@@ -4,8 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from kit import Checks
-from tables import Fields
+from kit import Checks, Fields
 
 
 def narrower(new: Fields, old: Fields) -> str:

@@ -1,4 +1,4 @@
-"""The part `data`: opens what a cluster of the release stored, and checks that nothing is lost.
+"""The parts `data/COMMIT`: opens what a cluster of the release stored, and checks that nothing is lost.
 
 Nodes get new ports, and the clock of the day on which the data were written. The scenarios are:
 
@@ -8,6 +8,8 @@ Nodes get new ports, and the clock of the day on which the data were written. Th
     backup    A backup, restored into three new nodes.
     redis     A Redis dump, with the data directories of the nodes that used it."""
 
+import dataclasses
+import importlib
 import json
 import lzma
 import os
@@ -15,7 +17,7 @@ import pathlib
 import subprocess
 import tarfile
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from checks.context import Context
@@ -24,8 +26,27 @@ from fixtures.aws import aws, with_sqs
 from fixtures.clock import Clock
 from fixtures.redis import redis_engine
 from fixtures.stubs import install_stubs
-from kit import SLOW, Access, Cluster, Node, ask, call, wait_until
-from tables import Fields
+from kit import SLOW, Access, Cluster, Fields, Node, ask, call, wait_until
+from releases import RELEASES
+
+
+@dataclasses.dataclass(frozen=True)
+class Stored:
+    """How to open the data/ directory of a release. Each COMMIT/stored.py has one as STORED."""
+
+    #: By how many days the scenario `later` advances the clock.
+    later_days: int = 3653
+    #: Whether the Redis data require the token, and the nodes listen for SQS.
+    has_sqs_and_redis_tokens: bool = True
+    #: How often a request is sent while it returns 503, which means that it had no effect.
+    attempts: int = 3
+    #: More scenarios. Each takes the Opener.
+    scenarios: Sequence[Callable[..., None]] = ()
+    #: Reads what the SDKs stored. Takes the Opener, the cluster and `has_locks`. It also runs on
+    #: the data of later releases.
+    read_with_sdks: Callable[..., None] | None = None
+    #: Takes the Opener and the node that leads all groups. It also runs for later releases.
+    check_leader: Callable[..., None] | None = None
 
 
 def connect(cluster: Cluster) -> Any:
@@ -39,9 +60,11 @@ class Opener:
 
     def __init__(self, context: Context) -> None:
         self.check, self.target = context.check, context.target
-        self.options = context.release.stored
-        self.history = [release.stored for release in context.release.history]
-        self.data = context.release.folder / "data"
+        # open_data.py opens the data of the first release.
+        self.history = [importlib.import_module(f"{commit}.stored").STORED
+                        for commit in RELEASES[1:RELEASES.index(context.commit) + 1]]
+        self.options = self.history[-1]
+        self.data = context.folder / "data"
         self.expect = json.loads(self.decompress("expect.json.xz"))
 
     def decompress(self, name: str) -> bytes:
@@ -136,7 +159,7 @@ def redis(opener: Opener) -> None:
         clock = Clock(cluster.folder, opener.expect["redis_stored_ms"] + 5000)
         commands = cluster.folder / "redis.txt"
         commands.write_bytes(opener.decompress("redis.txt.xz"))
-        with redis_engine(cluster, "--redis-hold-ms", "0", environment=clock.environment) as server:
+        with redis_engine(cluster, "--redis-lock-grace-ms", "0", environment=clock.environment) as server:
             server("CONFIG", "SET", "appendfsync", "no")
             server.load(commands)
             server("CONFIG", "SET", "appendfsync", "always")

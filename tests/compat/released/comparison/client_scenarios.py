@@ -1,17 +1,19 @@
 """Programs that get a signal, or run in a framework. See server_scenarios.py."""
 
 import contextlib
+import glob
 import os
 import signal
 import subprocess
 import time
 
-from fixtures.nginx import MODULES
 from kit import ask, free_ports, wait_until
 from probes import HOUR_MS, in_background
 from server_scenarios import Probes, run_job, succeeds
 from world import World
 
+MODULES = [path for name in ("ndk_http", "ngx_http_lua")
+           for path in glob.glob(f"/usr/lib/nginx/modules/{name}_module.so")]
 NGINX = """%(modules)s %(user)s daemon off; worker_processes 1; pid nginx.pid; events {}
 http { access_log off; client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t;
   uwsgi_temp_path t; scgi_temp_path t; lua_package_path "%(source)s/bindings/lua/?.lua;;";

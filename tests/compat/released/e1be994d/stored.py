@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 from typing import Any
 
-from checks.stored import Opener
+from checks.stored import Opener, Stored
 from kit import SLOW, Access, Cluster
 
 SUBMIT = pathlib.Path(__file__).with_name("data") / "submit.c"
@@ -53,3 +53,6 @@ def read_with_sdks(opener: Opener, cluster: Cluster, has_locks: bool) -> None:
         lock = django.lock("report", timeout=86400)
         lock.local.token = "ü"
         opener.check("a lock of django-redis is found by its token", lock.owned())
+
+
+STORED = Stored(read_with_sdks=read_with_sdks)

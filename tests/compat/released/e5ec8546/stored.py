@@ -2,7 +2,7 @@
 
 import re
 
-from checks.stored import Opener, connect
+from checks.stored import Opener, Stored, connect
 from kit import Cluster, Node, ask
 
 
@@ -22,3 +22,7 @@ def check_last_backup(opener: Opener, leader: Node) -> None:
                        ask(leader.http, "GET", "/metrics").body)
     opener.check("the time of the last backup",
                  saved and abs(float(saved[0]) - opener.expect["stored_ms"] / 1000) < 600, saved)
+
+
+STORED = Stored(attempts=1, read_with_sdks=read_with_sdks,
+                check_leader=check_last_backup)

@@ -579,7 +579,7 @@ def start(cluster):
 
 
 def embedded(rukund, tool, out):
-    flags = ["--cluster", "compat", "--snapshot-bytes", "4000", "--memory-bytes", MEMORY]
+    flags = ["--cluster", "compat", "--snapshot-threshold-bytes", "4000", "--memory-bytes", MEMORY]
     with Cluster(rukund, flags=flags) as cluster:
         start(cluster)
         store = Store(cluster)

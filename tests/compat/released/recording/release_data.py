@@ -52,7 +52,7 @@ def pack(archive: pathlib.Path, paths: Iterable[pathlib.Path]) -> None:
 
 
 def embedded(kind: type, rukund: str, bindings: str, out: pathlib.Path) -> Any:
-    with kind.new_cluster(rukund, ["--cluster", "compat", "--snapshot-bytes", "1GiB"]) as cluster:
+    with kind.new_cluster(rukund, ["--cluster", "compat", "--snapshot-threshold-bytes", "1GiB"]) as cluster:
         cluster.start().wait_settled()
         store = kind(cluster)
         store.token("token.create", "root", secret("root"), role="admin")
