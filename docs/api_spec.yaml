@@ -15720,7 +15720,7 @@ components:
           description: "Describes a segment that no reachable peer can repair."
         can_spill:
           type: "boolean"
-          description: "Whether messages can move to disk. False until all nodes support it."
+          description: "Whether messages can move to disk. False only while the node starts."
       required:
         - "memory_bytes"
         - "disk_bytes"

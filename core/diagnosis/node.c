@@ -237,14 +237,6 @@ static void check_backlog(struct rk_diagnosis *diagnosis, const json_t *node,
     if (backlog == NULL || node == NULL) return;
     check_segments(diagnosis, document_text(node, "name"), backlog);
     check_space(diagnosis, node, backlog);
-    /* A node that is not ready may not have applied the current version yet. */
-    if (!document_is_true(backlog, "can_spill") &&
-        strcmp(document_text(health, "status"), "ok") == 0)
-        rk_diagnosis_add(
-            diagnosis, "version", RK_FINDING_NOTE, NULL,
-            "Finish the rolling upgrade, and start or remove nodes that are down.",
-            "the backlog must fit in memory: messages move to disk only when all "
-            "nodes support state machine version 10");
 }
 
 /* Only the leader of a group knows its time. */
@@ -256,7 +248,7 @@ static void check_calendar(struct rk_diagnosis *diagnosis, const json_t *health)
         rk_diagnosis_add(
             diagnosis, "clock", RK_FINDING_NOTE, NULL,
             "Schedules and deliver_at are off by that much. The cluster corrects "
-            "this when all nodes are upgraded and a majority's clocks agree.",
+            "this when a majority's clocks agree.",
             "the cluster's calendar time is %s %s its leader's clock",
             rk_span_text(text, calendar_ms), calendar_ms > 0 ? "ahead of" : "behind");
 }

@@ -70,7 +70,8 @@ static void encode_settings(struct rk_buf *out, const struct rk_reply *info)
     /* dead_topic is a route, which repair.c restores. */
     struct rk_request request = {.op = RK_OP_QUEUE_CONFIGURE, .topic = info->topic};
     RK_SET(&request, TOPIC);
-    /* An older node cannot decode a later setting. */
+    /* Stored definitions are compared as bytes, so a later setting at its default is
+     * omitted. */
 #define GIVE(FIELD, name, unit, initial, range, since, ...)                                \
     request.name = info->topic_stats->settings.name;                                       \
     if (RK_TOPIC_SETTING_##since <= RK_DEFINITIONS_VERSION || request.name != (initial))   \

@@ -9,8 +9,6 @@
 #include "broker/broker.h"
 #include "state/machine.h"
 
-enum { RK_BROKER_VERSION = 8 }; /* the first machine version with the broker's features */
-
 /* Only `open` and `close` are required. Modules are called in the order of modules.def. */
 struct rk_broker_module {
     enum rk_status (*open)(void **state, struct rk_broker *broker);
@@ -30,7 +28,7 @@ struct rk_broker_module {
     /* Any request of a client or a module was dropped. Unless it was cancelled, it may be
      * retried under its request ID. */
     void (*dropped)(void *state, uint64_t number, bool is_cancelled);
-    /* Runs at least once per event loop iteration, once the cluster has RK_BROKER_VERSION.
+    /* Runs at least once per event loop iteration, once rk_broker_is_active.
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
     uint64_t (*tick)(void *state);
@@ -111,9 +109,8 @@ struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
 struct rk_host *rk_broker_host(const struct rk_broker *broker);
 bool rk_broker_has_store(const struct rk_broker *broker);
 rk_zone_reader rk_broker_zone_reader(const struct rk_broker *broker);
-/* The lowest machine version of all groups, as far as this node knows. */
-uint32_t rk_broker_version(struct rk_broker *broker);
-/* Whether all groups have RK_BROKER_VERSION, as far as this node knows. */
+/* Whether all groups have RK_MACHINE_VERSION_SERVED, as far as this node knows. Until then,
+ * no request reaches a module. */
 bool rk_broker_is_active(struct rk_broker *broker);
 /* The state of another module. */
 void *rk_broker_state(const struct rk_broker *broker,

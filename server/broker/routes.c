@@ -304,17 +304,16 @@ static enum rk_status start(struct change *change, const struct rk_request *requ
     return status == RK_OK && log_change(change, request) == 0 ? RK_ENOMEM : status;
 }
 
-static bool changes_routes(const struct routes *routes, const struct rk_request *request)
+static bool changes_routes(const struct rk_request *request)
 {
     if (request->op == RK_OP_QUEUE_CONFIGURE) return RK_HAS(request, DEAD_TOPIC);
-    if (request->op == RK_OP_QUEUE_DROP) return rk_broker_is_active(routes->broker);
-    return is_subscription(request->op);
+    return request->op == RK_OP_QUEUE_DROP || is_subscription(request->op);
 }
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
     struct routes *routes = state;
-    if (!changes_routes(routes, request)) return false;
+    if (!changes_routes(request)) return false;
     struct rk_api_error error;
     struct rk_reply reply;
     struct change *change = rk_calloc(1, sizeof(*change));

@@ -23,7 +23,7 @@ endfunction()
 
 file(READ ${FOLDER}/index.html page)
 file(READ ${FOLDER}/style.css style)
-rk_topic_settings(settings [[{ name: "@name@", version: @version@, label: "@label@" }, ]])
+rk_topic_settings(settings [[{ name: "@name@", label: "@label@" }, ]])
 set(script "const topicSettings = [${settings}];\n")
 foreach(part ${SCRIPTS})
     file(READ ${FOLDER}/${part}.js text)

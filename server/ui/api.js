@@ -95,30 +95,13 @@ const ifAllowed = (work, other) => unless("forbidden", work, other);
 /* For a part without which the page still works: null if the node rejects the request. */
 const optional = work => work.catch(error => { if (!(error instanceof Refused) || error.status === 401) throw error; return null; });
 
-/* Schedules, subscriptions, tenants and quotas exist once every node supports this machine version. */
-const JOB_SYSTEM_VERSION = 8;
-let isUpgraded = false;
-async function hasVersion(version) {
-  const { groups } = await get("/raft/state");
-  return groups.length > 0 && groups.every(group => group.machine_version >= version);
-}
-const hasJobSystem = async () => isUpgraded ||= await hasVersion(JOB_SYSTEM_VERSION);
-
 /* A dead letter keeps its ID when it is redriven. `dead` then keeps the live job from being deleted. */
-const WORKERS_VERSION = 13;
 async function deleteMessages(ids, isDead) {
-  const { results } = await call("/queue/delete", { ids, ...isDead && await hasVersion(WORKERS_VERSION) && { dead: true } });
+  const { results } = await call("/queue/delete", { ids, ...isDead && { dead: true } });
   return results.filter(result => result.deleted).length;
 }
-/* From this version on, queue.peek can mark the messages that are suspected of killing workers. */
-const LIFECYCLE_VERSION = 16;
-let hasLifecycle = false;
-async function peekMessages(request) {
-  hasLifecycle ||= await hasVersion(LIFECYCLE_VERSION);
-  return callExact("/queue/peek", { ...request, ...hasLifecycle && { report_failures: true } });
-}
-const jobCall = async (path, body) => await hasJobSystem() ? optional(callExact(path, body)) : null;
-const upgradeNotice = () => el("p", { class: "muted" }, "This feature becomes available when all nodes are upgraded.");
+const peekMessages = request => callExact("/queue/peek", { ...request, report_failures: true });
+const jobCall = (path, body) => optional(callExact(path, body));
 
 const byPrefix = "Your token is limited to certain name prefixes. Enter one of them in the search box.";
 

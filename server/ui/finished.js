@@ -1,7 +1,5 @@
 /* The finished jobs on a topic's page. */
 
-const FINISHED_VERSION = 17;
-
 /* A job that was not acknowledged can end long after its last delivery did. */
 const runTime = job => job.state === "done" && job.taken_at
   ? span(Math.max(job.ended_at - job.taken_at, 0)) : undefined;
@@ -25,7 +23,6 @@ const finishedRow = job => [
   name(job.consumer ?? "–")];
 
 async function finishedPart(topic, info) {
-  if (!await hasVersion(FINISHED_VERSION)) return upgradeNotice();
   const { jobs, after } = await unless("gone",
     finishedPage(topic, viewed.stack.at(-1) || undefined), () => {
       viewed.stack = [""]; /* the job before this page is no longer kept */

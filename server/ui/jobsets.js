@@ -1,6 +1,5 @@
 /* Job sets: their progress, their failed jobs, and the actions on them. */
 
-const JOBSETS_VERSION = 17, SET_KEYS_VERSION = 20, EDITS_VERSION = 21;
 /* The diagnosis uses the same limit. */
 const ABANDONED_MS = 600000;
 const jobSetList = { search: "", stack: [""] };
@@ -91,16 +90,10 @@ async function listJobSets(states, filter) {
   return { sets: [...sets.values()], after: position < states.length && [position, after] };
 }
 
-/* Old nodes can only filter by a topic prefix. */
-async function findJobSets() {
-  const text = jobSetList.search || undefined;
-  return await hasVersion(SET_KEYS_VERSION) ? listJobSets(STATE_ORDER, { search: text })
-    : listJobSets([undefined], { prefix: text });
-}
+const findJobSets = () => listJobSets(STATE_ORDER, { search: jobSetList.search || undefined });
 
 async function jobSetsView({ query }) {
   const heading = el("h1", null, "Job sets");
-  if (!await hasVersion(JOBSETS_VERSION)) return [heading, upgradeNotice()];
   listState("jobsets", jobSetList, query);
   const found = await ifAllowed(findJobSets()), sets = found?.sets ?? [];
   const empty = !found ? "Your token does not have permission to list these job sets."
@@ -159,7 +152,6 @@ async function jobSetView({ parts: [topic, setName], path }) {
   for (const list of [failedJobList, pendingJobList])
     if (list.path !== path) Object.assign(list, { path, stack: [""] });
   const set = await call("/jobset/info", { topic, name: setName });
-  const hasDetails = await hasVersion(SET_KEYS_VERSION);
   return [el("h1", null, link("Job sets", "jobsets"), " / ", name(setName), jobSetTag(set)),
     jobSetNotice(set),
     facts([["Topic", topicLink(topic)], ["Progress", jobSetProgress(set)],
@@ -168,9 +160,9 @@ async function jobSetView({ parts: [topic, setName], path }) {
       set.ended_at && ["Ended", moment(set.ended_at)],
       set.expires_at && [set.state === "open" ? "Expires" : "Kept until", moment(set.expires_at)]]),
     el("div", { class: "bar" }, jobSetButtons(set)),
-    hasDetails && nextStepsPart(set),
+    nextStepsPart(set),
     await memberPart(set, { state: "dead", total: set.dead, list: failedJobList,
       label: "Failed jobs", none: "No job has failed." }),
-    hasDetails && await memberPart(set, { state: "pending", total: set.pending,
+    await memberPart(set, { state: "pending", total: set.pending,
       list: pendingJobList, label: "Pending jobs", none: "No job is pending." })];
 }

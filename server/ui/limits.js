@@ -53,7 +53,6 @@ async function limitersPart() {
 
 async function limitsView({ query }) {
   const heading = el("h1", null, "Limits");
-  if (!await hasJobSystem()) return [heading, upgradeNotice()];
   listState("limits", quotaList, query);
   return [heading, await Promise.all([quotasPart(), limitersPart()])];
 }

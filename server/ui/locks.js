@@ -12,7 +12,6 @@ const lockColumns = [{ text: "Lock" }, { text: "Holder" }, { text: "Held for", n
   { text: "Mode", wide: 1 }, { text: "Waiters", n: 1 }, { text: "Longest wait", n: 1, wide: 1 },
   { text: "Fencing token", n: 1, wide: 1 }];
 
-/* Until all nodes are upgraded, a line has only the number of holders. */
 const holderCell = lock => !lock.owner ? counted(lock.holders, "holder")
   : [name(lock.owner), lock.holders > 1 && el("small", null, `and ${count(lock.holders - 1)} more`)];
 

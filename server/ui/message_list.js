@@ -13,7 +13,7 @@ function stateFilter(info) {
 /* The controls share a row where they fit, to leave the first screen to the messages. */
 const messageTools = (info, hasReasons, more) => el("div", { class: "tools" },
   searchForm(hasReasons),
-  isUpgraded && !viewed.isDead && !isDeadName(viewed.topic) && stateFilter(info), more);
+  !viewed.isDead && !isDeadName(viewed.topic) && stateFilter(info), more);
 
 function deadLetterActions(topic, isDead, info, messages) {
   const total = isDead ? info.dead : info.ready + info.dead;

@@ -46,13 +46,7 @@ async function resend(message, topic, text) {
  * ready at once. Where nodes can not do that, a copy is sent. */
 const putBack = (messages, topic) => act("requeue the messages", async () => {
   const ids = messages.map(message => message.message_id);
-  let number = ids.length;
-  try {
-    number = (await call("/queue/redrive", { topic, ids })).count;
-  } catch (error) {
-    if (error.code !== "unavailable" || isUpgraded) throw error;
-    for (const message of messages) await resend(message, baseOf(topic));
-  }
+  const { count: number } = await call("/queue/redrive", { topic, ids });
   for (const id of ids) viewed.selected.delete(id);
   updateSearch(number === ids.length && messages.every(isDeadLetter) ? ids : undefined);
   return `Requeued ${counted(number, "message")}.`;
@@ -73,8 +67,7 @@ const awaitsRetry = message => message.state === "delayed" || message.state === 
 
 /* A member of a job set is repaired in place, because a copy would leave the set. */
 async function edit(message, topic) {
-  const isRepair = Boolean(message.jobset) && (isDeadLetter(message)
-    ? await hasVersion(SET_KEYS_VERSION) : awaitsRetry(message) && await hasVersion(EDITS_VERSION));
+  const isRepair = Boolean(message.jobset) && (isDeadLetter(message) || awaitsRetry(message));
   const answer = await ask({ title: "Edit and republish", verb: "Republish",
     text: isRepair ? "This requeues the job with the edited payload. It keeps its ID and its job set."
       : "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original." + leavesSet([message]),

@@ -47,7 +47,6 @@ function scheduleRow(one) {
 
 async function schedulesView({ query }) {
   const heading = el("h1", null, "Schedules");
-  if (!await hasJobSystem()) return [heading, upgradeNotice()];
   listState("schedules", scheduleList, query);
   const found = await ifAllowed(callExact("/schedule/list", page(scheduleList))), schedules = found?.schedules ?? [];
   return [heading, el("div", { class: "bar" }, searchBox(scheduleList, "Search schedules", "Filter by name prefix"), button("New schedule …", () => editSchedule())),

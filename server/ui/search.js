@@ -56,7 +56,7 @@ function startSearch() {
 /* Takes the filters of the URL, and starts the search that they need. */
 function selectMessages(topic, tab, query) {
   const isDead = tab === "dead";
-  const state = isUpgraded && !isDead && messageStates.find(one => one === query.get("state"));
+  const state = !isDead && messageStates.find(one => one === query.get("state"));
   const filters = {
     topic, tab, isDead, state: state || "",
     search: query.get("search") ?? "", reason: query.get("reason") ?? "",

@@ -75,7 +75,6 @@ async function relayBacklog(topics) {
 
 async function subscriptionsView() {
   const heading = el("h1", null, link("Topics", "topics"), " / Subscriptions");
-  if (!await hasJobSystem()) return [heading, upgradeNotice()];
   const [found, outboxes] = await Promise.all([ifAllowed(callExact("/queue/subscriptions", page(subscriptionList))), largestTopics().then(relayBacklog)]);
   const subscriptions = found?.subscriptions ?? [];
   return [heading, el("div", { class: "bar" }, button("Subscribe …", () => subscribe({}, true))),

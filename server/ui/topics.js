@@ -143,15 +143,15 @@ const viewed = { topic: null, isDead: false, state: "", stack: [""], selected: n
 async function publish(topic) {
   await ask({ title: "Publish a message", verb: "Publish", success: "Message published.",
     fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 8, value: "{}", check: checkJson, isFirst: topic !== "" },
-      { name: "headers", label: "Headers (JSON, optional)", rows: 2, check: optionalJson }, await hasJobSystem() && { name: "tenant", label: "Tenant (optional)", max: 512 }],
+      { name: "headers", label: "Headers (JSON, optional)", rows: 2, check: optionalJson }, { name: "tenant", label: "Tenant (optional)", max: 512 }],
     submit: form => post("/queue/publish", jsonWith({ topic: form.topic, tenant: form.tenant || undefined }, { data: form.data, headers: form.headers })) });
 }
 
 const deliveryLimits = [["in_flight_max", "in flight"], ["rate_max", "per second"], ["tenant_in_flight_max", "in flight per tenant"], ["tenant_rate_max", "per second per tenant"]];
 
 function configure(topic, info) {
-  const numbers = topicSettings.filter(({ version }) => isUpgraded || version < JOB_SYSTEM_VERSION).map(({ name, label }) => ({ name, label, value: info[name] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
-  const fields = [...numbers, ...isUpgraded && !isDeadName(topic) ? [{ name: "dead_topic", label: "Dead-letter topic", value: info.dead_topic ?? "", placeholder: topic + DEAD, max: 512 }] : []];
+  const numbers = topicSettings.map(({ name, label }) => ({ name, label, value: info[name] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
+  const fields = [...numbers, ...!isDeadName(topic) ? [{ name: "dead_topic", label: "Dead-letter topic", value: info.dead_topic ?? "", placeholder: topic + DEAD, max: 512 }] : []];
   const submit = async form => {
     const changed = fields.filter(field => form[field.name] !== String(field.value)).map(field => [field.name, field.type ? Number(form[field.name]) : form[field.name]]);
     if (changed.length) await call("/queue/configure", { topic, ...Object.fromEntries(changed) }).catch(error => { throw new Error("Could not save the settings: " + error.message); });
@@ -169,7 +169,7 @@ async function purge(topic, info, isDead) {
 
 /* A thousand a call; no more than there were, or letters that die again would go round for ever. */
 async function redrive(topic, total, isElsewhere) {
-  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move", fields: [{ name: "to", label: "Destination topic" + (isUpgraded ? "" : " (must have the same {tag} in its name)"), required: true, max: 512 }] }) : {};
+  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move", fields: [{ name: "to", label: "Destination topic", required: true, max: 512 }] }) : {};
   if (to) await act("redrive the dead letters", async () => {
     let done = 0;
     while (done < total) {
@@ -239,7 +239,7 @@ function topicActivity(topic, info, stats, { series, usage }) {
 
 const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") => el("div", { class: "bar" }, button("Publish …", () => publish(topic)),
   button(info.paused ? "Resume" : "Pause", () => act(toggle + " the topic", () => call("/queue/" + toggle, { topic }), `Topic ${toggle}d.`)),
-  button("Settings …", () => configure(topic, info)), isUpgraded && !isDeadName(topic) && button("Subscribe …", () => subscribe({ topic }, true)),
+  button("Settings …", () => configure(topic, info)), !isDeadName(topic) && button("Subscribe …", () => subscribe({ topic }, true)),
   !info.isAbsent && [button("Purge …", () => purge(topic, info, false), { class: "danger" }), button("Delete topic …", () => drop(topic, info), { class: "danger" })]);
 
 function topicTabs(topic, info, current) {
@@ -263,7 +263,6 @@ function jobsPart(topic, tab, info) {
 
 async function topicView({ parts: [topic, tab], query }) {
   const isLate = lateness();
-  await hasJobSystem();
   if (!isLate()) selectMessages(topic, tab, query);
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
   if (info.ready > 0 && !isDeadName(topic)) info.isDeadTopic = await startsWithDeadLetter(topic);

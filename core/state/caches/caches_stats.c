@@ -130,10 +130,8 @@ enum rk_status rk_cache_stats_read(struct rk_machine *machine,
     if (request->cache.size != 0) {
         const struct rk_cache *cache = rk_cache_find(machine, request->cache);
         if (cache != NULL) stats_add(stats, cache, 1);
-        /* An older node could not decode a forwarded response with this field. */
-        if (machine->version >= 7)
-            reply->policy =
-                rk_cache_policy_name(cache != NULL ? cache->policy : RK_CACHE_S3FIFO);
+        reply->policy =
+            rk_cache_policy_name(cache != NULL ? cache->policy : RK_CACHE_S3FIFO);
         return RK_OK;
     }
     rk_machine_cache_totals(machine, stats);

@@ -78,8 +78,6 @@ static enum rk_status list_holders(const struct rk_machine *machine,
                                      .lease_left_ms = lease_left(hold->grant, now),
                                      .count = hold->grant->count};
         reply->mode = hold->mode;
-        /* An older node cannot decode these fields in a forwarded response. */
-        if (machine->version < 8) continue;
         holder->granted_at = rk_calendar_timestamp(machine, hold->grant->granted_ms);
         if (session != NULL) holder->session_name = session_name(session);
     }
@@ -146,20 +144,17 @@ static uint64_t longest_wait_ms(const struct rk_lock *lock, uint64_t now)
 void rk_lock_lines_add_ages(const struct rk_machine *machine, uint64_t now,
                             struct rk_reply *reply)
 {
-    /* An older node cannot decode these fields in a forwarded response. */
-    if (machine->version < RK_WORKERS_VERSION) return;
     for (uint32_t i = 0; i < reply->listed_count; i++) {
         struct rk_listed *line = &reply->listed[i];
         const struct rk_lock *lock = rk_lock_find(machine, line->name);
         struct rk_list *first = rk_list_first(&lock->holds);
         line->waited_ms = longest_wait_ms(lock, now);
-        if (lock->abandoned_at != 0 && machine->version >= RK_ABANDONED_VERSION)
-            line->abandoned_ms = age_ms(lock->abandoned_at, now);
+        if (lock->abandoned_at != 0) line->abandoned_ms = age_ms(lock->abandoned_at, now);
         if (first == NULL) continue;
         const struct rk_grant *grant = rk_hold_at(first)->grant;
         line->owner = grant->owner->name;
         line->held_ms = age_ms(grant->granted_ms, now);
-        if (lock->hold_count > 1 && machine->version >= RK_NEWEST_GRANT_VERSION)
+        if (lock->hold_count > 1)
             line->newest_ms = age_ms(rk_hold_at(lock->holds.prev)->grant->granted_ms, now);
     }
 }

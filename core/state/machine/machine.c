@@ -446,6 +446,11 @@ uint64_t rk_machine_history(const struct rk_machine *machine)
     return machine->history;
 }
 
+bool rk_machine_can_serve(const struct rk_machine *machine)
+{
+    return machine->version >= RK_MACHINE_VERSION_SERVED;
+}
+
 uint32_t rk_machine_version(const struct rk_machine *machine)
 {
     return machine->version;

@@ -38,6 +38,7 @@ struct rk_host {
     struct rk_host_node_status node_status[RK_HOST_PEERS_MAX];
     char cluster_text[40];
     char state_text[384];
+    char problem_text[RK_HOST_WHY_SIZE];
 };
 
 /* asked.c */

@@ -122,6 +122,19 @@ static const char *state_text(struct rk_host *host)
     return host->state_text;
 }
 
+const char *rk_host_start_problem(struct rk_host *host)
+{
+    const char *too_old = rk_incumbent_too_old(host->node);
+    if (too_old != NULL) {
+        snprintf(host->problem_text, sizeof(host->problem_text), RK_HELLO_TOO_OLD_FORMAT,
+                 too_old);
+        return host->problem_text;
+    }
+    if (!host->loop.is_running) return rk_node_join_problem(host->node);
+    return "the node has not caught up with the cluster since its start, which needs a "
+           "majority of the nodes; retry, or use another node";
+}
+
 void rk_host_status(struct rk_host *host, struct rk_host_status *out)
 {
     const struct rk_loop *loop = &host->loop;
@@ -149,6 +162,8 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;
     out->has_quorum = rk_host_out_of_service(host) == NULL && has_quorum(host);
+    out->awaits_upgrade =
+        !rk_node_is_caught_up(host->node) && rk_incumbent_too_old(host->node) != NULL;
     out->is_caught_up = rk_node_is_caught_up(host->node) && !loop->is_impaired;
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);

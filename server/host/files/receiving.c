@@ -64,7 +64,7 @@ static void receive_fail(struct rk_files_group *group, enum rk_status status,
                 "group %u: discarded the incoming snapshot: %s: %s", group->id,
                 rk_status_text(status), why);
     if (status == RK_EFULL) {
-        /* An older leader, or one that needs this node, sends it again at once. */
+        /* A leader that needs this node sends it again at once. */
         group->receive_ms = rk_loop_now(group->loop) + FULL_PAUSE_MS;
         rk_node_snapshot_did_not_fit(group->files->node, RK_ROOM_DISK);
     }

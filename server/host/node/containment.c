@@ -106,13 +106,9 @@ struct rk_outlook rk_node_outlook(const struct rk_node *node)
 
 /* --- this node ----------------------------------------------------------------------- */
 
-/* If the others are full too, the node has to follow them to apply what frees data. A
- * leader that knows no pauses would wait for the node's space forever. */
+/* If the others are full too, the node has to follow them to apply what frees data. */
 bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room)
 {
-    for (uint32_t i = 0; i < node->member_count; i++)
-        if (!node->members[i]->supports_pause && rk_member_is_up(node, node->members[i]))
-            return false;
     for (uint32_t id = 0; id <= node->loop->group_count; id++)
         if (rk_group_is_leader(node->groups[id].of)) return false;
     return node->self->is_aside && others_suffice(node, node->self, (enum rk_need)room);

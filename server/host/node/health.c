@@ -253,9 +253,7 @@ void rk_health_encode(const struct rk_node *node, struct rk_buf *out)
 
 void rk_health_receive(struct rk_node *node, struct rk_member *from, struct rk_reader *in)
 {
-    from->health.has_report = rk_reader_left(in) > 0;
-    from->health.is_stopping = false;
-    if (!from->health.has_report) return;
+    from->health.has_report = true;
     from->health.is_stopping = (rk_read_varint(in) & FLAG_STOPPING) != 0;
     from->health.reached = rk_numbers_decode(in);
     for (uint64_t left = rk_read_varint(in); left > 0; left--) {

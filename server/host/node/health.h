@@ -37,7 +37,7 @@ struct rk_numbers {
 };
 
 struct rk_member_health {
-    bool has_report; /* false for releases before machine version 12 */
+    bool has_report; /* false until its first node status */
     bool is_stopping;
     struct rk_numbers reached; /* the members that it hears and is connected to */
     uint64_t empty_ms;         /* boot time of the last probe from another disk; 0: none */

@@ -12,17 +12,20 @@ struct rk_node;
 struct rk_member;
 
 struct rk_incumbent {
-    uint64_t process; /* 0: an older release, or is_known is false */
-    bool is_known;
+    uint64_t process;             /* 0: none is known yet */
     bool is_heard;                /* it has sent a valid frame */
     bool is_unreachable;          /* the last attempt to open the control link has failed */
     uint64_t challenge, response; /* the newest challenge, and the newest one answered */
     /* Heartbeats since its last frame, while a challenge is open. Unlike time, they count a
      * pause of this node only once. */
     uint32_t silent_beats;
+    uint64_t too_old_until_ms; /* until then, a release before 0.7.0 may be running */
 };
 
 enum rk_hello_verdict rk_incumbent_judge(struct rk_node *node, struct rk_host_hello *hello);
+/* The name of a member that runs a release before 0.7.0, or NULL. On the Redis engine, such
+ * a node serves without a quorum, so the cluster is not upgraded until it has stopped. */
+const char *rk_incumbent_too_old(const struct rk_node *node);
 /* Repeats the open challenges. */
 void rk_incumbent_beat(struct rk_node *node);
 /* A valid frame has arrived from the member. */

@@ -44,7 +44,7 @@ void rk_node_lags_encode(const struct rk_node *node, struct rk_buf *out)
 void rk_node_lags_receive(struct rk_node *node, struct rk_reader *in)
 {
     enum { FRESH_MS = 3000 };
-    uint64_t count = rk_reader_left(in) > 0 ? rk_read_varint(in) : 0;
+    uint64_t count = rk_read_varint(in);
     for (uint64_t i = 0; i < count && !in->is_failed; i++) {
         struct rk_member *member = rk_node_member_by_number(node, rk_read_varint(in));
         uint64_t code = rk_read_varint(in);

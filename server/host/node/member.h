@@ -98,13 +98,12 @@ struct rk_member {
     uint8_t odd_protocol;     /* another version of peer frames that it speaks; 0: none */
     uint64_t gone_ms;  /* boot time since which the table does not have it; 0: it has */
     uint64_t table_ms; /* boot time at which it was last sent the table */
-    uint64_t table_version; /* of the member table that it last reported */
-    uint8_t wish;           /* enum rk_member_wish */
-    bool is_told;           /* it told its addresses itself */
-    bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
-    bool is_outdated;       /* see witness.h */
-    bool is_tls_unusable;   /* see rk_host_set_tls_unusable */
-    bool supports_pause;
+    uint64_t table_version;  /* of the member table that it last reported */
+    uint8_t wish;            /* enum rk_member_wish */
+    bool is_told;            /* it told its addresses itself */
+    bool is_damaged;         /* its data failed a checksum, as it says: it does not lead */
+    bool is_outdated;        /* see witness.h */
+    bool is_tls_unusable;    /* see rk_host_set_tls_unusable */
     bool declines_snapshots; /* see snapshot_demand.h */
     uint64_t segment_bytes;  /* of its backlog, as it reports */
     bool is_aside;           /* see containment.c */

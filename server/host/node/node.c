@@ -52,7 +52,7 @@ enum rk_status rk_node_begin(struct rk_node *node, bool is_birth)
     enum rk_status status = rk_slot_map_lay(&node->slots, loop->group_count);
     if (status != RK_OK) return status;
     loop->is_running = true;
-    node->self->condition.is_catching_up = node->self->supports_pause = true;
+    node->self->condition.is_catching_up = true;
     node->is_restoring = false;
     if (!is_birth) {
         rk_node_members_applied(node);
@@ -192,7 +192,7 @@ void rk_node_serves(struct rk_node *node, struct rk_group *group)
 {
     rk_node_birth_propose(rk_node_group(node, group));
     rk_node_version_check(rk_node_group(node, group));
-    if (rk_machine_version(rk_group_machine(group)) >= RK_COPIES_VERSION)
+    if (rk_machine_can_serve(rk_group_machine(group)))
         rk_node_fence_floor_propose(rk_node_group(node, group));
 }
 
@@ -242,6 +242,13 @@ bool rk_node_is_stopping(const struct rk_node *node)
 const char *rk_node_refusal(const struct rk_node *node)
 {
     return node->refused[0] != '\0' ? node->refused : node->differs;
+}
+
+const char *rk_node_join_problem(const struct rk_node *node)
+{
+    return rk_node_refusal(node)[0] != '\0'
+               ? rk_node_refusal(node)
+               : "the node has not joined the cluster yet; retry, or use another node";
 }
 
 uint64_t rk_node_table_version(const struct rk_node *node)

@@ -197,6 +197,8 @@ bool rk_node_is_restoring(const struct rk_node *node); /* until its groups are o
 bool rk_node_is_stopping(const struct rk_node *node);
 bool rk_node_is_reconciled(const struct rk_node *node);
 const char *rk_node_refusal(const struct rk_node *node); /* "": nothing is against it */
+/* What a client is told while the node is not running. */
+const char *rk_node_join_problem(const struct rk_node *node);
 uint64_t rk_node_table_version(const struct rk_node *node);
 uint64_t rk_node_members_version(const struct rk_node *node);
 #endif

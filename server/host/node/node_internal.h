@@ -147,7 +147,8 @@ uint64_t rk_node_time_floor(const struct rk_node *node);
 uint64_t rk_node_index_floor(const struct rk_node *node);
 
 /* fence_floor.c */
-/* The group must have RK_COPIES_VERSION, or an earlier proposal must raise it to that. */
+/* The group must have RK_MACHINE_VERSION_SERVED, or an earlier proposal must raise it to
+ * that. */
 void rk_node_fence_floor_propose(struct rk_node_group *group);
 
 /* birth.c */

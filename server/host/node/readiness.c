@@ -26,6 +26,7 @@ static bool expects_version(const struct rk_node_group *group, uint64_t waited_m
     const struct rk_loop *loop = group->loop;
     uint32_t version;
     bool is_known = rk_node_version_common(group, &version);
+    if (!rk_machine_can_serve(rk_group_machine(group->of))) return true;
     if (version <= rk_machine_version(rk_group_machine(group->of))) return false;
     return waited_ms < (uint64_t)loop->election_timeout_ms *
                            (is_known ? VERSION_WAIT : SILENT_MEMBER_WAIT);

@@ -5,7 +5,7 @@ enum {
     FLAG_DAMAGED = 1,
     FLAG_CATCHING_UP = 2,
     FLAG_PAUSED = 4,
-    FLAG_SUPPORTS_PAUSE = 8,
+    FLAG_SUPPORTS_PAUSE = 8, /* always set; nodes of 0.7.0 read it */
     FLAG_DISK_HUNG = 16,
     FLAG_UNHEARD = 32,
     FLAG_SLOW = 64,
@@ -56,7 +56,6 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     from->is_outdated = (flags & FLAG_OUTDATED) != 0;
     from->is_tls_unusable = (flags & FLAG_TLS_UNUSABLE) != 0;
     from->declines_snapshots = (flags & FLAG_DECLINES_SNAPSHOTS) != 0;
-    from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
     condition->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
     condition->is_paused = (flags & FLAG_PAUSED) != 0;
     condition->is_disk_hung = (flags & FLAG_DISK_HUNG) != 0;
@@ -85,22 +84,17 @@ void rk_usage_encode(struct rk_buf *out, const struct rk_usage *usage, bool is_t
         if (is_tail == (i > RK_FIGURE_DISK_SIZE)) rk_buf_varint(out, usage->figures[i]);
 }
 
-static uint64_t read_optional(struct rk_reader *in)
-{
-    return rk_reader_left(in) > 0 ? rk_read_varint(in) : 0;
-}
-
 void rk_usage_decode(struct rk_usage *out, struct rk_reader *in, bool is_tail)
 {
-    uint64_t code = is_tail ? 0 : read_optional(in);
+    uint64_t code = is_tail ? 0 : rk_read_varint(in);
     for (int room = 0; room < RK_ROOM_COUNT && !is_tail; room++) {
         uint64_t level = code >> (LEVEL_BITS * room) & LEVEL_MASK;
         out->levels[room] =
             level < RK_LEVEL_FULL ? (enum rk_host_level)level : RK_LEVEL_FULL;
-        out->bounds[room] = read_optional(in);
+        out->bounds[room] = rk_read_varint(in);
     }
     for (int i = 0; i < RK_FIGURE_COUNT; i++)
-        if (is_tail == (i > RK_FIGURE_DISK_SIZE)) out->figures[i] = read_optional(in);
+        if (is_tail == (i > RK_FIGURE_DISK_SIZE)) out->figures[i] = rk_read_varint(in);
 }
 
 static uint64_t percent_of(const struct rk_usage *usage, enum rk_host_figure figure)

@@ -29,7 +29,7 @@ void rk_demand_encode(const struct rk_node *node, struct rk_buf *out)
 
 void rk_demand_receive(struct rk_member *from, struct rk_reader *in)
 {
-    from->segment_bytes = rk_reader_left(in) > 0 ? rk_read_varint(in) : 0;
+    from->segment_bytes = rk_read_varint(in);
 }
 
 static uint64_t own_bytes(const struct rk_node *node, enum rk_host_room room)
@@ -38,7 +38,7 @@ static uint64_t own_bytes(const struct rk_node *node, enum rk_host_room room)
     return rk_shard_bytes(node->shard) + (room == RK_ROOM_DISK ? files : 0);
 }
 
-/* What the data takes on the members that are up to date. Older ones report too little. */
+/* What the data takes on the members that are up to date. */
 static uint64_t cluster_bytes(const struct rk_node *node, enum rk_host_room room)
 {
     uint64_t most = 0;

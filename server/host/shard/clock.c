@@ -77,7 +77,7 @@ void rk_group_calendar_check(struct rk_group *group)
     struct rk_loop *loop = group->loop;
     if (rk_group_has_applied(group, &group->correction_index)) group->correction_index = 0;
     if (rk_loop_now(loop) < group->calendar_after_ms ||
-        rk_machine_version(group->machine) < RK_RECOVERY_VERSION)
+        !rk_machine_can_serve(group->machine))
         return;
     group->calendar_after_ms = rk_loop_now(loop) + CALENDAR_CHECK_MS;
     uint64_t time = rk_group_time(group), median;

@@ -74,11 +74,11 @@ static void on_meta(void *context, const struct redisReply *reply)
         (void)rk_offline_fail(
             export->offline, RK_ENOENT,
             "Redis has no Rukun data under this prefix and database; check the URL");
-    else if (format < RK_STORE_FORMAT || format > RK_STORE_FORMAT_IDLE_NAMES)
+    else if (format < RK_STORE_FORMAT_FIRST || format > RK_STORE_FORMAT)
         (void)rk_offline_fail(
             export->offline, RK_EUNSUPPORTED,
             "Redis contains data in format %llu; this binary supports formats up to %d",
-            (unsigned long long)format, RK_STORE_FORMAT_IDLE_NAMES);
+            (unsigned long long)format, RK_STORE_FORMAT);
     else if (rk_slice_is_equal(cluster, rk_slice_of_string(RK_STORE_UNFINISHED)))
         (void)rk_offline_fail(export->offline, RK_EBUSY,
                               "Redis contains data from an incomplete migration");

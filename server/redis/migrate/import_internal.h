@@ -24,7 +24,6 @@ struct rk_import {
     uint64_t highest;     /* version of an entry */
     uint64_t answer;      /* a number that Redis gave */
     uint32_t row_count;   /* of the last job set */
-    uint64_t format;      /* that its job sets have needed so far, or 0 */
     char whose[128];      /* what import.lua said */
     struct rk_map topics; /* rk_import_name, as caches */
     struct rk_map caches; /* counted, though several groups hold them */

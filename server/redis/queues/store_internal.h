@@ -180,8 +180,7 @@ struct rk_store {
     struct rk_stored_permissions permissions; /* without what `graces` has */
     uint64_t changed_index;                   /* see rk_store_permissions_publish */
     uint64_t consumed_ms; /* of the last request that took, renewed or settled a delivery */
-    uint64_t format;      /* in rukun:meta */
-    uint64_t meta_id;     /* its command under way */
+    uint64_t meta_id;     /* of the command in flight for rukun:meta */
     struct rk_redis_mirror meta_mirror;
     bool is_meta_stale;    /* a check is due */
     bool are_copies_stale; /* the next check writes them */

@@ -11,7 +11,7 @@ static bool store_can_confirm(const struct rk_access *access)
 {
     const struct rk_machine *machine = rk_access_machine(access);
     return !access->options.has_messages && machine != NULL &&
-           rk_machine_version(machine) >= RK_PUBLISHED_RIGHTS_VERSION &&
+           rk_machine_can_serve(machine) &&
            access->confirmation.until_ms >=
                access->stored.since_ms + RK_PERMISSIONS_TTL_MS &&
            access->confirmation.index >= access->stored.newest;

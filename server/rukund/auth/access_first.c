@@ -44,7 +44,7 @@ static bool is_wanted(const struct rk_access *access, uint64_t now_us)
     return !access->anyone.is_known && !access->has_file && machine != NULL &&
            access->is_sure && access->first.number == 0 && now_us >= access->first_us &&
            !access->options.reactor->is_stopping && rk_machine_token_count(machine) == 0 &&
-           rk_machine_version(machine) >= 4 && rk_host_leads(access->options.host, 0);
+           rk_machine_can_serve(machine) && rk_host_leads(access->options.host, 0);
 }
 
 bool rk_access_first_run(struct rk_access *access)

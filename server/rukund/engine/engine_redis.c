@@ -102,12 +102,6 @@ const char *rk_redis_engine_cluster(void *context)
     return status.cluster;
 }
 
-bool rk_redis_engine_has_version(const struct rk_redis_engine *engine, uint32_t version)
-{
-    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
-    return machine != NULL && rk_machine_version(machine) >= version;
-}
-
 /* --- the engine ---------------------------------------------------------------------- */
 
 static void refuse(struct rk_engine *base, uint64_t number, enum rk_op op,

@@ -39,8 +39,6 @@ void rk_redis_engine_log(void *context, enum rk_redis_level level, const char *t
 void rk_redis_engine_respond(void *context, uint64_t number, const struct rk_reply *reply);
 /* The ID of this node's cluster. */
 const char *rk_redis_engine_cluster(void *context);
-/* Whether every member supports that state machine version. */
-bool rk_redis_engine_has_version(const struct rk_redis_engine *engine, uint32_t version);
 
 /* redis_caches.c */
 enum rk_status rk_redis_engine_open_caches(struct rk_redis_engine *engine);

@@ -25,7 +25,7 @@ void rk_node_backlog(struct rk_node_backlog *out, struct rk_host *host,
         rk_machine_backlog_totals(machine, &totals);
         usage_add(&out->all, &totals.all);
         if (rk_host_leads(host, id)) usage_add(&out->led, &totals.all);
-        if (rk_machine_version(machine) < RK_BACKLOG_VERSION) out->can_spill = false;
+        if (!rk_machine_can_serve(machine)) out->can_spill = false;
     }
 }
 

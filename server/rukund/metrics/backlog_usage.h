@@ -12,7 +12,7 @@ struct rk_node_backlog {
     struct rk_topic_usage
         all; /* of all topics, with the page cache and unwritten segments */
     struct rk_topic_usage led; /* of those in the groups that this node leads */
-    bool can_spill;            /* every data group has reached RK_BACKLOG_VERSION */
+    bool can_spill;            /* every data group has reached RK_MACHINE_VERSION_SERVED */
 };
 
 /* O(groups). */

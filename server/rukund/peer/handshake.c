@@ -51,7 +51,7 @@ void rk_peer_response_send(struct peer_in *in, enum peer_code code, const char *
     rk_buf_u8(&payload, (uint8_t)code);
     rk_buf_blob(&payload, rk_slice_of_string(text));
     if (in->hello.process != 0) rk_buf_u64(&payload, own_process(in->peers));
-    if (in->hello.process != 0 && code == PEER_DUPLICATE)
+    if (code == PEER_DUPLICATE)
         rk_host_duplicate_encode(in->peers->services->host, in->name, &payload);
     send_frame(&in->stream, &payload);
 }

@@ -181,7 +181,12 @@ static bool is_accepted(struct peer_out *out, const struct peer_response *respon
         return false;
     }
     /* The peer may be waiting for this node's verdict on its own hello. */
-    bool is_incumbent = rk_peer_judge(out->peers, &out->hello) == RK_HELLO_ACCEPTED;
+    enum rk_hello_verdict verdict = rk_peer_judge(out->peers, &out->hello);
+    if (verdict == RK_HELLO_TOO_OLD) {
+        fail(out, RK_HELLO_TOO_OLD_FORMAT, out->node.name);
+        return false;
+    }
+    bool is_incumbent = verdict == RK_HELLO_ACCEPTED;
     if (response->code == PEER_PENDING) return false;
     if (!is_incumbent)
         rk_peer_out_end(out, "a second process with the peer's name is at this address");

@@ -376,6 +376,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
         rk_buf_append_string(out, "]");
     }
     const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";
+    if (status.awaits_upgrade) reason = rk_host_start_problem(services->host);
     char problem[RK_HOST_PROBLEM_SIZE] = "";
     for (uint32_t i = 0; i < status.node_count; i++)
         if (status.nodes[i].is_impaired && status.nodes[i].number == status.number)

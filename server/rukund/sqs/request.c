@@ -16,8 +16,7 @@ static bool serve_health(struct sqs_connection *connection)
         (strcmp(parser->path, "/health") != 0 && strcmp(parser->path, "/readyz") != 0))
         return false;
     rk_buf_reset(services->scratch);
-    bool is_ready = rk_document_health(services->scratch, services, NULL) &&
-                    rk_sqs_node_is_supported(connection->port->node);
+    bool is_ready = rk_document_health(services->scratch, services, NULL);
     rk_sqs_send(connection, is_ready ? 200 : 503, "application/json",
                 rk_slice_of_string(is_ready ? "{\"status\":\"ok\"}"
                                             : "{\"status\":\"unavailable\"}"));

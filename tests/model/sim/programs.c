@@ -6,13 +6,16 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-enum { UPGRADE_EVERY = 4, OLDEST = 3 };
+enum {
+    UPGRADE_EVERY = 4,
+    SERVED_COUNT = RK_MACHINE_VERSION - RK_MACHINE_VERSION_SERVED + 1
+};
 
 static void upgrade(struct sim *sim, struct sim_node *node, void *context, uint64_t number)
 {
     (void)context;
     (void)number;
-    if (sim->is_healed || node->program == RK_MACHINE_VERSION) return;
+    if (sim->is_healed) return;
     sim_say(sim, "%s is to run the newest program", node->name);
     node->program = RK_MACHINE_VERSION;
     sim->counts.upgrades++;
@@ -38,10 +41,8 @@ void sim_programs_start(struct sim *sim)
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         node->program =
-            OLDEST + (uint32_t)rk_random_below(&random, RK_MACHINE_VERSION - OLDEST);
+            RK_MACHINE_VERSION_SERVED + (uint32_t)rk_random_below(&random, SERVED_COUNT);
         uint64_t delay_us = run_us / 4 + rk_random_below(&random, run_us);
-        /* A backlog that old versions built moves to disk while faults still happen. */
-        if (sim->config.backlog.is_on) delay_us /= 2;
         sim_world_after(sim, delay_us, node, upgrade, NULL, 0);
     }
 }

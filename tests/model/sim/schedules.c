@@ -27,7 +27,7 @@ struct period { /* in group time: after `from`, up to `to` */
 };
 
 struct sim_schedules {
-    bool is_on, is_supported;
+    bool is_on;
     uint64_t seen_at; /* the group time of the last state that was seen */
     struct period created[COUNT];
     uint64_t planned[COUNT]; /* the group time of the first firing that was seen as next */
@@ -71,8 +71,7 @@ static void answered(struct sim_client *client, struct sim_op *op, enum op_outco
 bool schedules_next(struct sim_client *client)
 {
     struct sim *sim = client->sim;
-    if (!sim->schedules->is_on || !sim->schedules->is_supported || !sim_chance(sim, 4))
-        return false;
+    if (!sim->schedules->is_on || !sim_chance(sim, 4)) return false;
     uint64_t pick = sim_below(sim, COUNT + 2);
     struct sim_op *op = op_new(client,
                                pick < COUNT    ? RK_OP_SCHEDULE_SET
@@ -171,7 +170,6 @@ void schedules_state(struct sim_node *node)
                        rk_host_group_time(node->host, 0));
     }
     rk_arena_fini(&arena);
-    schedules->is_supported = rk_machine_version(machine) >= 8;
     schedules->seen_at = now;
 }
 

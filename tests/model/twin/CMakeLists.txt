@@ -5,7 +5,7 @@ if(REDIS_SERVER)
     add_library(rk_redis_twin OBJECT twin.c twin_outbox.c twin_sets.c)
     rk_test_code(rk_redis_twin)
     target_link_libraries(rk_redis_twin PRIVATE rk_flags PUBLIC rk_store rk_state_bench)
-    foreach(name queues queue_rules queue_model jobs delivery_options)
+    foreach(name queues queue_rules jobs delivery_options)
         rk_test(test_redis_${name} SOURCES ../../unit/state/test_${name}.c
             DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     endforeach()

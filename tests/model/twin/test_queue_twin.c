@@ -128,11 +128,6 @@ static void any_message(struct dice *dice, struct rk_message_in *in,
     in->headers = (struct rk_headers){header, 1};
 }
 
-static bool has_set_keys(const struct dice *dice)
-{
-    return rk_machine_version(dice->bench->machine) >= RK_SET_KEYS_VERSION;
-}
-
 static void do_publish(struct dice *dice)
 {
     struct rk_slice keys[BATCH];
@@ -159,7 +154,7 @@ static void do_publish(struct dice *dice)
             request.checksum = pick(dice, 99);
             RK_SET(&request, JOBSET_OFFSET);
         }
-        if (has_set_keys(dice) && once_in(dice, 2)) {
+        if (once_in(dice, 2)) {
             for (uint32_t i = 0; i < request.message_count; i++)
                 keys[i] = any_name(dice);
             request.jobset_keys = (struct rk_strings){keys, request.message_count};
@@ -323,9 +318,7 @@ static void do_rule(struct dice *dice)
             some = text_slice(dice->ids[pick(dice, dice->id_count) % IDS_MAX]);
             request.ids = (struct rk_strings){&some, 1};
             RK_SET(&request, IDS);
-            if (has_set_keys(dice))
-                MAYBE(value, NEW_DATA,
-                      ((struct rk_value){any_name(dice), RK_ENCODING_RAW}));
+            MAYBE(value, NEW_DATA, ((struct rk_value){any_name(dice), RK_ENCODING_RAW}));
         }
         /* Only topics of the same tag, which slots that meet by chance do not tell. */
         bool is_tagged = request.topic.data[0] == 'b' || request.topic.data[0] == 'c';
@@ -382,7 +375,6 @@ static void do_set(struct dice *dice)
         request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 8)]);
     struct rk_message_in steps[RK_JOBSET_STEPS];
     struct rk_header headers[RK_JOBSET_STEPS];
-    bool is_new = has_set_keys(dice);
     if (request.op != RK_OP_JOBSET_LIST) request.name = any_name(dice);
     if (request.op == RK_OP_JOBSET_OPEN) {
         for (int i = 0; i < RK_JOBSET_STEPS; i++) {
@@ -392,25 +384,23 @@ static void do_set(struct dice *dice)
         }
         if (!once_in(dice, 4)) request.on_complete = &steps[0];
         if (!once_in(dice, 4)) request.on_success = &steps[1];
-        if (is_new && once_in(dice, 2)) request.on_abort = &steps[2];
-        if (rk_machine_version(dice->bench->machine) >= RK_SET_OWNERS_VERSION)
-            MAYBE(checksum, ORIGIN, UINT32_MAX - pick(dice, 9));
+        if (once_in(dice, 2)) request.on_abort = &steps[2];
+        MAYBE(checksum, ORIGIN, UINT32_MAX - pick(dice, 9));
         request.ttl_ms = 100 + pick(dice, 1500);
         request.keep_ms = 100 + pick(dice, 600);
     } else if (request.op == RK_OP_JOBSET_SEAL) {
         MAYBE(added, ADDED, pick(dice, 2));
-        if (is_new) MAYBE(checksum, DIGEST, 1 + pick(dice, 9));
+        MAYBE(checksum, DIGEST, 1 + pick(dice, 9));
     } else if (request.op == RK_OP_JOBSET_RESULTS) {
-        MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 3 + is_new)));
+        MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 4)));
         MAYBE(after, AFTER, text_slice(once_in(dice, 9) ? "x" : "2"));
         MAYBE(limit, LIMIT, 1 + pick(dice, 3));
     } else if (request.op == RK_OP_JOBSET_LIST) {
         if (once_in(dice, 2)) request.topic = RK_SLICE_EMPTY;
         MAYBE(prefix, PREFIX, text_slice(once_in(dice, 2) ? "b:" : "k2"));
         MAYBE(after, AFTER, text_slice("b:{x}\037k1"));
-        if (is_new)
-            MAYBE(set_state, SET_STATE, (uint8_t)(1 + pick(dice, RK_FILTER_FAILED)));
-        if (is_new) MAYBE(search, SEARCH, text_slice(once_in(dice, 2) ? "{x" : "2"));
+        MAYBE(set_state, SET_STATE, (uint8_t)(1 + pick(dice, RK_FILTER_FAILED)));
+        MAYBE(search, SEARCH, text_slice(once_in(dice, 2) ? "{x" : "2"));
         MAYBE(limit, LIMIT, 1 + pick(dice, 3));
     }
     if (rk_op_info(request.op)->is_write)
@@ -515,7 +505,6 @@ static void run(uint64_t seed)
     struct dice *dice = calloc(1, sizeof(*dice));
     assert_non_null(dice);
     dice->bench = bench_new();
-    bench_raise(dice->bench, RK_MACHINE_VERSION);
     rk_random_init(&dice->random, seed);
     const unsigned features[] = {0,
                                  TENANTS | RELAY | DEAD_TOPICS,
@@ -646,7 +635,6 @@ static void test_no_request_is_done_twice(void **state)
         struct dice *dice = calloc(1, sizeof(*dice));
         assert_non_null(dice);
         dice->bench = bench_new();
-        if (seed % 2 == 0) bench_raise(dice->bench, RK_MACHINE_VERSION);
         rk_random_init(&dice->random, seed);
         while (bounds.top < SEQS)
             do_late(dice, &bounds);

@@ -296,22 +296,6 @@ static void test_the_idle_names_that_were_asked_for_last_stay(void **state)
     assert_int_equal(redis_status(bench, RK_OP_QUEUE_INFO, "newest"), RK_OK);
 }
 
-static void test_topics_of_an_earlier_release_end(void **state)
-{
-    struct bench *bench = *state;
-    bench_raise(bench, RK_ENDINGS_VERSION - 1);
-    q_put(bench, "1");
-    CALL(QUEUE_DROP, "{'topic':'t'}");
-    idle(bench, DAY_MS);
-    assert_int_equal(twin_eval("return redis.call('EXISTS', 'q:{t}:info')"), 1);
-    bench_raise(bench, RK_MACHINE_VERSION);
-    twin_reconnect();
-    assert_int_equal(info_status(bench, "other"), RK_ENOENT);
-    idle(bench, 0);
-    assert_int_equal(info_status(bench, "t"), RK_ENOENT);
-    assert_int_equal(items_beside_idle_names(), 6);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,7 +308,6 @@ int main(void)
         NEWEST_TEST(test_a_check_restores_the_entry_of_a_live_topic),
         NEWEST_TEST(test_an_idle_topic_reads_as_empty_on_redis),
         NEWEST_TEST(test_the_idle_names_that_were_asked_for_last_stay),
-        QUEUE_TEST(test_topics_of_an_earlier_release_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

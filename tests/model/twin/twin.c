@@ -192,70 +192,10 @@ static uint32_t on_group_of(void *context, uint32_t slot)
     return 1;
 }
 
-static bool on_has_relay(void *context)
+static bool on_is_upgraded(void *context)
 {
     const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= 8;
-}
-
-static bool on_can_refill(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_RESOURCES_VERSION;
-}
-
-static bool on_has_worker_forms(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_WORKERS_VERSION;
-}
-
-static bool on_can_pack(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_PACKED_VERSION;
-}
-
-static bool on_has_tables(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_TABLES_VERSION;
-}
-
-static bool on_has_lifecycle(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_LIFECYCLE_VERSION;
-}
-
-static bool on_has_jobsets(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_JOBSETS_VERSION;
-}
-
-static bool on_has_identities(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_IDENTITY_VERSION;
-}
-
-static bool on_has_set_keys(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_SET_KEYS_VERSION;
-}
-
-static bool on_has_idle_names(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_IDLE_NAMES_VERSION;
-}
-
-static bool on_has_endings(void *context)
-{
-    const struct bench *bench = context;
-    return rk_machine_version(bench->machine) >= RK_ENDINGS_VERSION;
+    return rk_machine_can_serve(bench->machine);
 }
 
 static void set_time(const struct bench *bench)
@@ -290,17 +230,7 @@ static void twin_open(struct bench *bench)
                .cluster = on_cluster,
                .leads = on_leads,
                .group_of = on_group_of,
-               .has_relay = on_has_relay,
-               .can_refill = on_can_refill,
-               .has_worker_forms = on_has_worker_forms,
-               .can_pack = on_can_pack,
-               .has_tables = on_has_tables,
-               .has_lifecycle = on_has_lifecycle,
-               .has_jobsets = on_has_jobsets,
-               .has_identities = on_has_identities,
-               .has_set_keys = on_has_set_keys,
-               .has_endings = on_has_endings,
-               .has_idle_names = on_has_idle_names},
+               .is_upgraded = on_is_upgraded},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -515,14 +445,6 @@ static void reply_across(const struct bench *bench, struct rk_reply *reply)
 static struct rk_reply expected_of(const struct rk_reply *reply)
 {
     struct rk_reply out = *reply;
-    /* The store has no versions: here it does what machines do since version 2. */
-    if (reply->op == RK_OP_QUEUE_PURGE && reply->status == RK_ENOENT)
-        out = (struct rk_reply){.op = reply->op, .ok = true};
-    if (reply->op == RK_OP_QUEUE_RETURN) { /* since version 3 it says so */
-        out.ok = true;
-        for (uint32_t i = 0; i < reply->result_count; i++)
-            out.ok = out.ok && reply->results[i].status == RK_OK;
-    }
     out.results =
         rk_arena_calloc(&twin->arena, reply->result_count + 1, sizeof(*out.results));
     out.result_count = 0;
@@ -585,16 +507,13 @@ static void forgive_rush(struct rk_reply *expected, const struct rk_reply *reply
     expected->job = job;
 }
 
-/* The same for queue.peek, which has times since machine version 8. */
-static void forgive_peek(const struct bench *bench, const struct rk_reply *expected,
-                         struct rk_reply *reply)
+/* The same for queue.peek. */
+static void forgive_peek(const struct rk_reply *expected, struct rk_reply *reply)
 {
     for (uint32_t i = 0; i < reply->message_count && i < expected->message_count; i++) {
         struct rk_delivery_out *seen = &reply->messages[i];
         uint64_t at = expected->messages[i].published_at;
-        if (rk_machine_version(bench->machine) < 8)
-            seen->published_at = seen->due_at = 0;
-        else if (seen->published_at >= at && seen->published_at <= at + RUSH_MS)
+        if (seen->published_at >= at && seen->published_at <= at + RUSH_MS)
             seen->published_at = at;
     }
 }
@@ -723,7 +642,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     reply_across(bench, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);
-    forgive_peek(bench, &expected, &twin->reply);
+    forgive_peek(&expected, &twin->reply);
     compare(&expected, &twin->reply);
 }
 

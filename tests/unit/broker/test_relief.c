@@ -36,12 +36,6 @@ uint64_t rk_broker_now(const struct rk_broker *broker)
     return 1;
 }
 
-uint32_t rk_broker_version(struct rk_broker *broker)
-{
-    (void)broker;
-    return RK_SET_KEYS_VERSION;
-}
-
 struct rk_amount rk_quota_usage(const struct rk_quota_state *quota)
 {
     return quota->max;

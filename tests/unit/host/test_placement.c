@@ -215,53 +215,6 @@ static void test_nodes_that_disagree_do_not_fight(void **state)
     cluster_free(cluster);
 }
 
-/* Removes the placement fields from the node status sections of node 2. */
-static void imitate_older_version(struct cluster *cluster, struct packet *packet)
-{
-    enum { HEADER_SIZE = 49, ADDRESSES = 3, OLDER_VARINTS = 10 };
-    struct rk_reader in, fields;
-    struct rk_buf out;
-    (void)cluster;
-    if (packet->from != 2) return;
-    rk_buf_init(&out);
-    rk_reader_init(&in, rk_buf_slice(&packet->bytes));
-    rk_buf_append_slice(&out, rk_read_bytes(&in, HEADER_SIZE));
-    rk_buf_blob(&out, rk_read_blob(&in));
-    while (rk_reader_left(&in) > 0) {
-        uint16_t kind = rk_read_u16(&in);
-        struct rk_slice body = rk_read_bytes(&in, rk_read_u32(&in));
-        if (kind == RK_SECTION_NODE) {
-            rk_reader_init(&fields, body);
-            for (int i = 0; i < ADDRESSES; i++)
-                (void)rk_read_blob(&fields);
-            for (int i = 0; i < OLDER_VARINTS; i++)
-                (void)rk_read_varint(&fields);
-            body.size -= rk_reader_left(&fields);
-        }
-        rk_buf_u16(&out, kind);
-        rk_buf_u32(&out, (uint32_t)body.size);
-        rk_buf_append_slice(&out, body);
-    }
-    rk_buf_fini(&packet->bytes);
-    packet->bytes = out;
-}
-
-static void test_leaders_are_spread_until_the_last_node_is_upgraded(void **state)
-{
-    (void)state;
-    struct cluster *cluster = open_cluster();
-    cluster->spoil = imitate_older_version;
-    restart(cluster, 2, RK_PLACEMENT_SPREAD);
-    assert_int_equal(cluster_status(cluster, 0).placement.reason, RK_PLACED_BY_VERSION);
-    expect_spread(cluster);
-    expect_no_election(cluster, MOVE_MS);
-    cluster->spoil = NULL;
-    restart(cluster, 2, RK_PLACEMENT_AUTO);
-    expect_reason(cluster, RK_PLACED_BY_LOW_LOAD);
-    expect_together(cluster);
-    cluster_free(cluster);
-}
-
 static void test_a_manual_transfer_moves_only_its_group(void **state)
 {
     (void)state;
@@ -312,7 +265,6 @@ int main(void)
         cmocka_unit_test(test_a_failover_elects_one_node_which_stays),
         cmocka_unit_test(test_differing_settings_give_one_placement),
         cmocka_unit_test(test_nodes_that_disagree_do_not_fight),
-        cmocka_unit_test(test_leaders_are_spread_until_the_last_node_is_upgraded),
         cmocka_unit_test(test_a_manual_transfer_moves_only_its_group),
         cmocka_unit_test(test_leaders_leave_a_skewed_clock_together),
         cmocka_unit_test(test_a_node_that_leads_nothing_knows_the_lag),

@@ -1,8 +1,10 @@
 /* A node that reports ready accepts every operation, from the first millisecond on. */
 #include "cluster.h"
+#include "host/hello.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 #include <stdio.h>
 
 #include <cmocka.h>
@@ -96,45 +98,54 @@ static void test_a_restarted_and_a_joining_node(void **state)
     cluster_free(cluster);
 }
 
+/* The cluster has data of an earlier version, and all its nodes are stopped. */
 static struct cluster *open_old_cluster(void)
 {
     struct cluster *cluster = open_cluster(3, false);
     for (uint32_t i = 0; i < 3; i++)
-        restart_as(cluster, i, 1);
-    for (uint32_t i = 0; i < 3; i++)
-        check_ready_at(cluster, i, 1, 1000);
+        restart_as(cluster, i, RK_MACHINE_VERSION_SERVED - 1);
+    cluster_run(cluster, 20000);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_false(is_ready(cluster, i));
+        cluster_kill(cluster, i, RK_MEMFS_CRASH_KEEP_ALL);
+        cluster->nodes[i].machine_version = 0;
+    }
     return cluster;
 }
 
-static void test_a_rolling_upgrade(void **state)
+static void test_a_majority_upgrades_without_the_other_nodes(void **state)
 {
     (void)state;
     struct cluster *cluster = open_old_cluster();
-    struct rk_host_status status;
-    for (uint32_t i = 0; i < 2; i++) {
-        restart_as(cluster, i, 0);
-        check_ready_at(cluster, i, 1, 2500);
-    }
-    restart_as(cluster, 2, 0);
-    while (!is_ready(cluster, 2)) {
-        rk_host_status(cluster->nodes[0].host, &status);
-        assert_true(status.is_caught_up);
-        assert_true(cluster->now_ms < 60000);
-        cluster_step(cluster);
-    }
-    check_accepts(cluster, 2, 0);
+    cluster_start(cluster, 0);
+    cluster_start(cluster, 1);
+    check_ready_at(cluster, 0, RK_MACHINE_VERSION_SERVED, 4000);
+    check_ready_at(cluster, 1, RK_MACHINE_VERSION_SERVED, 4000);
+    cluster_start(cluster, 2);
+    check_accepts(cluster, 2, 4000);
     cluster_free(cluster);
 }
 
-static void test_an_upgrade_while_an_old_node_is_down(void **state)
+static void test_a_running_node_of_an_old_release_holds_up_the_upgrade(void **state)
 {
     (void)state;
     struct cluster *cluster = open_old_cluster();
-    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
-    for (uint32_t i = 0; i < 2; i++) {
-        restart_as(cluster, i, 0);
-        check_ready_at(cluster, i, 1, 4000);
+    struct rk_host_hello old = {.name = "n3"};
+    struct rk_host_status status;
+    cluster_start(cluster, 0);
+    cluster_start(cluster, 1);
+    for (int attempt = 0; attempt < 20; attempt++) {
+        for (uint32_t i = 0; i < 2; i++)
+            assert_int_equal(rk_host_hello_judge(cluster->nodes[i].host, &old),
+                             RK_HELLO_TOO_OLD);
+        cluster_run(cluster, 1500);
     }
+    rk_host_status(cluster->nodes[0].host, &status);
+    assert_true(status.has_quorum && status.awaits_upgrade && !status.is_caught_up);
+    assert_int_equal(status.groups[0].machine_version, RK_MACHINE_VERSION_SERVED - 1);
+    assert_non_null(
+        strstr(rk_host_start_problem(cluster->nodes[0].host), "n3 runs a release"));
+    check_ready_at(cluster, 0, RK_MACHINE_VERSION_SERVED, 8000);
     cluster_free(cluster);
 }
 
@@ -160,8 +171,8 @@ int main(void)
         cmocka_unit_test(test_a_new_cluster),
         cmocka_unit_test(test_a_new_cluster_with_a_late_node),
         cmocka_unit_test(test_a_restarted_and_a_joining_node),
-        cmocka_unit_test(test_a_rolling_upgrade),
-        cmocka_unit_test(test_an_upgrade_while_an_old_node_is_down),
+        cmocka_unit_test(test_a_majority_upgrades_without_the_other_nodes),
+        cmocka_unit_test(test_a_running_node_of_an_old_release_holds_up_the_upgrade),
         cmocka_unit_test(test_a_follower_that_cannot_send),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -48,35 +48,13 @@ static void test_the_version_rises_once_all_know_it(void **state)
     struct cluster *cluster = open_cluster((const uint32_t[]){3, 2, 1});
     cluster_run(cluster, 4000);
     check_version(cluster, 1);
-    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
-    cluster_run(cluster, 4000);
-    check_version(cluster, 1); /* one that is away may come back as it was */
-    cluster->nodes[2].machine_version = 3;
-    cluster_start(cluster, 2);
+    restart_as(cluster, 2, 3);
     cluster_run(cluster, 5000);
     check_version(cluster, 2);
     restart_as(cluster, 1, 3);
     cluster_run(cluster, 6000);
     check_version(cluster, 3);
     cluster_check_equal(cluster);
-    cluster_free(cluster);
-}
-
-static void test_policy_none_waits_for_the_last_node(void **state)
-{
-    (void)state;
-    static const char none[] = "{\"cache\":\"c\",\"policy\":\"none\"}";
-    struct cluster *cluster = open_cluster((const uint32_t[]){7, 7, 6});
-    cluster_run(cluster, 4000);
-    const struct rk_reply *reply = cluster_ask(cluster, 0, RK_OP_CACHE_CONFIGURE, none);
-    assert_int_equal(reply->status, RK_EUNAVAILABLE);
-    assert_non_null(
-        strstr(reply->text, "policy \"none\" is not supported until all nodes"));
-    reply = cluster_ask(cluster, 0, RK_OP_CACHE_STATS, "{\"cache\":\"c\"}");
-    assert_int_equal(reply->policy.size, 0); /* the old node could not decode it */
-    restart_as(cluster, 2, 7);
-    cluster_run(cluster, 6000);
-    assert_int_equal(cluster_ask(cluster, 0, RK_OP_CACHE_CONFIGURE, none)->status, RK_OK);
     cluster_free(cluster);
 }
 
@@ -204,7 +182,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_version_rises_once_all_know_it),
-        cmocka_unit_test(test_policy_none_waits_for_the_last_node),
         cmocka_unit_test(test_an_older_program_stops_at_the_entry),
         cmocka_unit_test(test_an_older_program_does_not_open_the_snapshot),
         cmocka_unit_test(test_an_older_program_stops_at_a_received_snapshot),

@@ -84,7 +84,7 @@ static void answer(struct fake_link *link, const char *text)
     else if (strncmp(text, "WAIT ", 5) == 0)
         say_wait(link, node->waiting);
     else if (strstr(text, "rukun:meta") != NULL)
-        fake_write(link, "*3\r\n$1\r\n1\r\n$1\r\nc\r\n$1\r\n7\r\n");
+        fake_write(link, "*3\r\n$1\r\n9\r\n$1\r\nc\r\n$1\r\n7\r\n");
     else if (strncmp(text, "HGETALL", 7) == 0)
         fake_write(link, "*0\r\n");
     else if (strncmp(text, "HSET", 4) == 0)
@@ -128,6 +128,12 @@ static const char *cluster_of(void *context)
 {
     (void)context;
     return "c";
+}
+
+static bool is_upgraded(void *context)
+{
+    (void)context;
+    return true;
 }
 
 static bool leads_none(void *context, uint32_t slot)
@@ -184,7 +190,8 @@ static void node_init(struct node *node, const char *query)
                .reply = on_reply,
                .log = on_log,
                .cluster = cluster_of,
-               .leads = leads_none},
+               .leads = leads_none,
+               .is_upgraded = is_upgraded},
     };
     const struct rk_redis_caches_options caches = {
         .struct_size = sizeof(caches),

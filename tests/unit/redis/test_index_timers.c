@@ -80,11 +80,6 @@ static bool is_not(void *context)
     return context == NULL;
 }
 
-static bool is_so(void *context)
-{
-    return context != NULL;
-}
-
 static uint32_t group_of(void *context, struct rk_slice key)
 {
     (void)context;
@@ -109,8 +104,7 @@ static int node_init(void **state)
                .group = group_of,
                .leads = is_not,
                .log = on_log,
-               .hears = on_hears,
-               .has_key_index = is_so},
+               .hears = on_hears},
     };
     assert_int_equal(rk_redis_caches_new(&node.caches, &options), RK_OK);
     turn_until(&node.world, &node.ups, 1);

@@ -110,7 +110,10 @@ struct bench *bench_new(void)
     apply_as(bench, rk_buf_slice(&buf), RK_SLICE_EMPTY, 0, 0);
     rk_buf_fini(&buf);
     rk_machine_lead(bench->machine, bench->now);
-    if (bench_twin() != NULL) bench_twin()->open(bench);
+    if (bench_twin() != NULL) {
+        bench_raise(bench, RK_MACHINE_VERSION);
+        bench_twin()->open(bench);
+    }
     return bench;
 }
 
@@ -128,6 +131,8 @@ void bench_raise(struct bench *bench, uint32_t version)
 {
     struct rk_request raise = {.op = RK_OP_MACHINE_VERSION, .number = version};
     struct rk_buf buf;
+    if (bench_twin() != NULL && rk_machine_version(bench->machine) == RK_MACHINE_VERSION)
+        return;
     rk_buf_init(&buf);
     RK_SET(&raise, NUMBER);
     rk_request_encode(&buf, &raise);

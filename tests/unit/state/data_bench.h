@@ -47,7 +47,8 @@ const struct bench_twin *bench_twin(void);
 
 struct bench *bench_new(void);
 void bench_free(struct bench *bench);
-/* From here on with the behaviour of that version. */
+/* From here on with the behaviour of that version. A bench with a twin always has the
+ * newest one, because Redis has no other. */
 void bench_raise(struct bench *bench, uint32_t version);
 /* Applies the request as the next one of client "c". The reply lives until the next call.
  */

@@ -243,6 +243,7 @@ static void test_responses_share_a_deleted_message_after_a_restore(void **state)
     enum { COUNT = 50, SIZE = 50000 };
     struct bench *bench = *state;
     static char data[SIZE + 1];
+    if (bench_twin() != NULL) return; /* its responses store no messages */
     memset(data, '1', SIZE);
     q_put(bench, data);
     uint64_t first = bench->seq + 1; /* the client acknowledges no response from here on */

@@ -60,7 +60,7 @@ static void test_waits_and_holds(void **state)
     world_close(world);
 }
 
-static void test_lines_have_ages_once_all_nodes_know_them(void **state)
+static void test_lines_have_ages(void **state)
 {
     (void)state;
     struct world *world = world_open();
@@ -71,9 +71,6 @@ static void test_lines_have_ages_once_all_nodes_know_them(void **state)
     assert_int_equal(acquire(world, "a", "eve", 20000), RK_EBUSY);
     struct rk_request list = ask(RK_OP_LOCK_LIST), top = ask(RK_OP_LOCK_TOP);
     struct rk_listed line = world_query(world, &list).listed[0];
-    assert_true(line.owner.size == 0 && line.held_ms == 0 && line.waited_ms == 0);
-    world_raise(world, RK_WORKERS_VERSION);
-    line = world_query(world, &list).listed[0];
     assert_text(line.owner, "ada");
     assert_int_equal(line.held_ms, 500);
     assert_int_equal(line.waited_ms, 200);
@@ -103,8 +100,7 @@ static void test_abandoned_waits_are_listed_on_request(void **state)
     assert_int_equal(acquire(world, "c", "ian", 50000), RK_EBUSY);
     assert_int_equal(world_pass(world, 3000), 2);
     world_pass(world, 1000);
-    assert_int_equal(world_query(world, &list).listed[0].abandoned_ms, 0);
-    world_raise(world, RK_ABANDONED_VERSION);
+    world_raise(world, RK_MACHINE_VERSION);
     assert_int_equal(world_call(world, "eve", &cancel)->status, RK_OK);
     world_pass(world, 500);
 
@@ -137,7 +133,7 @@ static void test_a_reader_that_passes_does_not_hide_a_hung_one(void **state)
     struct world *world = world_open();
     struct rk_request hung = ask_acquire("a", "ada", RK_MODE_SHARED, 0);
     struct rk_request reader = ask_acquire("a", "eve", RK_MODE_SHARED, 20000);
-    world_raise(world, RK_ABANDONED_VERSION);
+    world_raise(world, RK_MACHINE_VERSION);
     assert_int_equal(world_call(world, "ada", &hung)->status, RK_OK);
     assert_int_equal(acquire(world, "a", "bob", 1000), RK_EBUSY);
     assert_true(world_send(world, "eve", 0, &reader)->is_pending);
@@ -179,7 +175,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_and_holds),
-        cmocka_unit_test(test_lines_have_ages_once_all_nodes_know_them),
+        cmocka_unit_test(test_lines_have_ages),
         cmocka_unit_test(test_abandoned_waits_are_listed_on_request),
         cmocka_unit_test(test_a_reader_that_passes_does_not_hide_a_hung_one),
         cmocka_unit_test(test_deadlocks_count_once),

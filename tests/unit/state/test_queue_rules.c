@@ -372,6 +372,7 @@ static void test_lower_fence_is_refused(void **state)
     assert_int_equal(publish_fenced(bench, "t", 4, "lock")->status, RK_EFENCE);
     assert_int_equal(publish_fenced(bench, "t", 9, "lock")->status, RK_OK);
     assert_int_equal(q_info(bench, "t")->ready, 1);
+    if (bench_twin() != NULL) return; /* only machine version 1 leaves no floor */
     bench_pass(bench, 86400000);
     assert_int_equal(publish_fenced(bench, "t", 1, "lock")->status, RK_OK);
 }
@@ -396,7 +397,8 @@ static void test_purge_with_messages_in_flight(void **state)
     assert_int_equal(q_ready(bench, "t"), 0);
     bench_pass(bench, 100000);
     q_take(bench, "t", NULL, NULL);
-    assert_int_equal(q_simple(bench, RK_OP_QUEUE_PURGE, "unknown"), RK_ENOENT);
+    assert_int_equal(q_simple(bench, RK_OP_QUEUE_PURGE, "unknown"),
+                     rk_machine_can_serve(bench->machine) ? RK_OK : RK_ENOENT);
 }
 
 static void publish_many(struct bench *bench, int calls)

@@ -340,7 +340,8 @@ static void test_dead_after_sixteen_deliveries(void **state)
     assert_int_equal(reply->message_count, 1);
     assert_true(is_text(reply->messages[0].message.bytes, "\"body\""));
     assert_int_equal(reply->messages[0].attempt, 17);
-    assert_int_equal(reply->messages[0].headers.count, 1);
+    bool has_reason = rk_machine_version(bench->machine) >= RK_WORKERS_VERSION;
+    assert_int_equal(reply->messages[0].headers.count, 1 + has_reason);
     assert_true(is_text(reply->messages[0].headers.items[0].name, "trace"));
     assert_true(is_text(reply->messages[0].headers.items[0].value, "77"));
     struct rk_delivery_id old, new;
@@ -421,7 +422,8 @@ static void test_redrive(void **state)
     }
     request.to = text_slice("elsewhere");
     RK_SET(&request, TO);
-    assert_int_equal(bench_call(bench, &request)->status, RK_ERANGE);
+    if (!rk_machine_can_serve(bench->machine))
+        assert_int_equal(bench_call(bench, &request)->status, RK_ERANGE);
     request.to = text_slice("t/dead");
     assert_int_equal(bench_call(bench, &request)->status, RK_ERANGE);
     assert_int_equal(q_simple(bench, RK_OP_QUEUE_REDRIVE, "nowhere"), RK_ENOENT);

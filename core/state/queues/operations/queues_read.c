@@ -105,8 +105,6 @@ static enum rk_status peek_line(const struct rk_machine *machine,
         line->failures = message->failures;
         line->alone = is_suspect(message);
     }
-    /* An older node that forwarded the request could not decode the times. */
-    if (machine->version < 8) return status;
     line->published_at = rk_calendar_timestamp(machine, message->published_ms);
     const struct rk_timer *timer = &message->object.timer;
     if (message->state == RK_MESSAGE_READY) return status;

@@ -157,7 +157,7 @@ void rk_shard_client_closed(struct rk_shard *shard, struct rk_slice client)
         bool is_kept = rk_keeper_owns(group, RK_OP_CALL_CLOSE);
         const struct rk_machine *machine =
             is_kept ? shard->keeper->machine : group->machine;
-        if (!group->is_serving || machine == NULL || rk_machine_version(machine) < 2 ||
+        if (!group->is_serving || machine == NULL || !rk_machine_can_serve(machine) ||
             !rk_machine_knows(machine, client))
             continue;
         if (is_kept) {
@@ -173,7 +173,7 @@ void rk_shard_client_closed(struct rk_shard *shard, struct rk_slice client)
 /* Of a call that was answered, which is nothing to be undone, and goes the same way. */
 void rk_shard_note(struct rk_shard *shard, struct rk_request *request)
 {
-    if (rk_machine_version(shard->groups[0]->machine) >= 4)
+    if (rk_machine_can_serve(shard->groups[0]->machine))
         internal(shard->groups[0], request);
 }
 

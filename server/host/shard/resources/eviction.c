@@ -197,7 +197,7 @@ void rk_shard_evict(struct rk_shard *shard)
     shard->eviction_ms = now;
     uint64_t evictable = 0, limit = account->outlook.limit_bytes;
     for (uint32_t id = 1; id <= shard->loop->group_count; id++)
-        if (rk_machine_version(shard->groups[id]->machine) >= 4)
+        if (rk_machine_can_serve(shard->groups[id]->machine))
             evictable += rk_machine_evictable_bytes(shard->groups[id]->machine);
     account->can_evict = evictable > 2 * (limit / RK_CACHES_KEEP_DIVISOR);
     account->can_evict_sets = set_eviction_of(shard, 1, true).bytes != 0;

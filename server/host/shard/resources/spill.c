@@ -73,7 +73,7 @@ static void survey_group(struct survey *survey, struct rk_group *group)
     survey->topic_count += topic_count;
     /* A stalled group must not use up the spills of the others. */
     if (!rk_group_is_stalled(group)) survey->pending_count += group->spills.count;
-    if (rk_machine_version(group->machine) >= RK_BACKLOG_VERSION) survey->can_spill = true;
+    if (rk_machine_can_serve(group->machine)) survey->can_spill = true;
 }
 
 /* What the topics that a spill request names have to spill. */

@@ -32,8 +32,7 @@ void rk_group_report_consumers(struct rk_group *group, struct rk_slice report)
 {
     struct rk_request request;
     struct rk_call *call;
-    if (rk_machine_version(group->machine) < rk_op_info(RK_OP_CONSUMERS_REPORT)->version)
-        return;
+    if (!rk_machine_can_serve(group->machine)) return;
     rk_request_init(&request, RK_OP_CONSUMERS_REPORT);
     request.forward = true;
     request.value = (struct rk_value){report, RK_ENCODING_RAW};

@@ -1,5 +1,4 @@
--- Makes the nodes and the near caches drop their copies of cleared entries. Older nodes drop those
--- of all caches.
+-- Makes the nodes and the near caches drop their copies of cleared entries.
 --- @include "lib/clock.lua"
 --- @include "lib/json_text.lua"
 

@@ -5,7 +5,7 @@
 -- an item of the table `request`.
 --
 -- The whitespace in a record identifies its operation: a tab for put, a space for add, LF for delete
--- and CR for touch. tonumber ignores it, so older nodes read these records.
+-- and CR for touch. tonumber ignores it.
 --- @include "lib/records.lua"
 --- @include "caches/cache_headroom.lua"
 --- @include "caches/cache_cleared.lua"
@@ -16,14 +16,13 @@ local must_check = ARGV[RK_CHANGE_MUST_CHECK]
 -- Returns the record of an earlier attempt, or else a refusal: `gone` if that attempt is confirmed,
 -- and `evicted` if its record may have been evicted.
 local function recall()
-    local keep, first = ARGV[RK_CHANGE_KEEP_MS], tonumber(ARGV[RK_CHANGE_FIRST_UNANSWERED])
+    local keep, first = ARGV[RK_CHANGE_KEEP_MS], ARGV[RK_CHANGE_FIRST_UNANSWERED] + 0
     if keep == '0' then return nil end
     request_name = KEYS[#KEYS - 1]:sub(#KEYS[1] + #':request:' + 1)
     local client, seq = request_name:match('^(.*)/(%d+)$')
     request = {
         [RK_ARG_OP] = '', [RK_ARG_CLIENT] = client, [RK_ARG_SEQ] = seq,
-        [RK_ARG_FIRST_UNANSWERED] = first or 0, [RK_ARG_KEEP_MS] = keep, is_cache = true,
-        [RK_ARG_FEATURES] = first and RK_FEATURE_TABLES .. RK_FEATURE_PACKED or '',
+        [RK_ARG_FIRST_UNANSWERED] = first, [RK_ARG_KEEP_MS] = keep, is_cache = true,
     }
     local known = tables().get(KEYS[1], 'request', request_name)
     if known then return known end
@@ -50,6 +49,6 @@ local function remember(record)
     if records then
         record_store(request, records, record)
     elseif request then
-        tables().set(request, KEYS[1], 'request', request_name, record, request[RK_ARG_KEEP_MS])
+        tables().set(KEYS[1], 'request', request_name, record, request[RK_ARG_KEEP_MS])
     end
 end

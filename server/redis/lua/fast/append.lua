@@ -13,7 +13,7 @@ local function append(a, step, last, skipped, base, s)
     local head, crc = a[RK_ENTER_ID_HEAD], a[RK_ENTER_ID_CRC] + 0
     local bits, bit_count = a[RK_ENTER_ID_BITS] + 0, a[RK_ENTER_ID_BIT_COUNT] + 0
     -- Reading a header reads the body too, so only small messages are packed.
-    local n, order, packed_cost_max = 0, s[RK_SUMMARY_ORDER], may_pack(a) and 2560 or -1
+    local n, order, packed_cost_max = 0, s[RK_SUMMARY_ORDER], 2560
     local number = math.max(s[RK_SUMMARY_LAST], now - 1577836800001) -- see id_next
     for at = RK_ENTER_END, last - 1, step do
         if not (skipped and skipped[at]) then
@@ -24,7 +24,6 @@ local function append(a, step, last, skipped, base, s)
             ttl_ms = ttl_ms == '0' and s[RK_SUMMARY_TTL_MS] or ttl_ms + 0
             local expires_at = ttl_ms ~= 0 and now + ttl_ms or 0
             local lead = number + 1577836800000 - now
-            if lead ~= 0 and not has_tables(a) then lead = 0 end
             if cost + 0 <= packed_cost_max then -- see header_read
                 local kind = priority + (ttl_ms == 0 and 128 or 144)
                 if lead > 0 and lead < 2 ^ 32 and order < 2 ^ 48 then
@@ -49,7 +48,7 @@ local function append(a, step, last, skipped, base, s)
             bodies = with_pair(bodies, id, body)
             local publish_id, dedup_ms = a[at + RK_MSG_PUBLISH_ID], s[RK_SUMMARY_DEDUP_MS]
             if publish_id ~= '' and dedup_ms ~= 0 then
-                tables().set(a, base, 'id', publish_id, text(now + dedup_ms) .. ' ' .. id, dedup_ms)
+                tables().set(base, 'id', publish_id, text(now + dedup_ms) .. ' ' .. id, dedup_ms)
             end
         end
     end

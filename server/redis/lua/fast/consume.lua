@@ -89,7 +89,7 @@ local function hand_out(a, last, base, ids, until_ms)
 end
 
 local function delivery_announce(a, base, waiters, until_ms, is_last)
-    local is_urgent = is_soon(a, until_ms)
+    local is_urgent = is_soon(until_ms)
     if not is_urgent and not (is_last and takes_turns(waiters)) then return end
     local due_at = first_timer(base)
     if is_last and turns_announce(a, base, waiters, 0, 0, math.min(due_at, until_ms) - now) then
@@ -102,8 +102,7 @@ return function(a, last, base, s, waiters)
     local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
     local visibility_ms = tonumber(a[RK_CONSUME_VISIBILITY_MS]) or s[RK_SUMMARY_VISIBILITY_MS]
     if s[RK_SUMMARY_IS_PAUSED] == 1 or visibility_ms == 0 or a[RK_ARG_GRACE_MS] ~= '' or
-        flags:find(RK_FLAGS_BUT(RK_TAKE_GROUP_BATCH, RK_TAKE_DETAILS, RK_TAKE_NAMES_ONLY,
-            RK_TAKE_KEYED)) or
+        flags:find(RK_FLAGS_BUT(RK_TAKE_GROUP_BATCH, RK_TAKE_DETAILS, RK_TAKE_KEYED)) or
         not RK_ONLY(a, 0, 'CONSUME', 'MAX VISIBILITY_MS BYTES CONSUMER AWAIT_MS FLAGS NODE') then
         return nil
     end
@@ -151,5 +150,5 @@ return function(a, last, base, s, waiters)
     if until_ms < s[RK_SUMMARY_DUE_AT] then s[RK_SUMMARY_DUE_AT] = until_ms end
     response[RK_TAKEN_LEFT], s[RK_SUMMARY_POPPABLE] = poppable - count, poppable - count
     s[RK_SUMMARY_DELIVERED] = s[RK_SUMMARY_DELIVERED] + count
-    return response, true, flags:find(RK_TAKE_NAMES_ONLY, 1, true) and ids
+    return response, true, ids
 end

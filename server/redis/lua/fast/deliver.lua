@@ -26,7 +26,7 @@ end
 local function marks_save(marks)
     local base, suffix = KEYS[RK_KEYS_TOPIC], ' until=' .. text(now + WATERMARK_MS)
     for key, seq in pairs(marks) do
-        if seq ~= 0 then tables().set(ARGV, base, 'mark', key, text(seq) .. suffix, WATERMARK_MS) end
+        if seq ~= 0 then tables().set(base, 'mark', key, text(seq) .. suffix, WATERMARK_MS) end
     end
 end
 

@@ -19,7 +19,7 @@ local function summary_make(a, base)
     if not paused or s[RK_SUMMARY_NUMBER] == '0' then return nil end
     for i = 1, RK_SUMMARY_DEDUP_MS do s[i] = s[i] + 0 end
     s[RK_SUMMARY_DUE_AT], s[RK_SUMMARY_IS_PAUSED] = 0, paused + 0
-    s[RK_SUMMARY_IS_STORED] = may_pack(a) and not has_jobs and 1 or 0
+    s[RK_SUMMARY_IS_STORED] = has_jobs and 0 or 1
     s[RK_SUMMARY_IS_PROBED], s[RK_SUMMARY_HAS_STATES] = 0, 1
     s[RK_SUMMARY_TOP] = (levels or '0'):byte() - 48
     s[RK_SUMMARY_HISTORY], s[RK_SUMMARY_LEVELS] = history or '', levels or '0'

@@ -7,7 +7,7 @@ local function jobset_create(topic, incarnation, from)
     local jobset = {name = name, topic = topic, event_id = ARGV[RK_OPEN_EVENT_ID], retained = 0}
     for i = 2, #sets.FIELDS do jobset[sets.FIELDS[i]] = 0 end
     for _, field in ipairs(sets.MORE) do jobset[field] = 0 end
-    jobset.incarnation, jobset.created_at, jobset.is_extended = incarnation, now, sets.may_extend
+    jobset.incarnation, jobset.created_at = incarnation, now
     jobset.ttl_ms, jobset.keep_ms = ARGV[RK_OPEN_TTL_MS] + 0, ARGV[RK_OPEN_KEEP_MS] + 0
     jobset.fingerprint = ARGV[RK_OPEN_FINGERPRINT] + 0
     extend(topic)

@@ -98,7 +98,7 @@ function operations.info(topic, jobset)
     local WAITING = 4 -- enum rk_step_state
     if not jobset then return unknown() end
     local line = jobset_show(jobset, true)
-    for number = 1, jobset.is_extended and 3 or 0 do
+    for number = 1, 3 do
         local at = RK_SET_MORE_END + (number - 1) * RK_STEP_OUT_END
         local stored = call('HGET', topic.base .. ':sets:steps', number .. jobset.name)
         line[at + RK_STEP_OUT_STATE] = stored and WAITING or jobset['step' .. number]

@@ -16,8 +16,7 @@ local function owners_note(jobset)
     local old, job, ids = owners_of(jobset), ARGV[RK_SEAL_JOB], {}
     local is_release = ARGV[RK_SEAL_TTL_MS] + 0 <= RELEASE_MS
     local is_retained = jobset.retained > now and jobset.retainer ~= ANY_RETAINER
-    if not old and (not ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_IDLE_NAMES, 1, true) or
-        is_retained and (is_release or ARGV[RK_SEAL_RETAINER] + 0 == ANY_RETAINER)) then
+    if not old and is_retained and (is_release or ARGV[RK_SEAL_RETAINER] + 0 == ANY_RETAINER) then
         return
     end
     for id in (is_retained and old or ''):gmatch('%S+') do

@@ -34,7 +34,7 @@ function jobsets()
     local sets = {OPEN = OPEN, RUNNING = RUNNING, COMPLETE = COMPLETE, CANCELLED = CANCELLED,
         PENDING = PENDING, DEAD = DEAD, REMOVED = REMOVED, COUNTERS = COUNTERS, FIELDS = FIELDS,
         MORE = MORE, HEADER = HEADER, BUCKETS = BUCKETS, SET_BYTES = 640, ROW_BYTES = 112,
-        KEY_BYTES = 72, may_extend = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_SET_KEYS, 1, true)}
+        KEY_BYTES = 72}
     jobsets = function() return sets end
 
     -- --- records
@@ -48,8 +48,7 @@ function jobsets()
         local values = {struct.unpack(RECORD, record)}
         local event_id, at = record:match('^(%Z*)%z?()', values[#FIELDS + 1])
         local more = at <= #record and {struct.unpack(MORE_RECORD, record, at)} or {}
-        jobset = {name = name, topic = topic, event_id = event_id,
-            is_extended = more[1] or sets.may_extend}
+        jobset = {name = name, topic = topic, event_id = event_id}
         for i = 1, #FIELDS do jobset[FIELDS[i]] = values[i] end
         for i = 1, #MORE do jobset[MORE[i]] = more[i] or 0 end
         at = more[#MORE + 1] or #record + 1 -- an origin and a retention may follow
@@ -116,12 +115,11 @@ function jobsets()
         defer(function()
             if topic.loaded_sets[jobset.name] ~= jobset then return end
             assert(jobset.total == jobset.pending + jobset.done + jobset.dead + jobset.removed)
-            if jobset.is_extended then sets.shelve(jobset) end
+            sets.shelve(jobset)
             local retained = jobset.retained ~= 0 and
                 struct.pack('<dd', jobset.retained, jobset.retainer) or ''
             call('HSET', topic.base .. ':sets', jobset.name, packed(jobset, RECORD, FIELDS) ..
-                jobset.event_id ..
-                (jobset.is_extended and '\0' .. packed(jobset, MORE_RECORD, MORE) or '') ..
+                jobset.event_id .. '\0' .. packed(jobset, MORE_RECORD, MORE) ..
                 (jobset.origin and struct.pack('<I4', jobset.origin) or '') .. retained)
         end)
     end
@@ -171,7 +169,7 @@ function jobsets()
     end
 
     function sets.is_keyed(jobset)
-        return jobset.is_extended and jobset.state == OPEN and jobset.keys == jobset.added
+        return jobset.state == OPEN and jobset.keys == jobset.added
     end
 
     function sets.state_set(jobset, state, ended_at, expires_at)
@@ -229,7 +227,7 @@ function jobsets()
         local stored = call('HGET', topic.base .. ':sets:steps', field)
         if not stored then return nil end
         call('HDEL', topic.base .. ':sets:steps', field)
-        if jobset.is_extended then jobset['step' .. number] = state end
+        jobset['step' .. number] = state
         sets.touch(jobset, -#stored)
         return cmsgpack.unpack(stored)
     end
@@ -254,12 +252,9 @@ function jobsets()
             headers[#headers + 1] = {name .. '-' .. counter, text(jobset[counter])}
         end
         step.body = with_headers(step.body, headers)
-        if jobset.is_extended then
-            step.body = sets.tagged(step.body, STEP_HEADER, jobset.incarnation, number - 1,
-                topic.name)
-            call('HSET', topic.base .. ':sets:steps', 'w' .. text(jobset.incarnation), jobset.name)
-            schedule(jobset)
-        end
+        step.body = sets.tagged(step.body, STEP_HEADER, jobset.incarnation, number - 1, topic.name)
+        call('HSET', topic.base .. ':sets:steps', 'w' .. text(jobset.incarnation), jobset.name)
+        schedule(jobset)
         step.cost = cost_of(step, step.body)
         if step.deliver_at == 0 and step.delay_ms ~= 0 then step.deliver_at = at + step.delay_ms end
         outboxes().append(topic, step, {step.topic}, at)
@@ -295,7 +290,7 @@ function jobsets()
         if jobset.state ~= COMPLETE or jobset.dead > 0 then return end
         if jobset.removed == 0 then step_send(jobset, 2, at) end
         -- The set can neither change nor be cancelled any more.
-        for number = 2, jobset.is_extended and 3 or 0 do step_take(jobset, number, SKIPPED) end
+        for number = 2, 3 do step_take(jobset, number, SKIPPED) end
     end
 
     function sets.abort(jobset, state, at)
@@ -332,9 +327,7 @@ function jobsets()
     -- budget ends first, the timer stays due.
     local function outlives_letters(jobset, at)
         local ROWS_PER_TIMER = 8
-        if not jobset.is_extended or jobset.state ~= COMPLETE or jobset.dead == 0 then
-            return false
-        end
+        if jobset.state ~= COMPLETE or jobset.dead == 0 then return false end
         sets.touch(jobset, 0)
         for ordinal = jobset.letters_from, jobset.total - 1 do
             jobset.letters_from, timers_left = ordinal, timers_left - 1 / ROWS_PER_TIMER
@@ -359,7 +352,7 @@ function jobsets()
             if at < deadline_of(jobset) then return end
         end
         if jobset.state == OPEN then return sets.abort(jobset, EXPIRED, at) end
-        if jobset.pending > 0 and jobset.is_extended then -- on_abort follows their removal
+        if jobset.pending > 0 then -- on_abort follows their removal
             return sets.state_set(jobset, jobset.state, jobset.ended_at, now + CANCEL_WAIT_MS)
         end
         if not outlives_letters(jobset, at) then sets.delete(jobset) end

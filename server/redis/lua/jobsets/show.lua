@@ -5,7 +5,6 @@
 local function jobset_show(jobset, is_read)
     local line = {[RK_SET_OUT_NAME] = jobset.name}
     for i, field in ipairs(jobsets().FIELDS) do line[RK_SET_OUT_NAME + i] = jobset[field] end
-    if not jobset.is_extended then return line end -- older nodes can read a stored response
     local is_idle = is_read and jobset.state == jobsets().OPEN
     line[RK_SET_MORE_DIGEST] = jobset.digest
     line[RK_SET_MORE_KEYED] = jobsets().is_keyed(jobset) and 1 or 0

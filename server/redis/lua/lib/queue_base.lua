@@ -13,9 +13,7 @@ local function text(number)
     return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)
 end
 
--- The features of the request `a`. They decide what it writes: every script reads all formats.
-local function may_pack(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_PACKED, 1, true) end
-local function has_tables(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_TABLES, 1, true) end
+-- `a` holds the arguments of the request.
 local function is_limited(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_MAXMEMORY, 1, true) end
 
 -- Tells the nodes that jobs have ended: the byte 1, and then how and their IDs between spaces. A
@@ -24,11 +22,9 @@ local function ended_announce(a, how, ids)
     notify(a[RK_ARG_CHANNEL], '\1' .. how .. ' ' .. table.concat(ids, ' '))
 end
 
--- Whether waiting consumers could miss a timer at that time. From format 4 on, their nodes read the
--- timers at least every 10 s (RK_AWAIT_AGAIN_MS).
-local function is_soon(a, at)
-    return at < now + 11000 or not a[RK_ARG_FEATURES]:find(RK_FEATURE_JOBSETS, 1, true)
-end
+-- Whether waiting consumers could miss a timer at that time. Their nodes read the timers at least
+-- every 10 s (RK_AWAIT_AGAIN_MS).
+local function is_soon(at) return at < now + 11000 end
 
 -- A packed message has a header before its body in `:msg`, and needs no entry in `:state`. The
 -- first byte is 128 plus the priority, plus 16 if the header has an expiry time, plus 32 if it ends

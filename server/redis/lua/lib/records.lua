@@ -130,8 +130,7 @@ local function record_put(a, found, packed, is_renewed)
 end
 
 -- Deletes the records that the client no longer needs, and stores the response if there is one.
--- short: what to store in its place. An older node cannot expand that, and finds the status
--- unknown_outcome instead. The script must have made its first write.
+-- short: what to store in its place. The script must have made its first write.
 local function record_store(a, found, response, short)
     local key, kept, live, item = found.key, found.kept, found.live, found.item
     local seq, first = a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED] + 0
@@ -144,14 +143,12 @@ local function record_store(a, found, response, short)
         call('HDEL', key, 'aging')
         found.aging = nil
     end
-    local is_item = item and (item.expires_at or has_tables(a))
-    local fits = not value or is_item and item.has_room or
-        not is_item and (live and #live or 0) + #value <= 512
-    if fits and (live and kept or may_pack(a)) and
-        (live or seq + 0 == first and call('HLEN', key) == 1) then
+    local fits = not value or item and item.has_room or
+        not item and (live and #live or 0) + #value <= 512
+    if fits and (live or seq + 0 == first and call('HLEN', key) == 1) then
         local packed = struct.pack(value and '<dc0Bc0I4c0' or '<dc0', first, live or '', #seq, seq,
             value and #value, value)
-        if is_item and record_put(a, found, packed, value ~= nil) then return end
+        if item and record_put(a, found, packed, value ~= nil) then return end
         return call('SET', key, packed, 'PX',
             value and a[RK_ARG_KEEP_MS] or text(math.max(call('PTTL', key), 1)))
     end
@@ -167,7 +164,5 @@ local function record_store(a, found, response, short)
     end
     call('HSET', key, unpack(fields, 1, value and #fields or 2))
     if value then call('PEXPIRE', key, a[RK_ARG_KEEP_MS]) end
-    if value and not live and has_tables(a) and not a.has_fractions then
-        records_expire(a, found)
-    end
+    if value and not live and not a.has_fractions then records_expire(a, found) end
 end

@@ -66,13 +66,11 @@ local function tables()
 
     local covered = {} -- bucket -> the expiry time of the last item that this script has set
 
-    -- `a` holds the arguments of the request. An item without a name always has its own key.
-    function items.set(a, base, kind, name, value, ttl_ms)
+    -- An item without a name always has its own key.
+    function items.set(base, kind, name, value, ttl_ms)
         local key = base .. ':' .. kind .. ':' .. name
+        if name == '' then return call('SET', key, value, 'PX', keep_ms(ttl_ms)) end
         local bucket, sweeps = items.bucket(base, kind, name)
-        if name == '' or not has_tables(a) and call('HEXISTS', bucket, name) == 0 then
-            return call('SET', key, value, 'PX', keep_ms(ttl_ms))
-        end
         if items.write(bucket, name, value, now + ttl_ms, covered[bucket] == now + ttl_ms) then
             call('DEL', key)
             if sweeps then items.sweep(bucket) end

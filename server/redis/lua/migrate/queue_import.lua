@@ -22,7 +22,6 @@ function import.jobset(topic)
     local shrunk_total = tonumber(ARGV[RK_SAVED_SET_SHRUNK_TOTAL])
     if shrunk_total then jobset.shrunk, jobset.total, jobset.done = 1, shrunk_total, shrunk_total end
     jobset.digest = ARGV[RK_SAVED_SET_DIGEST] + 0
-    jobset.is_extended = shrunk_total or jobset.digest ~= 0
     sets.state_set(jobset, ARGV[RK_SAVED_SET_STATE] + 0, ARGV[RK_SAVED_SET_ENDED_AT] + 0,
         ARGV[RK_SAVED_SET_EXPIRES_AT] + 0)
     if jobset.state == sets.RUNNING or jobset.state >= sets.CANCELLED then

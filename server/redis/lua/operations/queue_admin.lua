@@ -178,5 +178,5 @@ local function main()
 end
 
 local answer = finish(main())
-if has_endings and dropped[1] then endings().dropped(dropped, answer) end
+if dropped[1] then endings().dropped(dropped, answer) end
 return answer

@@ -6,7 +6,7 @@
 local flags = ARGV[RK_CONSUME_FLAGS] or ''
 local is_group_batch, has_details = flags:find(RK_TAKE_GROUP_BATCH), flags:find(RK_TAKE_DETAILS)
 -- Of each delivery: the message id alone, or id, attempt and home unless those are 1 and ''.
-local names = ARGV[RK_ARG_CLIENT] ~= '' and flags:find(RK_TAKE_NAMES_ONLY) and {}
+local names = ARGV[RK_ARG_CLIENT] ~= '' and {}
 
 local function due_in(topic, rate_wait_ms)
     local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
@@ -31,8 +31,7 @@ local function job_taken(topic, m, consumer)
         end
         if home.jobs == 0 then set(home, 'jobs', 1) end
         call('ZADD', home.base .. ':jobs', now_text, m.id)
-        job = {topic = topic.name, published = text(published_ms(home, m)),
-            has_key = not has_tables(ARGV) or nil}
+        job = {topic = topic.name, published = text(published_ms(home, m))}
     end
     job.attempts, job.taken, job.consumer = text(m.attempt), now_text, consumer
     if topic.keep_ms ~= 0 then job.keep_ms = text(topic.keep_ms) end
@@ -96,7 +95,7 @@ end
 local function refill(stored)
     local topic, out = topic_begin(), {}
     local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
-    local collects = has_lifecycle and not flags:find(RK_TAKE_KEYED) and
+    local collects = not flags:find(RK_TAKE_KEYED) and
         ARGV[RK_CONSUME_MAX] ~= '0' and visibility_ms ~= 0 and not topic.is_absent
     local answer = collects and (topic.dead_topic or '') ~= '' and outboxes().unwatched(topic)
     if answer then return answer end

@@ -95,7 +95,7 @@ local function deliver(topic, inputs, allowed)
             elseif must_wait(topic, input) then
                 break
             else
-                if has_worker_forms and input.scope ~= '0' and repeated(topic, input) then
+                if input.scope ~= '0' and repeated(topic, input) then
                     duplicates[#duplicates + 1] = count
                 end
                 publish_one(topic, input)

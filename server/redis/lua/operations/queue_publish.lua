@@ -31,7 +31,7 @@ local function publish(topic)
     for i, input in ipairs(inputs) do
         local id, is_duplicate = publish_one(topic, input)
         out[i] = id
-        if is_duplicate and has_lifecycle then out[size + 1], size = i - 1, size + 1 end
+        if is_duplicate then out[size + 1], size = i - 1, size + 1 end
     end
     if topic.routed then outboxes().flush(topic) end
     local added = joined and joined()
@@ -40,7 +40,7 @@ local function publish(topic)
         local ttl_ms = ARGV[RK_ENTER_FENCE_MS]
         local value = format('%.0f until=%.0f', fence, now + ttl_ms)
         if fence_name then
-            tables().set(ARGV, topic.base, 'fence', fence_name, value, ttl_ms)
+            tables().set(topic.base, 'fence', fence_name, value, ttl_ms)
         else
             call('SET', topic.base .. ':fence', value, 'PX', keep_ms(ttl_ms))
         end

@@ -211,7 +211,7 @@ local function job_read(home, id)
     end
     if job.state == '' then job.state = 'removed' end
     if job.topic == '' then return nil end
-    local is_dead = has_lifecycle and job.state == 'dead'
+    local is_dead = job.state == 'dead'
     return (is_dead or job.ended == 0 or now < job.ended + job.keep_ms) and job
 end
 
@@ -384,7 +384,7 @@ local function main()
 end
 
 local answer = finish(main())
-if has_endings and ARGV[RK_ARG_OP] == 'numbers' and answer[RK_REPLY_STATUS] == RK_OK and
+if ARGV[RK_ARG_OP] == 'numbers' and answer[RK_REPLY_STATUS] == RK_OK and
     endings().idle(opened[KEYS[RK_KEYS_TOPIC]]) then
     -- The number is 1 unless a drop has marked the topic for this end.
     return refuse(RK_ENOENT, 'topic', 'there is no such topic',

@@ -110,7 +110,7 @@ local function redrive_named(topic, base, from, to)
     for i = RK_REDRIVE_END + 1, #ARGV do
         local dead = from and message_load(from, ARGV[i])
         local m = not dead and
-            (message_load(base, ARGV[i]) or has_lifecycle and letters().find(base, '\0' .. ARGV[i]))
+            (message_load(base, ARGV[i]) or letters().find(base, '\0' .. ARGV[i]))
         local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
         if m and m.state ~= 'F' and (m.source or '') ~= '' and topic == base then
             is_moved = move_letter(m)

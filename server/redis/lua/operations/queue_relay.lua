@@ -18,7 +18,7 @@ function relay.routes(topic)
         begin()
         extend(topic)
         set(topic, 'routes_version', version)
-        if has_endings then set(topic, 'ended', 'yes') end
+        set(topic, 'ended', 'yes')
         return answer_of()
     end
     local answer = topic.number == 0 and not_yet(RK_KEYS_END + 1)
@@ -54,7 +54,7 @@ function relay.watermark(topic)
         local name = stream .. ':' .. ARGV[RK_MARK_SOURCE]
         local known = tables().get(topic.base, 'mark', name) or '0'
         local seq = math.max(ARGV[RK_MARK_SEQ] + 0, known:match('^%d+') + 0)
-        tables().set(ARGV, topic.base, 'mark', name,
+        tables().set(topic.base, 'mark', name,
             text(seq) .. ' until=' .. text(now + WATERMARK_MS), WATERMARK_MS)
     end
     return answer_of()

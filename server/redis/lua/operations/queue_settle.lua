@@ -127,7 +127,7 @@ end
 -- A message that has no job yet gets one, as in rk_job_cancelled.
 function settle.delete(topic, m)
     local job = job_of(topic, m) or false
-    if not job and has_worker_forms and topic.keep_ms ~= 0 and not topic.is_dead then
+    if not job and topic.keep_ms ~= 0 and not topic.is_dead then
         local home = job_home(topic, m)
         if home.jobs == 0 then set(home, 'jobs', 1) end
         job = job_load(home, m.id)

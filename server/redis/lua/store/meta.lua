@@ -19,7 +19,7 @@ end
 -- A node raises the format once its whole cluster supports the new one. Older binaries then reject
 -- the data. If Redis takes no writes now, the node asks again later.
 -- A full Redis checks only the first write.
-if held[2] == ARGV[RK_META_CLUSTER] and
+if held[2] == ARGV[RK_META_CLUSTER] and ARGV[RK_META_MAY_RAISE] == '1' and
     (tonumber(held[1]) or math.huge) < ARGV[RK_META_FORMAT] + 0 and
     type(redis.pcall('HDEL', KEYS[1], '')) ~= 'table' then
     redis.call('HSET', KEYS[1], 'format', ARGV[RK_META_FORMAT])

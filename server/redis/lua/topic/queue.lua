@@ -64,9 +64,6 @@ local needs_listing = false
 local opened = {}
 local outboxes, fairness, letters, tasks, jobsets -- these build the modules of later parts
 local deferred -- what has to be written once, before the topics are saved
-local has_worker_forms = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_WORKERS, 1, true)
-local has_lifecycle = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_LIFECYCLE, 1, true)
-local has_endings = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_ENDINGS, 1, true)
 
 -- --- topics
 
@@ -163,8 +160,8 @@ local function topic_create(topic, name)
         set(topic, field, 0)
     end
     -- An earlier topic of this name may have left IDs and deduplication keys: see queue_end.lua.
-    set(topic, 'last', has_endings and math.max(topic.last, now - EPOCH_MS - 1) or topic.last)
-    if has_endings then set(topic, 'dropped', topic.last) end
+    set(topic, 'last', math.max(topic.last, now - EPOCH_MS - 1))
+    set(topic, 'dropped', topic.last)
     set(topic, 'number', number)
     set_usual(topic)
 end
@@ -406,7 +403,7 @@ end
 -- Those who wait look again when the first timer runs out: they have to know of a sooner one.
 local function timer_set(topic, m, at)
     local due = topic.base .. ':due'
-    if not topic.wakes and is_soon(ARGV, at) and is_awaited(topic) then
+    if not topic.wakes and is_soon(at) and is_awaited(topic) then
         local first = call('ZRANGE', due, 0, 0, 'WITHSCORES')[2]
         if not first or at < first + 0 then topic.wakes = true end
     end

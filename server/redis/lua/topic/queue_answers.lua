@@ -16,8 +16,7 @@ local function not_yet(at)
     if ARGV[RK_MADE_NUMBER] == '' then return {RK_NEEDS_LISTING, now_us, 0} end
     if is_as_told(at) then return false end
     -- With the same history, the name was removed because an earlier topic has just ended.
-    local is_unlisted = has_endings and
-        call('HGET', KEYS[at + 1], 'history') == ARGV[RK_MADE_HISTORY]
+    local is_unlisted = call('HGET', KEYS[at + 1], 'history') == ARGV[RK_MADE_HISTORY]
     return {is_unlisted and RK_NEEDS_LISTING or RK_NEEDS_HISTORY, now_us, 0}
 end
 

@@ -16,7 +16,7 @@ end
 
 local function window_keep(topic, kind, name, id)
     if topic.dedup_ms == 0 then return end
-    tables().set(ARGV, topic.base, kind, name, text(now + topic.dedup_ms) .. ' ' .. id,
+    tables().set(topic.base, kind, name, text(now + topic.dedup_ms) .. ' ' .. id,
         topic.dedup_ms)
 end
 
@@ -38,7 +38,7 @@ local function enter(topic, input)
     local ttl_ms = input.ttl_ms ~= 0 and input.ttl_ms or topic.ttl_ms
     local m = {
         id = id, number = topic.last, order = topic.order,
-        lead = has_tables(ARGV) and topic.last + EPOCH_MS - now or 0,
+        lead = topic.last + EPOCH_MS - now,
         state = 'R', place = '-', settled = '-', ghost = '-', priority = input.priority,
         expires_at = ttl_ms ~= 0 and now + ttl_ms or 0, attempt = 0, deliveries = 0,
         failures = 0, cost = input.cost, size = input.size, group = input.group,

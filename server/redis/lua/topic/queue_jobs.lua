@@ -34,7 +34,7 @@ local function job_load(home, id)
         tables().read(tables().bucket(home.base, 'job', id), id)
     if value then return cmsgpack.unpack(value) end
     local fields = call('HGETALL', job_key(home, id))
-    local job = {has_key = (fields[1] or not has_tables(ARGV)) and true or nil}
+    local job = {has_key = fields[1] and true or nil}
     for i = 1, #fields, 2 do job[fields[i]] = fields[i + 1] end
     return job
 end

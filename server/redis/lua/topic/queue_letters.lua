@@ -10,8 +10,7 @@ function letters()
     local LETTER, RETRACT, RETURN = '\0letter', '\0retract', '\0return'
     local LATE_ACK_MS, OVERDUE_CHECK_MS, ACKED = 3600000, 60000, '2'
     local RECALL, ATTEMPTS, DEAD_JOB_MS = '\0recall', '\0attempts', 30 * 86400000
-    local NOTICE, has_notices = '\0notice', ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_JOBSETS, 1, true)
-    local has_identities = ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_IDENTITIES, 1, true)
+    local NOTICE = '\0notice'
     local REASON_TIMEOUT = 'visibility timeout expired'
 
     local function values_of(body)
@@ -49,32 +48,23 @@ function letters()
             text(m.first_at))
     end
 
-    -- The least time for which the record of a dead letter stays.
-    local function retention_ms(is_late)
-        return has_lifecycle and DEAD_JOB_MS or is_late and LATE_ACK_MS or 0
-    end
-
     -- Returns the record with what a late ack, a delete or a return needs, or false. The table
     -- `home` leads a returning dead letter to the record, if another topic keeps that.
     local function job_buried(topic, m, body)
         local home, is_late = job_home(topic, m), m.settled ~= 's'
-        local job = job_of(topic, m) or
-            (is_late or has_lifecycle) and not is_overdrawn() and job_load(home, m.id)
+        local job = job_of(topic, m) or not is_overdrawn() and job_load(home, m.id)
         if not job then return false end
         extend(home)
         if home.jobs == 0 then set(home, 'jobs', 1) end
         if not job.topic then job.topic, job.reason = topic.name, values_of(body)[REASON] end
         if is_late then job.reason = REASON_TIMEOUT else job.nacked = '1' end
         job.attempts, job.source, job.to = text(m.attempt), topic.base, topic.dead_topic
-        job.pinned, job.tag = has_notices and '1', topic.jobsets and topic.jobsets.tag_of(body)
-        job.carried = has_identities and '1'
-        if has_lifecycle then
-            job.failures = text(m.failures)
-            job.published = job.published or text(published_ms(home, m))
-        end
+        job.pinned, job.tag = '1', topic.jobsets and topic.jobsets.tag_of(body)
+        job.carried, job.failures = '1', text(m.failures)
+        job.published = job.published or text(published_ms(home, m))
         if home ~= topic then
-            local ttl_ms = math.max(tonumber(job.keep_ms or 0), retention_ms(is_late))
-            tables().set(ARGV, topic.base, 'home', m.id, home.base, ttl_ms + LATE_ACK_MS)
+            local ttl_ms = math.max(tonumber(job.keep_ms or 0), DEAD_JOB_MS)
+            tables().set(topic.base, 'home', m.id, home.base, ttl_ms + LATE_ACK_MS)
         end
         return job
     end
@@ -89,11 +79,10 @@ function letters()
         headers[#headers + 1] = note
         local copy = copy_of(m, with_headers(body, headers))
         copy.is_dead = true
-        local job = note and job_buried(topic, m, body)
+        local job = job_buried(topic, m, body)
         if job then copy.scope, copy.unique = ACKED, '\0' .. m.id end
         m.fate = 'handled'
-        job_end(topic, m, note and 'dead' or 'removed', at, job,
-            job and retention_ms(not job.nacked))
+        job_end(topic, m, 'dead', at, job, job and DEAD_JOB_MS)
         outboxes().append(topic, copy, {topic.dead_topic}, at)
         outboxes().flush(topic)
         discard(topic, m)
@@ -113,7 +102,7 @@ function letters()
         add(dead, 'order', 1)
         add(dead, 'published', 1)
         m.order, m.requeue_order, m.state = dead.order, nil, 'R'
-        if has_worker_forms then m.cost = cost_of(m, body) end
+        m.cost = cost_of(m, body)
         m.expires_at = dead.ttl_ms ~= 0 and at + dead.ttl_ms or 0
         if m.expires_at ~= 0 then timer_set(dead, m, m.expires_at) end
         attach(dead, m, true)
@@ -125,7 +114,6 @@ function letters()
     end
 
     local function identity_to_keep(topic, m, body, moves_on)
-        if not has_identities then return '' end
         if not moves_on then
             return (m.source or '') ~= '' and kept_identity(values_of(body)) or ''
         end
@@ -134,17 +122,14 @@ function letters()
     end
 
     function letter.bury(topic, m, at)
-        local body, headers, note = body_load(topic, m), {}, nil
+        local body, headers = body_load(topic, m), {}
         local moves_on = topic.is_extended and topic.dead_topic ~= ''
-        if has_worker_forms then
-            if m.settled ~= 's' then headers[1] = {REASON, REASON_TIMEOUT} end
-            note = {LETTER, text(at) .. identity_to_keep(topic, m, body, moves_on) .. ' ' ..
-                key_to_keep(m, body, moves_on)}
-        end
-        if m.settled ~= 's' then m.outcome = REASON_TIMEOUT end
+        local note = {LETTER, text(at) .. identity_to_keep(topic, m, body, moves_on) .. ' ' ..
+            key_to_keep(m, body, moves_on)}
+        if m.settled ~= 's' then headers[1], m.outcome = {REASON, REASON_TIMEOUT}, REASON_TIMEOUT end
         if moves_on then return send_to_dead_topic(topic, m, at, body, headers, note) end
         headers[#headers + 1] = note
-        move_to_dead_queue(topic, m, at, note and with_headers(body, headers) or body)
+        move_to_dead_queue(topic, m, at, with_headers(body, headers))
     end
 
     -- The same after the last delivery has timed out, unless the message is overdue.
@@ -182,7 +167,7 @@ function letters()
         m.outcome, late.job.pinned = result, nil
         send_after(late, {})
         job_forget(late.home, late.job.line)
-        job_end(late.topic, m, how, now, late.job, retention_ms(true))
+        job_end(late.topic, m, how, now, late.job, DEAD_JOB_MS)
     end
 
     -- Has the dead letter redriven.
@@ -207,8 +192,8 @@ function letters()
 
     -- The member for a new dead letter, or nil if that has to be its ID.
     function letter.digest_for(topic, key)
-        local digest = has_identities and digest_of(key)
-        return digest and not call('ZSCORE', topic.base .. ':letters', digest) and digest or nil
+        local digest = digest_of(key)
+        return not call('ZSCORE', topic.base .. ':letters', digest) and digest or nil
     end
 
     -- The message for a score of `:letters`.
@@ -254,7 +239,7 @@ function letters()
             job_forget(home, line)
             evicted = evicted + 1
         end
-        for to, number in pairs(has_identities and last or {}) do
+        for to, number in pairs(last) do
             call('HSET', key, to, text(math.max(number, (call('HGET', key, to) or 0) + 0)))
             call('PEXPIRE', key, keep_ms(DEAD_JOB_MS))
         end
@@ -265,7 +250,7 @@ function letters()
     -- evict results before this topic is checked, so such records stay few even with free space.
     function letter.evict_spare(home)
         local KEPT, SHORT_SHARE = 128, 0.75 -- RK_DEAD_JOBS_KEPT; results are evicted from 0.85
-        if not (has_identities and is_limited(ARGV)) then return false end
+        if not is_limited(ARGV) then return false end
         -- A dead letter cannot be found while it is in an outbox.
         local count = call('ZCARD', home.base .. ':pinned') - home.outbox
         if count <= KEPT then return false end
@@ -345,7 +330,7 @@ function letters()
 
     -- A dead letter with this body has ended in `topic`. fate is removed or handled.
     function letter.notify(topic, source, body, fate)
-        local id = has_notices and values_of(body)[SOURCE_ID]
+        local id = values_of(body)[SOURCE_ID]
         if id then notice_add(topic, source, id, fate) end
     end
 
@@ -417,7 +402,7 @@ function letters()
         local id, identity = values[RETURN]:match('^([^,]*)(.*)')
         local home = home_of(topic, id)
         local job = job_load(home, id)
-        if job.state == 'dead' and has_lifecycle and not topic.routed then
+        if job.state == 'dead' and not topic.routed then
             input.late = letter.find_late(home, id)
         elseif job.state == 'dead' then
             job.state = 'removed'

@@ -106,9 +106,7 @@ end
 
 -- Sets the timer of a delayed message. The delay ends no later than the TTL.
 local function delay_set(topic, m, at)
-    if has_worker_forms and m.expires_at ~= 0 then
-        at = math.min(at, math.max(m.expires_at, now))
-    end
+    if m.expires_at ~= 0 then at = math.min(at, math.max(m.expires_at, now)) end
     timer_set(topic, m, at)
 end
 
@@ -146,7 +144,7 @@ end
 
 local function time_out(topic, m, at)
     count_failure(topic, m)
-    if has_worker_forms then m.timeouts = m.timeouts and 2 or 1 end
+    m.timeouts = m.timeouts and 2 or 1
     job_failed(topic, m, at, 'timed_out', '')
     if is_worn_out(topic, m) then letters().time_out(topic, m, at) else make_ready(topic, m, at) end
 end

@@ -55,7 +55,7 @@ end
 local function sets_check(topic)
     local SETS_MAX, sets, rank = 500, topic.jobsets, topic.sets_rank or 0
     if not sets then return false end
-    if not sets.may_extend or topic.sets_shelved == topic.sets then
+    if topic.sets_shelved == topic.sets then
         return sets_relieve(topic, SETS_MAX, ARGV[RK_CHECKUP_SPARE_ALLOWANCE],
             ARGV[RK_CHECKUP_SHRUNK_ALLOWANCE])
     end
@@ -158,7 +158,7 @@ local function drop_reclaim_begin(topic)
         end
         call('PEXPIRE', bucket, keep_ms(IDLE_MS))
     end
-    if has_tables(ARGV) and (topic.came_ms or 0) == 0 then return end
+    if (topic.came_ms or 0) == 0 then return end
     call('HSET', topic.base .. ':info', 'dropped_at', now_text)
     drop_reclaim_from(topic, '0', topic.last, now + 1)
 end

@@ -194,7 +194,7 @@ function fairness()
             end
             tenant.saved_count = tenant.count
             if tenant.is_charged then
-                tables().set(ARGV, topic.base, 'rate', name,
+                tables().set(topic.base, 'rate', name,
                     format('%.0f %s %.0f', tenant.used, now_text, tenant.free_at), 2000)
             end
         end

@@ -8,7 +8,7 @@ local function window_find(topic, kind, name)
     if not value then return nil end
     local expires_at, id = value:match('^(%d+) (.*)$')
     if now >= expires_at + 0 then return nil end
-    if topic.is_absent and has_endings then return nil end
+    if topic.is_absent then return nil end
     return (not topic.dropped or id_number(id) > topic.dropped) and id or nil
 end
 

@@ -21,7 +21,7 @@ const struct rk_machine *rk_sqs_machine(const struct rk_sqs_node *node)
 bool rk_sqs_node_is_supported(const struct rk_sqs_node *node)
 {
     const struct rk_machine *machine = rk_sqs_machine(node);
-    return machine != NULL && rk_machine_version(machine) >= RK_DEFINITIONS_VERSION;
+    return machine != NULL && rk_machine_can_serve(machine);
 }
 
 void *rk_sqs_module_state(struct rk_sqs_node *node, const struct rk_sqs_module *module)
