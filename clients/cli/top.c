@@ -332,7 +332,7 @@ static void figure(struct screen *screen, const json_t *object, const char *key,
                       -FIGURE_WIDTH, value);
 }
 
-/* A figure and its bound; older nodes tell only how full they are. */
+/* A figure and its bound, or only the level if the node has reported no figure. */
 static void draw_room(struct screen *screen, const json_t *node, const char *level,
                       const char *figure_name, const char *bound_name)
 {

@@ -55,8 +55,6 @@ type callOptions struct {
 	isRaw bool
 	// hasFallback ends the call as soon as the client is unavailable.
 	hasFallback bool
-	// flag names a field that is sent as true if the cluster has jobControlVersion.
-	flag string
 }
 
 // invoke is send for a call that the call hook gets to see.

@@ -92,12 +92,13 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 		}
 	}
 	request := c.newRequest(o)
+	request.ReportFailures = true
 	defer c.client.reportCall(ctx, request.Method(), budget.started, &err)
 	for {
 		sent := time.Now()
 		request.WaitMs = budget.next()
 		var response api.QueueConsumeResponse
-		k, err := c.client.newCall(ctx, &request, callOptions{flag: "report_failures"})
+		k, err := c.client.newCall(ctx, &request, callOptions{})
 		if err == nil {
 			err = k.await(ctx, &response, &budget)
 			k.finish()

@@ -134,7 +134,7 @@ func (r *runner) waitWhile(ctx context.Context, end time.Time, condition func() 
 
 // giveBack returns a job that has not started. After an error, the job stays alive and can run.
 func (r *runner) giveBack(ctx context.Context, job *Job, delay time.Duration) error {
-	err := r.persist(ctx, job, time.Now(), job.sendReturn(ctx, delay, callOptions{}))
+	err := r.persist(ctx, job, time.Now(), job.sendReturn(ctx, delay, false))
 	if err != nil && !isLoss(err) && codeOf(err) != ErrClosed {
 		return err
 	}

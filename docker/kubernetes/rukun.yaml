@@ -242,8 +242,7 @@ data:
 
     # Runs under the lock. If the node can stop, this prints a line and keeps the lock.
     hold() {
-        # An older CLI does not have this command, and exits with 64.
-        cli cluster can-stop "$name" >&2 || [ $? -eq 64 ]
+        cli cluster can-stop "$name" >&2
         (: >"$reservation") || true
         echo reserved
         [ -e "$reservation" ] || exec sleep infinity
@@ -383,7 +382,7 @@ spec:
         app.kubernetes.io/instance: rukun
         app.kubernetes.io/name: rukun
       annotations:
-        checksum/member: 79f6368bcd9d95c36b2b29e29dfb2881808753518f24ed0057b196a5f31f5b95
+        checksum/member: a625d903215118024793696f566e72af519060ebf469ff61bdbc5132ec2f382e
     spec:
       serviceAccountName: "rukun"
       automountServiceAccountToken: true

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import selectors
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -82,18 +81,3 @@ def put_all(client: Any, cache: str, batch: Batch, options: dict[str, Any]) -> d
 def of_keys(keys: list[str]) -> Iterator[list[str]]:
     """Splits the keys of `get_many` into requests."""
     return (keys[at:at + _KEYS_MAX] for at in range(0, len(keys), _KEYS_MAX))
-
-
-def get_all(client: Any, cache: str, keys: list[str]) -> dict[str, Any]:
-    """Returns librukun's value, or None, for each of a few keys."""
-    completions, found = _rukun.completions_new(), {}
-    started = {_rukun.cache_get_start(client, cache, key, completions): key for key in keys}
-    with selectors.DefaultSelector() as selector:
-        selector.register(_rukun.completions_fd(completions), selectors.EVENT_READ)
-        while started:
-            selector.select()
-            for number, outcome in _rukun.completions_take(completions):
-                if isinstance(outcome, BaseException):
-                    raise outcome
-                found[started.pop(number)] = outcome or None
-    return found

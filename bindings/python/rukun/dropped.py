@@ -1,6 +1,6 @@
 """Warns about locks that stay held after the program has dropped their objects.
 
-Before 0.2.0, garbage collection released them. The warning is delayed, because a dropped lock is
+Garbage collection does not release them. The warning is delayed, because a dropped lock is
 harmless in a program that closes its client or exits soon afterwards."""
 
 from __future__ import annotations

@@ -116,9 +116,6 @@ class NearCache(Cache):
         """The value with its version, or None."""
         return self._entry(_rukun.near_get(self._open(), key))
 
-    def _entries(self, keys: list[str]) -> dict[str, Entry | None]:
-        return {key: self.entry(key) for key in keys}
-
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
         """The values of those keys that have one."""
         found = {key: self.get(key, _NOTHING) for key in values.several(keys, "keys")}

@@ -1,4 +1,4 @@
-"""Warnings for programs that may rely on the behavior of an earlier release.
+"""Warnings about likely mistakes of a program.
 
 They are log records, because `warnings.warn` would raise in programs that run with -W error."""
 

@@ -1,7 +1,7 @@
 """Ends a process that starts `Queue.run` again after SIGTERM has stopped it.
 
-Before 0.2.0, SIGTERM killed the process, so programs could call `run` in an endless loop. Since
-0.2.0, `run` returns and the program can clean up. That can include a last run of the same topic,
+After SIGTERM, `run` returns and the program can clean up, but an endless loop around `run` would
+ignore the signal. The cleanup can include a last run of the same topic,
 which has a `stop` event and is called from another place."""
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 /* stop.h - decides from a survey whether a node can be stopped without losing the majority.
  *
- * The cluster's own verdict can be a second or two old, and older releases give none. The
- * other voters must therefore also have responded to the survey as ready. */
+ * The cluster's own verdict can be a second or two old. The other
+ * voters must therefore also have responded to the survey as ready. */
 #ifndef RUKUN_CLI_STOP_H
 #define RUKUN_CLI_STOP_H
 

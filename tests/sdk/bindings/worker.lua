@@ -28,7 +28,7 @@ assert(queue:run(function(job)
     error(problems[job.data], 0)
 end, { on_error = function(problem, job) raised[job.data] = problem end }))
 assert(raised.table == problems.table)
-local function reason(id) return assert(queue:job(id)).reason end
+local function reason(id) return assert(queue:status(id)).reason end
 assert(reason(ids[1]):find("^cannot identify image\nstack traceback:.*worker%.lua"), reason(ids[1]))
 assert(reason(ids[2]):find("^a\\0b%?éé.*stack traceback"), reason(ids[2]))
 assert(reason(ids[3]):find("^error value of type table"), reason(ids[3]))

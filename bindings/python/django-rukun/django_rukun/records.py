@@ -202,12 +202,7 @@ class Records:
             return
         try:
             self._client.cache(self._name).configure(policy="none")
-        except (rukun.Forbidden, rukun.Invalid, rukun.OutOfBounds, rukun.Unsupported,
-                rukun.Unavailable) as error:
-            # During a rolling upgrade, the policy is unavailable but the cluster works.
-            if isinstance(error, rukun.Unavailable) and "policy" not in str(error):
-                raise
+        except rukun.Forbidden as error:
             log.warning("cannot set the policy of cache %r to \"none\", so task results may be "
-                        "evicted: %s; upgrade the nodes, or set it as an administrator",
-                        self._name, error)
+                        "evicted: %s; set it as an administrator", self._name, error)
         configured.add(self._name)

@@ -3,9 +3,9 @@
 A durable binding is a message in the topic `kombu.bindings.EXCHANGE`, which nobody consumes.
 Unlike a cache, a topic needs no settings to keep its contents and no further permission.
 
-A temporary binding is a shared lock, so it disappears with its process. The lock's name,
-`kombu/EXCHANGE/KEY/PATTERN/QUEUE`, is also read and written by earlier versions. A token
-without permission for the topic uses such locks for all its bindings, as those versions do."""
+A temporary binding is a shared lock, so it disappears with its process. The lock's name is
+`kombu/EXCHANGE/KEY/PATTERN/QUEUE`. A token without permission for the topic uses such locks for
+all its bindings."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ class Bindings:
         self._link.hold(self._lock(*binding))
 
     def mirror(self, binding: Binding) -> None:
-        """Shows a durable binding to producers of earlier versions, which read only locks."""
+        """Shows a durable binding to producers whose role lets them read only locks."""
         with contextlib.suppress(rukun.OutOfBounds):  # They do not support long names.
             self._link.hold(self._mirror(binding))
 

@@ -31,8 +31,8 @@ def warn_forbidden(feature: str, error: rukun.Forbidden) -> None:
 
 @contextlib.contextmanager
 def if_permitted(feature: str) -> Iterator[None]:
-    """Skips the rest of the block if the token lacks a permission. Roles that were written for an
-    earlier release must keep working, so every request that it did not send is optional."""
+    """Skips the rest of the block if the token lacks a permission. The smallest documented roles
+    lack the permissions of optional features."""
     try:
         yield
     except rukun.Forbidden as error:
@@ -125,8 +125,8 @@ class Link:
     def _explain_denial(self, error: rukun.Forbidden) -> None:
         if self.prefix and f" {self.prefix}" in str(error):
             notices.warn_once(
-                "%s. Names start with %s because the path of the broker URL is a namespace since "
-                "Rukun 0.2.0; if the role was written for an earlier release, remove the path",
+                "%s. Names start with %s because the path of the broker URL is a namespace; "
+                "permit those names in the role, or remove the path",
                 str(error), self.prefix, subject=self.prefix, logger=log.name)
 
     def release(self, name: str) -> None:

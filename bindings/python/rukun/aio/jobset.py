@@ -44,7 +44,7 @@ class JobSet:
             self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
             keys_of(key, key_by_data))
-        if (earlier := await paging.run_async(submission.begin(self._inner._machine_version),
+        if (earlier := await paging.run_async(submission.begin(),
                                               self._call)) is not None:
             return earlier
         async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):

@@ -10,7 +10,6 @@ import threading
 from typing import Any
 
 RESULT_SIZE_MAX = 256
-MACHINE_VERSION = 20
 #: The longest wait for the previous request, which backpressure or an outage may hold back.
 HOLD_SECONDS = 0.02
 _BATCH_MAX = 256

@@ -58,7 +58,7 @@ class JobSet:
             self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
             publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
             keys_of(key, key_by_data))
-        if (earlier := paging.run(submission.begin(self._machine_version),
+        if (earlier := paging.run(submission.begin(),
                                   self._client.call)) is not None:
             return earlier
         for data in jobs:
@@ -81,9 +81,6 @@ class JobSet:
         keep: how long the set and its results last after its end. Default: 7 days."""
         return JobSetInfo._of(self._client.call(
             "jobset.open", **self._opening(on_complete, on_success, on_abort, ttl, keep)))
-
-    def _machine_version(self) -> int:
-        return int(_rukun.client_machine_version(self._client._handle()))
 
     def _opening(self, on_complete: Message | None, on_success: Message | None,
                  on_abort: Message | None, ttl: Duration | None,

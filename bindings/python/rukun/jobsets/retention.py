@@ -106,8 +106,7 @@ class UnownedSets:
 
 def _retain(topic: str, name: str, owner: str) -> Steps[None]:
     try:
-        # Nodes before 0.5.0 lack the operation, and evict no sets.
-        with contextlib.suppress(errors.NotFound, errors.Unsupported):
+        with contextlib.suppress(errors.NotFound):
             yield "jobset.retain", {"topic": topic, "name": name, "owner": owner}
     except errors.Forbidden:
         notices.warn_once("rukun: %s: without the permission jobset.retain, a set can be "

@@ -19,7 +19,6 @@ _BATCH_MAX = 1000
 _BATCH_BYTES = 512 << 10
 #: Divides a request that does not fit. It is large because `busy` takes a deadline each time.
 _SHRINK = 8
-_ORIGIN_VERSION = 22
 
 
 class _Job(NamedTuple):
@@ -57,7 +56,7 @@ class Submission:
         self._has_stored_prefix = False  # the list has had the set's checksum at its position
         self._before_failure: Fields | None = None  # the sealed set of a failed run
 
-    def begin(self, machine_version: Callable[[], int]) -> Steps[JobSetInfo | None]:
+    def begin(self) -> Steps[JobSetInfo | None]:
         """Opens the set. Returns its state instead if an earlier run of the calling job has
         submitted it from the same data, because the list and the next steps may have changed."""
         sets = retention.current.get()
@@ -69,8 +68,7 @@ class Submission:
             with contextlib.suppress(errors.NotFound, errors.Forbidden):
                 if sets.has_submitted(info := (yield "jobset.info", self._key)):
                     return JobSetInfo._of(info | {"created": False})
-        if machine_version() >= _ORIGIN_VERSION:
-            self._opening = self._opening | {"origin": sets.origin()}
+        self._opening = self._opening | {"origin": sets.origin()}
         if sets.has_submitted(info := (yield from self.open())) and sets.has_failed and is_first:
             self._before_failure = info
         return None

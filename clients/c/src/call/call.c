@@ -49,21 +49,13 @@ static enum rk_status explain(const struct rk_request *request, enum rk_status s
     return rk_error_set(err, status, "request cannot be encoded");
 }
 
-/* Where a value has numbers that msgpack would round there are two forms: which nodes know
- * the exact one is seen at sending. */
 static enum rk_status fields_fill(struct rk_call *call, const struct rk_request *request,
                                   rukun_error *err)
 {
     struct rk_buf map;
     rk_buf_init(&map);
-    bool is_exact = rk_request_to_msgpack_exact(&map, request);
+    (void)rk_request_to_msgpack_exact(&map, request);
     enum rk_status status = rk_buf_check(&map);
-    if (status == RK_OK && is_exact) {
-        status = fields_take(&call->exact, &call->exact_count, &map);
-        rk_buf_reset(&map);
-        rk_request_to_msgpack(&map, request);
-        if (status == RK_OK) status = rk_buf_check(&map);
-    }
     if (status == RK_OK) {
         call->depth = rk_msgpack_depth(rk_buf_slice(&map));
         status = call->depth == UINT32_MAX
@@ -142,7 +134,6 @@ struct rk_call *rk_call_alloc(struct rukun_client *client, enum rk_op op,
     call->client = client;
     rk_client_retain(client);
     rk_buf_init(&call->fields);
-    rk_buf_init(&call->exact);
     rk_buf_init(&call->body);
     call->op = op;
     return call;
@@ -204,7 +195,6 @@ void rk_call_free(struct rk_call *call)
     if (call->body.capacity >= RK_CALL_LARGE && !client->is_closed) keep_body(call);
     pthread_mutex_unlock(&client->lock);
     rk_buf_fini(&call->fields);
-    rk_buf_fini(&call->exact);
     rk_buf_fini(&call->body);
     rk_free(call);
     rk_client_release(client);

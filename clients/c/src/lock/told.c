@@ -2,8 +2,7 @@
  *
  * The node that leads the locks is asked to tell, since it knows first, and since one that
  * was cut off from the others would go on saying nothing; the session's keepalives go to
- * the same node. Where nobody tells, as nodes up to version 0.1.0, each lock is asked for
- * now and then. */
+ * the same node. Without events, each lock is checked periodically. */
 #include "lock/locks.h"
 
 #include <event2/bufferevent.h>

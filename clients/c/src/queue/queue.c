@@ -437,12 +437,13 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
         request.visibility_ms = opts->visibility_ms;
         RK_SET(&request, VISIBILITY_MS);
     }
+    request.report_failures = true;
+    RK_SET(&request, REPORT_FAILURES);
     request.wait_ms = rk_sooner(opts->wait_ms, RK_DEADLINE_MAX_MS / 2);
     if (request.wait_ms != 0) RK_SET(&request, WAIT_MS);
     status = rk_call_new(out, client, &request, opts->wait_ms, err);
     if (status != RK_OK) return status;
     if (opts->keepalive) (*out)->keepalives.visibility_ms = opts->visibility_ms;
-    (*out)->optional_flag = "report_failures";
     (*out)->consume.selection = selection_of(&request);
     (*out)->consume.max = opts->max;
     return RK_OK;

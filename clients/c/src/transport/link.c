@@ -202,7 +202,6 @@ static void hello_take(struct rk_link *link, const msgpack_object *hello)
                        (const char *)node.data);
     if (size > 0) link->bounds.message_size = size;
     if (depth > 0 && depth <= UINT32_MAX) link->bounds.message_depth = (uint32_t)depth;
-    link->has_json = rk_unpack_is_true_at(hello, "json");
     link->has_events = rk_unpack_is_true_at(hello, "events");
     link->has_changes = link->has_events || rk_unpack_is_true_at(hello, "changes");
 }

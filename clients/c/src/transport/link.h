@@ -73,8 +73,7 @@ struct rk_link {
     bool is_known;        /* named by the newest cluster document or by the options */
     bool is_endpoint;     /* named by the options */
     bool has_asked;       /* a cluster.info of ours is under way on it */
-    bool has_json;        /* the node knows "<name>_json" */
-    bool has_events;      /* and tells of events */
+    bool has_events;      /* the node sends events */
     bool has_changes;     /* of those of caches and topics at least */
     uint64_t asked_ms;
     uint64_t failing_ms; /* since when it fails to serve; 0: it serves */

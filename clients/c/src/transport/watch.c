@@ -28,7 +28,7 @@ static bool is_urgent(const struct rk_link *link)
     return link->is_suspect || link->sent_count > link->wait_count;
 }
 
-/* Any node answers this at once, from what it has, those of older versions too. */
+/* Any node answers this at once, from what it has. */
 static void ask(struct rk_link *link, uint64_t now)
 {
     struct rk_buf out;

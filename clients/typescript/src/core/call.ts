@@ -57,8 +57,6 @@ export class Call<R = unknown> {
   keepsSeq = false;
   /** Whether it uses the request ID of an earlier call, to learn the outcome of that one. */
   isRepeat = false;
-  /** A field that is still to be added. See `RequestOptions`. */
-  flag: string | undefined;
   /** Set when an attempt is cancelled. Resolves with whether the node has confirmed its end. */
   isUndone: Promise<boolean> | undefined = undefined;
   confirmUndo: (isUndone: boolean) => void = ignore;
@@ -113,7 +111,6 @@ export class Call<R = unknown> {
     this.isPart = options.isPart === true;
     checkSignal(options.signal);
     this.signal = options.signal;
-    this.flag = options.flag;
     this.undo = options.undo;
     this.isBackground = options.background === true;
     this.deadlineAt = this.startedAt + this.waitMs + (options.deadlineMs === undefined ?
@@ -126,11 +123,6 @@ export class Call<R = unknown> {
     const fields = decodeValue(this.body) as object;
     const leftMs = Math.max(Math.ceil(this.startedAt + this.waitMs - time), 1);
     this.body = encode({ ...fields, wait_ms: leftMs });
-  }
-
-  addFlag(name: string): void {
-    this.body = encode({ ...decodeValue(this.body) as object, [name]: true });
-    this.flag = undefined;
   }
 
   /** Whether an attempt may have been applied, given that the call ends with this code. */

@@ -13,8 +13,7 @@ const TTL_MIN_MS = 100;
 const RELEASE_DEADLINE_MS = 2000;
 const UNOWNED_MAX = 256;
 const ANY_OWNER = "*";
-/** Nodes before 0.5.0 lack the operation, and evict no sets. */
-const IGNORED = ["not_found", "unsupported", "forbidden"] as const;
+const IGNORED = ["not_found", "forbidden"] as const;
 
 let hasWarned = false;
 

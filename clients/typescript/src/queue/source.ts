@@ -88,9 +88,7 @@ export class Source<T> {
 
   private async receive(poll: Poll, call: CallOptions, until: number): Promise<Job<T>[]> {
     const { core, topics, undo } = this;
-    const options = {
-      signal: call.signal, deadlineMs: call.deadlineMs, undo, isPart: true, flag: "report_failures",
-    } as const;
+    const options = { signal: call.signal, deadlineMs: call.deadlineMs, undo, isPart: true };
     for (;;) {
       const visibilityMs = poll.visibilityMs ??
         (poll.keepalive ? await this.visibilityMs(call, until) : undefined);
@@ -104,6 +102,7 @@ export class Source<T> {
           order: topics.length === 1 ? undefined : this.order,
           consumer: this.consumer ?? core.name,
           max: poll.max,
+          report_failures: true,
           wait_ms: Math.min(leftMs, POLL_MAX_MS) || undefined,
           visibility_ms: visibilityMs,
         }, options);
