@@ -1,4 +1,5 @@
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
+pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET GLOBAL openssl)
 
 # Version 6 renamed the module and the library. Its pkg-config file can name directories that do
 # not exist, as on Debian 13, so the files are looked up here.
@@ -25,7 +26,7 @@ rk_library(rk_api
         docs/schema.c docs/schema_documents.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c
-    DEPENDS rk_base PkgConfig::JANSSON rk_msgpack m)
+    DEPENDS rk_base PkgConfig::JANSSON PkgConfig::OPENSSL rk_msgpack m)
 
 add_executable(rk_api_docs docs/api_docs.c)
 target_link_libraries(rk_api_docs PRIVATE rk_flags rk_api)

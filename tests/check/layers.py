@@ -65,7 +65,7 @@ LAYERS = {
                                          "xxhash.h"}),
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
-                 PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
+                 PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*", "openssl/evp.h"}),
     # Of time.h only the formatting of dates.
     "core/diagnosis": ({"core/base", "core/api", "core/diagnosis"},
                        PURE | {"jansson.h", "math.h", "time.h"}),

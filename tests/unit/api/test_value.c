@@ -174,8 +174,11 @@ static void test_base64(void **state)
         assert_true(rk_slice_is_equal(back, rk_slice_of_string(pairs[i][0])));
         rk_buf_fini(&buf);
     }
-    static const char *const bad[] = {"Z",    "Zg",   "Zg=",      "Zg= ", "====", "Z===",
-                                      "Zh==", "Zm9=", "Zg==Zg==", "Z-8=", "=g=="};
+    static const char *const bad[] = {"Z",        "Zg",        "Zg=",          "Zg= ",
+                                      "====",     "Z===",      "Zh==",         "Zm9=",
+                                      "Zg==Zg==", "Z-8=",      "=g==",         "Zg=A",
+                                      "Z=9v",     "    Zm9v",  "Zm9v\r\n\r\n", "Zm9v----",
+                                      "    ",     "Zm9v\nZm9", "Zm9\xff"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         struct rk_slice back;
         assert_int_equal(rk_base64_decode(&back, rk_slice_of_string(bad[i]), *state),
