@@ -65,7 +65,8 @@ LAYERS = {
                                          "xxhash.h"}),
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
-                 PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*", "openssl/evp.h"}),
+                 PURE | {"jansson.h", "locale.h", "math.h", "msgpack.h", "msgpack/*",
+                         "openssl/evp.h", "xlocale.h"}),
     # Of time.h only the formatting of dates.
     "core/diagnosis": ({"core/base", "core/api", "core/diagnosis"},
                        PURE | {"jansson.h", "math.h", "time.h"}),

@@ -63,6 +63,8 @@ enum { RK_REAL_SIZE = 44 };
 size_t rk_real_print(char text[RK_REAL_SIZE], double value);
 /* Whether that, in JSON, is this very text. */
 bool rk_out_real_is(double value, struct rk_slice text);
+/* The double that is nearest to a JSON number, in any locale. It may be infinite. */
+double rk_real_parse(const char *text);
 void rk_out_text(struct rk_out *out, struct rk_slice text);
 void rk_out_strings(struct rk_out *out, const struct rk_strings *strings);
 void rk_out_binary(struct rk_out *out, struct rk_slice bytes); /* JSON: base64 */

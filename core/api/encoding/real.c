@@ -1,8 +1,15 @@
-/* Real numbers as JSON has them. */
+/* Real numbers as JSON has them. Common values are printed without libc, which needs 5 to
+ * 7 times the instructions for a document of floats. */
 #include "api/encoding/out.h"
 
+#include "base/assert.h"
+
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
+#ifdef __APPLE__
+#include <xlocale.h>
+#endif
 
 __extension__ typedef unsigned __int128 wide;
 
@@ -114,24 +121,39 @@ static size_t print_usual(char text[RK_REAL_SIZE], double value)
     return 0;
 }
 
-/* The decimal point may be a comma where the program around a client has set a locale. */
+/* The program that hosts librukun may have set a locale with another decimal point. This
+ * switches the calling thread to the C locale, and returns the locale to restore. */
+static locale_t enter_c_locale(void)
+{
+    locale_t c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+    RK_ASSERT(c_locale != (locale_t)0); /* glibc and musl return a static object */
+    return uselocale(c_locale);
+}
+
+static void leave_c_locale(locale_t previous)
+{
+    freelocale(uselocale(previous));
+}
+
 size_t rk_real_print(char text[RK_REAL_SIZE], double value)
 {
     size_t size = print_usual(text, value);
     if (size > 0) return size;
+    locale_t previous = enter_c_locale();
     for (int digits = DIGITS_SHORT; digits <= DIGITS; digits++) {
-        snprintf(text, RK_REAL_SIZE, "%.*g", digits, value);
+        size = (size_t)snprintf(text, RK_REAL_SIZE, "%.*g", digits, value);
         if (bits_of(strtod(text, NULL)) == bits_of(value)) break;
     }
-    bool is_plain = true;
-    for (; text[size] != '\0'; size++) {
-        char *at = &text[size];
-        bool is_digit =
-            (*at >= '0' && *at <= '9') || *at == '-' || *at == '+' || *at == 'e';
-        if (!is_digit) *at = '.';
-        if (*at == '.' || *at == 'e') is_plain = false;
-    }
-    if (!is_plain) return size;
+    leave_c_locale(previous);
+    if (strpbrk(text, ".e") != NULL) return size;
     memcpy(text + size, ".0", 2);
     return size + 2;
+}
+
+double rk_real_parse(const char *text)
+{
+    locale_t previous = enter_c_locale();
+    double value = strtod(text, NULL);
+    leave_c_locale(previous);
+    return value;
 }

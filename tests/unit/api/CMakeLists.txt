@@ -24,6 +24,14 @@ foreach(module log request)
 endforeach()
 
 rk_test(test_api_json SOURCES test_json.c DEPENDS rk_api PkgConfig::JANSSON)
+
+# The fixture compiles the locale from the sources in the package locales.
+rk_test(test_api_locale SOURCES test_locale.c DEPENDS rk_api)
+add_test(NAME make_locale COMMAND localedef -i ps_AF -f UTF-8 ${CMAKE_CURRENT_BINARY_DIR}/ps_AF)
+set_tests_properties(make_locale PROPERTIES FIXTURES_SETUP locale LABELS unit)
+set_tests_properties(test_api_locale PROPERTIES FIXTURES_REQUIRED locale
+    ENVIRONMENT LOCPATH=${CMAKE_CURRENT_BINARY_DIR})
+
 add_test(NAME test_api_bad_rows
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_bad_rows.sh ${CMAKE_C_COMPILER} ${PROJECT_SOURCE_DIR}/core)
 set_tests_properties(test_api_bad_rows PROPERTIES LABELS unit)
