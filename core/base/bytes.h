@@ -201,4 +201,7 @@ bool rk_slice_is_utf8(struct rk_slice slice);
 /* How many bytes of it, from its beginning, JSON strings hold as they are: up to the first
  * quote, backslash or control character. */
 size_t rk_slice_plain_size(struct rk_slice slice);
+/* Appends the content of a JSON string, without the quotes. Bytes above 127 are copied. The
+ * keys of job set members are hashes of this form, so it must not change. */
+void rk_buf_append_json_escaped(struct rk_buf *buf, struct rk_slice text);
 #endif

@@ -131,3 +131,23 @@ size_t rk_slice_plain_size(struct rk_slice slice)
         at++;
     return at;
 }
+
+void rk_buf_append_json_escaped(struct rk_buf *buf, struct rk_slice text)
+{
+    static const char letters['\\' + 1] = {
+        ['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+        ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
+    while (text.size > 0) {
+        size_t plain_size = rk_slice_plain_size(text);
+        rk_buf_append(buf, text.data, plain_size);
+        if (plain_size == text.size) return;
+        uint8_t byte = text.data[plain_size];
+        char escape[6] = {'\\', letters[byte], '0', '0'};
+        if (letters[byte] == 0) {
+            escape[1] = 'u';
+            rk_hex_encode(escape + 4, &byte, 1, RK_HEX_LOWER);
+        }
+        rk_buf_append(buf, escape, letters[byte] == 0 ? 6 : 2);
+        text = rk_slice_from(text, plain_size + 1);
+    }
+}

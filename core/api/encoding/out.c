@@ -141,23 +141,6 @@ bool rk_out_real_is(double value, struct rk_slice text)
     return rk_slice_is_equal(text, rk_slice_of(own, rk_real_print(own, value)));
 }
 
-static void escape(struct rk_out *out, uint8_t byte)
-{
-    char text[6] = {'\\', 'u', '0', '0'};
-    rk_hex_encode(text + 4, &byte, 1, RK_HEX_LOWER);
-    switch (byte) {
-    case '"':
-    case '\\': text[1] = (char)byte; break;
-    case '\n': text[1] = 'n'; break;
-    case '\r': text[1] = 'r'; break;
-    case '\t': text[1] = 't'; break;
-    case '\b': text[1] = 'b'; break;
-    case '\f': text[1] = 'f'; break;
-    default: rk_out_bytes(out, text, 6); return;
-    }
-    rk_out_bytes(out, text, 2);
-}
-
 void rk_out_text(struct rk_out *out, struct rk_slice text)
 {
     if (out->is_msgpack) {
@@ -165,13 +148,7 @@ void rk_out_text(struct rk_out *out, struct rk_slice text)
         return;
     }
     rk_out_byte(out, '"');
-    while (text.size > 0) {
-        size_t plain = rk_slice_plain_size(text);
-        rk_out_bytes(out, text.data, plain);
-        if (plain == text.size) break;
-        escape(out, text.data[plain]);
-        text = rk_slice_of(text.data + plain + 1, text.size - plain - 1);
-    }
+    rk_buf_append_json_escaped(out->buf, text);
     rk_out_byte(out, '"');
 }
 

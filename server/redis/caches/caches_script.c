@@ -90,33 +90,18 @@ struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call)
                                                    RK_READING_WITH_PENDING));
 }
 
-/* A JSON text: names are UTF-8 without NUL. */
-static void json_text(struct rk_buf *out, struct rk_slice text)
-{
-    rk_buf_u8(out, '"');
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte == '"' || byte == '\\')
-            rk_buf_printf(out, "\\%c", byte);
-        else if (byte < 0x20)
-            rk_buf_printf(out, "\\u%04x", byte);
-        else
-            rk_buf_u8(out, byte);
-    }
-    rk_buf_u8(out, '"');
-}
-
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
                                   struct rk_slice key, bool is_deletion)
 {
     struct rk_buf *out = &caches->text;
     rk_buf_reset(out);
-    rk_buf_append_string(out, "{\"op\":\"invalidate\",\"key\":");
-    json_text(out, key);
+    rk_buf_append_string(out, "{\"op\":\"invalidate\",\"key\":\"");
+    rk_buf_append_json_escaped(out, key);
     if (cache.size != 0) {
-        rk_buf_append_string(out, ",\"cache\":");
-        json_text(out, cache);
+        rk_buf_append_string(out, "\",\"cache\":\"");
+        rk_buf_append_json_escaped(out, cache);
     }
+    rk_buf_u8(out, '"');
     if (is_deletion) rk_buf_printf(out, ",\"deleted_in\":%" PRIu32, caches->database);
     rk_buf_append_string(out, ",\"version\":");
     return rk_buf_slice(out);

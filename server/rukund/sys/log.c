@@ -26,18 +26,13 @@ void rk_log_fini(struct rk_log *log)
 
 void rk_json_string(struct rk_buf *out, struct rk_slice text)
 {
-    bool is_utf8 = rk_slice_is_utf8(text);
+    size_t start = out->size;
     rk_buf_u8(out, '"');
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte == '"' || byte == '\\')
-            rk_buf_printf(out, "\\%c", byte);
-        else if (byte < ' ')
-            rk_buf_printf(out, "\\u%04x", byte);
-        else
-            rk_buf_u8(out, byte >= 0x80 && !is_utf8 ? '?' : byte);
-    }
+    rk_buf_append_json_escaped(out, text);
     rk_buf_u8(out, '"');
+    if (rk_slice_is_utf8(text)) return;
+    for (size_t i = start; i < out->size; i++)
+        if (out->data[i] >= 0x80) out->data[i] = '?';
 }
 
 static bool is_plain(const char *text)

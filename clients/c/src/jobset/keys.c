@@ -15,18 +15,9 @@ enum { HASH_SIZE = 12, DIGEST_SIZE = 6, KEY_SIZE = 2 * HASH_SIZE + 22 };
 
 static void write_string(struct rk_buf *out, const char *text, size_t size)
 {
-    static const char plain[] = "\"\\\b\f\n\r\t", escaped[] = "\"\\bfnrt";
-    rk_buf_append_string(out, "\"");
-    for (size_t i = 0; i < size; i++) {
-        const char *special = text[i] != '\0' ? strchr(plain, text[i]) : NULL;
-        if (special != NULL)
-            rk_buf_printf(out, "\\%c", escaped[special - plain]);
-        else if ((unsigned char)text[i] < ' ')
-            rk_buf_printf(out, "\\u%04x", (unsigned)text[i]);
-        else
-            rk_buf_append(out, &text[i], 1);
-    }
-    rk_buf_append_string(out, "\"");
+    rk_buf_u8(out, '"');
+    rk_buf_append_json_escaped(out, rk_slice_of(text, size));
+    rk_buf_u8(out, '"');
 }
 
 /* Languages print floats differently, and JavaScript does not tell 1.0 from 1. */

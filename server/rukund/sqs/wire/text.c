@@ -52,42 +52,19 @@ void rk_sqs_text_to_xml(struct rk_buf *out, struct rk_slice text)
     if (copied < text.size) rk_buf_append(out, text.data + copied, text.size - copied);
 }
 
-static void append_utf8(struct rk_buf *out, struct rk_slice text)
-{
-    if (rk_slice_is_utf8(text)) {
-        rk_buf_append_slice(out, text);
-        return;
-    }
-    for (size_t at = 0; at < text.size;) {
-        const uint8_t *next = text.data + at;
-        size_t size = next[0] < 0x80 ? 1 : character_size(next, text.size - at);
-        if (size > 0)
-            rk_buf_append(out, next, size);
-        else
-            rk_buf_append_string(out, REPLACEMENT);
-        at += size > 0 ? size : 1;
-    }
-}
-
-static void append_json_escape(struct rk_buf *out, uint8_t byte)
-{
-    static const char letters['\\' + 1] = {
-        ['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
-    const char escape[] = {'\\', letters[byte]};
-    if (letters[byte] != 0)
-        rk_buf_append(out, escape, sizeof(escape));
-    else
-        rk_buf_printf(out, "\\u%04x", byte);
-}
-
 void rk_sqs_text_to_json(struct rk_buf *out, struct rk_slice text)
 {
+    size_t copied = 0;
     rk_buf_u8(out, '"');
-    while (text.size > 0) {
-        size_t size = rk_slice_plain_size(text);
-        append_utf8(out, rk_slice_of(text.data, size));
-        if (size < text.size) append_json_escape(out, text.data[size++]);
-        text = rk_slice_of(text.data + size, text.size - size);
+    for (size_t at = rk_slice_is_utf8(text) ? text.size : 0, size; at < text.size;
+         at += size) {
+        size = text.data[at] < 0x80 ? 1 : character_size(text.data + at, text.size - at);
+        if (size > 0) continue;
+        rk_buf_append_json_escaped(out, rk_slice_of(text.data + copied, at - copied));
+        rk_buf_append_string(out, REPLACEMENT);
+        size = 1;
+        copied = at + 1;
     }
+    if (copied < text.size) rk_buf_append_json_escaped(out, rk_slice_from(text, copied));
     rk_buf_u8(out, '"');
 }
