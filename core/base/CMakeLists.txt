@@ -6,5 +6,5 @@ rk_library(rk_base
         alloc.c assert.c bytes.c crc32c.c hash.c prefault.c random.c reader.c status.c utf8.c
         containers/arena.c containers/array.c containers/blob.c containers/heap.c containers/map.c
         secrets/secrets.c secrets/stderr.c
-        text/encoding.c text/near.c text/shell.c text/token.c text/units.c)
+        text/encoding.c text/near.c text/percent.c text/shell.c text/token.c text/units.c)
 target_link_libraries(rk_base PRIVATE PkgConfig::XXHASH)

@@ -1,5 +1,7 @@
 #include "redis/client/url.h"
 
+#include "base/text/percent.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,22 +47,16 @@ static struct rk_slice cut(struct rk_slice text, char at, struct rk_slice *rest)
 static enum rk_status decode(struct parsing *parsing, const char **out, const char *what,
                              struct rk_slice text)
 {
-    char *copy = rk_arena_alloc(&parsing->url->arena, text.size + 1);
-    size_t size = 0;
-    if (copy == NULL) return no_memory(parsing);
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        if (c == '%') {
-            if (!rk_hex_decode(&c, 1, rk_slice_from(text, i + 1), RK_HEX_ANY))
-                return refuse(parsing, "%s: %% must be followed by two hex digits", what);
-            i += 2;
-        }
-        if (c < ' ' || c == 0x7f)
+    struct rk_slice plain;
+    enum rk_status status =
+        rk_percent_decode(&plain, text, RK_PLUS_IS_LITERAL, &parsing->url->arena);
+    if (status == RK_ENOMEM) return no_memory(parsing);
+    if (status != RK_OK)
+        return refuse(parsing, "%s: %% must be followed by two hex digits", what);
+    for (size_t i = 0; i < plain.size; i++)
+        if (plain.data[i] < ' ' || plain.data[i] == 0x7f)
             return refuse(parsing, "%s: contains a control character", what);
-        copy[size++] = (char)c;
-    }
-    copy[size] = '\0';
-    *out = copy;
+    *out = (const char *)plain.data;
     return RK_OK;
 }
 

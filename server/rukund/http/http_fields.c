@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/text/near.h"
+#include "base/text/percent.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -15,22 +16,8 @@ enum { PREFIX = sizeof(prefix) - 1 };
 bool rk_http_decode(struct rk_arena *arena, struct rk_slice *out, struct rk_slice text,
                     bool is_query)
 {
-    char *to = rk_arena_alloc(arena, text.size + 1);
-    size_t used = 0;
-    if (to == NULL) return false;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte == '+' && is_query) byte = ' ';
-        if (byte == '%') {
-            if (!rk_hex_decode(&byte, 1, rk_slice_from(text, i + 1), RK_HEX_ANY))
-                return false;
-            i += 2;
-        }
-        to[used++] = (char)byte;
-    }
-    to[used] = '\0';
-    *out = rk_slice_of(to, used);
-    return true;
+    enum rk_plus plus = is_query ? RK_PLUS_IS_SPACE : RK_PLUS_IS_LITERAL;
+    return rk_percent_decode(out, text, plus, arena) == RK_OK;
 }
 
 static bool has_nul(struct rk_slice text)

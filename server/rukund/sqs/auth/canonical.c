@@ -1,5 +1,7 @@
 #include "rukund/sqs/auth/canonical.h"
 
+#include "base/text/percent.h"
+
 #include <stdlib.h>
 
 struct rk_slice rk_canonical_split(struct rk_slice *text, char separator)
@@ -27,26 +29,19 @@ static size_t encode_byte(uint8_t out[3], uint8_t byte)
     return 3;
 }
 
-/* Writes both forms to *space, which has 4 bytes for each one of the text, and advances it.
- */
-static void recode(struct rk_slice *encoded, struct rk_slice *decoded, uint8_t **space,
-                   struct rk_slice text)
+/* Writes the canonical form to *space, which has 3 bytes for each one of the text, and
+ * advances it. A malformed escape is signed as it is. Returns false without memory. */
+static bool recode(struct rk_slice *encoded, struct rk_slice *decoded, uint8_t **space,
+                   struct rk_slice text, struct rk_arena *arena)
 {
-    uint8_t *plain = *space, *canonical = plain + text.size;
-    size_t plain_size = 0, canonical_size = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i] == '+' ? ' ' : text.data[i], escaped;
-        if (byte == '%' &&
-            rk_hex_decode(&escaped, 1, rk_slice_from(text, i + 1), RK_HEX_ANY)) {
-            byte = escaped;
-            i += 2;
-        }
-        plain[plain_size++] = byte;
-        canonical_size += encode_byte(canonical + canonical_size, byte);
-    }
-    *decoded = rk_slice_of(plain, plain_size);
-    *encoded = rk_slice_of(canonical, canonical_size);
-    *space = canonical + canonical_size;
+    if (rk_percent_decode(decoded, text, RK_PLUS_IS_SPACE, arena) == RK_ENOMEM)
+        return false;
+    size_t size = 0;
+    for (size_t i = 0; i < decoded->size; i++)
+        size += encode_byte(*space + size, decoded->data[i]);
+    *encoded = rk_slice_of(*space, size);
+    *space += size;
+    return true;
 }
 
 static int compare_parameters(const void *left, const void *right)
@@ -65,15 +60,16 @@ enum rk_status rk_canonical_query_parse(struct rk_canonical_query *out, const ch
     size_t count_max = 1;
     for (size_t i = 1; i < rest.size; i++)
         if (query[i - 1] == '&' && query[i] != '&') count_max++;
-    uint8_t *space = rk_arena_alloc(arena, 4 * rest.size);
+    uint8_t *space = rk_arena_alloc(arena, 3 * rest.size);
     out->items = rk_arena_calloc(arena, count_max, sizeof(*out->items));
     if (space == NULL || out->items == NULL) return RK_ENOMEM;
     while (rest.size > 0) {
         struct rk_slice pair = rk_canonical_split(&rest, '&');
         if (pair.size == 0) continue;
         struct rk_canonical_parameter *item = &out->items[out->count++];
-        recode(&item->name, &name, &space, rk_canonical_split(&pair, '='));
-        recode(&item->value, &item->decoded, &space, pair);
+        if (!recode(&item->name, &name, &space, rk_canonical_split(&pair, '='), arena) ||
+            !recode(&item->value, &item->decoded, &space, pair, arena))
+            return RK_ENOMEM;
     }
     qsort(out->items, out->count, sizeof(*out->items), compare_parameters);
     return RK_OK;

@@ -4,6 +4,7 @@
 
 #include "rukund/sqs/wire/text.h"
 #include "rukund/sqs/wire/values.h"
+#include "base/text/percent.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -37,24 +38,13 @@ static bool is_word(struct rk_slice text, const char *word)
 static bool unescape(struct rk_slice *text, struct rk_arena *arena,
                      struct rk_sqs_failure *failure)
 {
-    const uint8_t *in = text->data;
-    size_t size = 0;
-    if (memchr(in, '%', text->size) == NULL && memchr(in, '+', text->size) == NULL)
+    if (memchr(text->data, '%', text->size) == NULL &&
+        memchr(text->data, '+', text->size) == NULL)
         return true;
-    uint8_t *out = rk_arena_alloc(arena, text->size);
-    if (out == NULL) return rk_sqs_reject_memory(failure);
-    for (size_t at = 0; at < text->size; at++) {
-        if (in[at] != '%') {
-            out[size++] = in[at] == '+' ? ' ' : in[at];
-            continue;
-        }
-        if (!rk_hex_decode(&out[size++], 1, rk_slice_from(*text, at + 1), RK_HEX_ANY))
-            return rk_sqs_reject(failure, RK_SQS_E_MALFORMED_QUERY_STRING,
-                                 "A parameter has invalid percent-encoding.");
-        at += 2;
-    }
-    *text = rk_slice_of(out, size);
-    return true;
+    enum rk_status status = rk_percent_decode(text, *text, RK_PLUS_IS_SPACE, arena);
+    if (status == RK_ENOMEM) return rk_sqs_reject_memory(failure);
+    return status == RK_OK || rk_sqs_reject(failure, RK_SQS_E_MALFORMED_QUERY_STRING,
+                                            "A parameter has invalid percent-encoding.");
 }
 
 static bool may_be_known(struct rk_slice name)
