@@ -130,8 +130,8 @@ static char line_end(const struct lines *lines, bool is_end)
 static int begin(struct lines *lines, bool is_end, bool *is_begun)
 {
     struct rk_buf text;
-    enum rk_encoding encoding = rk_encoding_of(rk_buf_slice(&lines->input));
-    *is_begun = is_end || (encoding == RK_ENCODING_UTF8 && lines->input.size > 3);
+    bool is_utf16 = rk_encoding_is_utf16(rk_buf_slice(&lines->input));
+    *is_begun = is_end || (!is_utf16 && lines->input.size > 3);
     if (lines->cli->is_raw || !*is_begun) return EXIT_DONE;
     rk_buf_init(&text);
     int code = cli_decode(&text, rk_buf_slice(&lines->input), lines->place);

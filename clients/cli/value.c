@@ -44,14 +44,15 @@ int cli_read(struct rk_buf *out, const struct cli *cli)
     return EXIT_ERROR;
 }
 
-/* The first line that is not valid UTF-8; 0: all are. */
+/* The first line that is not valid UTF-8, or 0. A NUL is invalid, because UTF-16 without a
+ * byte order mark would otherwise pass. */
 static size_t foreign_line(struct rk_slice text)
 {
     size_t line = 1, from = 0;
     for (size_t at = 0; at <= text.size; at++) {
-        if (at < text.size && text.data[at] != '\n' && text.data[at] != '\0') continue;
+        if (at < text.size && text.data[at] != '\n') continue;
         if (!rk_slice_is_utf8(rk_slice_of(text.data + from, at - from))) return line;
-        line += at < text.size && text.data[at] == '\n';
+        line++;
         from = at + 1;
     }
     return 0;
@@ -61,13 +62,10 @@ static size_t foreign_line(struct rk_slice text)
 
 int cli_decode(struct rk_buf *out, struct rk_slice file, const char *place)
 {
-    char why[120];
     enum rk_status status = rk_encoding_decode(out, file);
     if (status == RK_OK) return EXIT_DONE;
     if (status == RK_ENOMEM) return refuse(place, "out of memory");
-    (void)snprintf(why, sizeof(why), "invalid %s; " REMEDY,
-                   rk_encoding_name(rk_encoding_of(file)));
-    return refuse(place, why);
+    return refuse(place, "invalid UTF-16; " REMEDY);
 }
 
 static bool is_space(uint8_t byte)

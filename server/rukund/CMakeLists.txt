@@ -94,7 +94,7 @@ rukund_library(rk_rukund_rpc
     DEPENDS rk_rukund_listener)
 include(${PROJECT_SOURCE_DIR}/cmake/llhttp.cmake)
 rukund_library(rk_rukund_http
-    SOURCES http/body_text.c http/credentials.c http/etags.c http/http.c http/http_answer.c
+    SOURCES http/credentials.c http/etags.c http/http.c http/http_answer.c
         http/http_backup.c http/http_browser.c http/http_cache.c http/http_call.c
         http/http_connection.c http/http_events.c http/http_fields.c http/http_login.c
         http/http_message.c http/http_page.c http/http_raw.c http/http_read.c http/http_response.c

@@ -61,8 +61,8 @@ SQS_USES = {
 
 # Folder: (folders and files it may include, system headers it may include; None is any).
 LAYERS = {
-    "core/base": ({"core/base"}, PURE | {"execinfo.h", "malloc.h", "sys/auxv.h", "unistd.h",
-                                         "xxhash.h"}),
+    "core/base": ({"core/base"}, PURE | {"errno.h", "execinfo.h", "iconv.h", "malloc.h",
+                                         "sys/auxv.h", "unistd.h", "xxhash.h"}),
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
                  PURE | {"jansson.h", "locale.h", "math.h", "msgpack.h", "msgpack/*",

@@ -154,8 +154,7 @@ static enum rk_status decode(struct rk_buf *text, struct rk_slice file, char *wh
 {
     enum rk_status status = rk_encoding_decode(text, file);
     if (status == RK_EINVAL)
-        return refuse(why, "the file is not valid %s; save it as UTF-8",
-                      rk_encoding_name(rk_encoding_of(file)));
+        return refuse(why, "the file is not valid UTF-16; save it as UTF-8");
     if (status != RK_OK) return status;
     if (text->size > 0 && memchr(text->data, 0, text->size) != NULL)
         return refuse(why, "the file contains a NUL byte; save it as UTF-8 text");

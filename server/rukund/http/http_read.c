@@ -1,8 +1,8 @@
 /* From the body of an operation to its request: at once, or aside where it is large. */
 #include "rukund/http/http_internal.h"
 
+#include "base/text/encoding.h"
 #include "base/alloc.h"
-#include "rukund/http/body_text.h"
 
 #include <stdio.h>
 
@@ -19,15 +19,28 @@ struct http_reading {
     enum rk_status status;
 };
 
+/* Windows editors and shells add a byte order mark to JSON, or write it as UTF-16. */
+static enum rk_status to_utf8(struct rk_slice *body, struct rk_arena *arena)
+{
+    *body = rk_encoding_skip_mark(*body);
+    if (!rk_encoding_is_utf16(*body)) return RK_OK;
+    struct rk_buf text;
+    rk_buf_init(&text);
+    enum rk_status status = rk_encoding_decode(&text, *body);
+    *body = rk_arena_copy(arena, rk_buf_slice(&text));
+    if (body->data == NULL && text.size > 0) status = RK_ENOMEM;
+    rk_buf_fini(&text);
+    return status;
+}
+
 static enum rk_status read_json(struct rk_request *request, enum rk_op op,
                                 struct rk_slice body, struct rk_arena *arena,
                                 struct rk_api_error *error)
 {
-    const char *encoding;
-    enum rk_status status = rk_body_text(&body, &encoding, arena);
+    enum rk_status status = to_utf8(&body, arena);
     if (status == RK_EINVAL)
         (void)snprintf(error->text, sizeof(error->text),
-                       "the body is not valid %s; send JSON as UTF-8", encoding);
+                       "the body is not valid UTF-16; send JSON as UTF-8");
     if (status != RK_OK) return status;
     status = rk_request_from_json(request, op, body, arena, error);
     size_t used = strlen(error->text);

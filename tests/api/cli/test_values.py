@@ -100,7 +100,6 @@ SAVED = {
     "utf-8 with a mark": OBJECT.encode("utf-8-sig"),
     "utf-16": OBJECT.encode("utf-16"),
     "utf-16 the other way": b"\xfe\xff" + OBJECT.encode("utf-16-be"),
-    "utf-16 without a mark": OBJECT.encode("utf-16-le"),
 }
 
 
@@ -120,7 +119,8 @@ def test_files_that_cannot_be_read_are_named(shell, tmp_path):
     for data, code, says in (
         ('{"to":"Zoë"}'.encode("latin-1"), 64, "line 1 is not valid UTF-8"),
         ("Ada\nZoë".encode("cp1252"), 64, "line 2 is not valid UTF-8"),
-        ("{}".encode("utf-32"), 64, "UTF-32"),
+        ("{}".encode("utf-32"), 64, "save it as UTF-8"),
+        ("{}".encode("utf-16-le"), 64, "save it as UTF-8"),
         (b"\xff\xfe\x00\xd8{\x00", 64, "UTF-16"),
     ):
         path.write_bytes(data)

@@ -485,10 +485,9 @@ def test_raw_values_that_have_no_json(cluster, ask):
 
 
 SAVED = {
-    "a mark": "utf-8-sig",
-    "UTF-16": "utf-16",
+    "a mark": "utf-8",
+    "UTF-16": "utf-16-le",
     "UTF-16, big": "utf-16-be",
-    "UTF-16, no mark": "utf-16-le",
 }
 
 
@@ -501,7 +500,7 @@ def test_json_as_editors_save_it(ask, saved, kind):
         "\n", "\r\n"
     )
     headers = {"Content-Type": kind} if kind else {}
-    assert ask("POST", "/cache/put", text.encode(SAVED[saved]), headers).status == 200
+    assert ask("POST", "/cache/put", f"\ufeff{text}".encode(SAVED[saved]), headers).status == 200
     assert ask("POST", "/cache/get", json.dumps({"k": key}))["value"] == {"a": value}
 
 
@@ -511,7 +510,8 @@ def test_json_as_editors_save_it(ask, saved, kind):
         ('{"k":"\u00e4"}'.encode("cp1252"), ["line 1, column", "UTF-8"]),
         (b"\xff\xfe{\0}", ["UTF-16", "UTF-8"]),
         (b"\xff\xfe\"\0\0\xd8\"\0", ["UTF-16"]),
-        ('{"k":"a"}'.encode("utf-32"), ["UTF-32", "UTF-8"]),
+        ('{"k":"a"}'.encode("utf-32"), ["send JSON as UTF-8"]),
+        ('{"k":"a"}'.encode("utf-16-le"), ["send JSON as UTF-8"]),
         (b'{"k":"a",\n}', ["line 2, column 1"]),
         (b"{'k':'a'}", ["line 1, column"]),
         (b'{"k":"a"}\x1a', ["line 1, column"]),

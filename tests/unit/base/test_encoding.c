@@ -38,9 +38,7 @@ static void reads_what_editors_save(void **state)
     expect(wanted, sizeof(wanted) - 1, wanted);
     expect(marked, strlen(marked), wanted);
     expect(little, sizeof(little), wanted); /* the last zero is that of the literal */
-    expect(little + 2, sizeof(little) - 2, wanted);
     expect(big, sizeof(big) - 1, wanted);
-    expect(big + 2, sizeof(big) - 3, wanted);
     expect("", 0, "");
     expect("\xff\xfe", 2, "");
     expect("\xe4", 1, "\xe4");
@@ -50,7 +48,6 @@ static void refuses_what_is_damaged(void **state)
 {
     (void)state;
     refuses("\xff\xfe\0\0a\0\0\0", 8);
-    refuses("\0\0\xfe\xff\0\0\0a", 8);
     refuses("\xff\xfe"
             "a",
             3);
@@ -59,8 +56,16 @@ static void refuses_what_is_damaged(void **state)
             "a\0",
             6);
     refuses("\xff\xfe\x00\xde", 4);
-    assert_string_equal(rk_encoding_name(rk_encoding_of(rk_slice_of("\xff\xfe\0\0", 4))),
-                        "UTF-32");
+}
+
+static void does_not_guess_utf16(void **state)
+{
+    struct rk_buf out;
+    (void)state;
+    rk_buf_init(&out);
+    assert_int_equal(rk_encoding_decode(&out, RK_SLICE_LITERAL("a\0b\0")), RK_OK);
+    assert_true(rk_slice_is_equal(rk_buf_slice(&out), RK_SLICE_LITERAL("a\0b\0")));
+    rk_buf_fini(&out);
 }
 
 int main(void)
@@ -68,6 +73,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_what_editors_save),
         cmocka_unit_test(refuses_what_is_damaged),
+        cmocka_unit_test(does_not_guess_utf16),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ add_test(NAME test_rukund_gate_long
     COMMAND sh -c "exec \"$0\" $((2000 * \${RUKUN_TEST_SCALE:-1}))" $<TARGET_FILE:test_rukund_gate>)
 set_tests_properties(test_rukund_gate_long PROPERTIES LABELS long TIMEOUT 0)
 rukund_tests(rpc rpc_message)
-rukund_tests(http body_text etags media)
+rukund_tests(http etags media)
 rukund_tests(sqs_wire sqs_wire)
 
 # The reference in docs is what the program prints.
