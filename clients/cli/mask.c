@@ -20,7 +20,7 @@ static struct rk_secrets misplaced;
 static void mask_own(char *text, size_t size)
 {
     const char *typed = getenv("RUKUN_TOKEN");
-    struct rk_slice secret = rk_token_trim(rk_slice_of_string(typed != NULL ? typed : ""));
+    struct rk_slice secret = rk_slice_trim(rk_slice_of_string(typed != NULL ? typed : ""));
     const uint8_t *dot = secret.size > 0 ? memrchr(secret.data, '.', secret.size) : NULL;
     if (dot != NULL)
         secret = rk_slice_of(dot + 1, secret.size - (size_t)(dot + 1 - secret.data));

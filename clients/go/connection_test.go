@@ -176,7 +176,7 @@ func TestATokenFileIsReadAgainAfterARejection(t *testing.T) {
 	must(t, receive(t, done))
 	equal(t, repeated.socket == rejected.socket, false)
 
-	t.Setenv("RUKUN_TOKEN", "takes precedence")
+	t.Setenv("RUKUN_TOKEN", "takes.precedence")
 	wantError(t, errorOf(rukun.Connect(testContext(t), rukun.WithEndpoints("tcp://"+f.nodes[0]))), rukun.ErrUnauthorized)
 }
 
@@ -204,7 +204,7 @@ func TestAMissingTokenNamesItsCause(t *testing.T) {
 	for want, option := range map[string]rukun.Option{
 		"missing: no such file": rukun.WithTokenFile(filepath.Join(directory, "missing")),
 		`blank" is empty`:       file("blank", "\ufeff\r\n"),
-		"longer than 255 bytes": file("long", strings.Repeat("x", 5000)),
+		"longer than 255 bytes": file("long", strings.Repeat("x", 256)),
 		"callback: vault is sealed": rukun.WithTokenFunc(func(context.Context) (string, error) {
 			return "", errors.New("vault is sealed")
 		}),

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"rukun.invalid/rukun/internal/secret"
 	"rukun.invalid/rukun/internal/transport"
 )
 
@@ -94,6 +95,8 @@ func newConfig(options []Option) (config, error) {
 	for _, option := range options {
 		option(&c)
 	}
+	var tokenErr error
+	c.token.fixed, tokenErr = secret.ParseToken(c.token.fixed)
 	switch {
 	case c.deadline < time.Millisecond || c.deadline > maxDeadline:
 		return c, newError(ErrOutOfBounds, "WithDeadline: %v is out of range (1ms to 10m)", c.deadline)
@@ -101,6 +104,8 @@ func newConfig(options []Option) (config, error) {
 		return c, newError(ErrOutOfBounds, "WithSessionTTL: %v is out of range (1s to 1h)", c.sessionTTL)
 	case c.cluster != "" && (len(c.cluster) != clusterIDSize || strings.Trim(c.cluster, "0123456789abcdef") != ""):
 		return c, newError(ErrInvalid, "cluster: expected the 32 lowercase hex digits of the ID that rukun cluster info shows; check RUKUN_CLUSTER")
+	case tokenErr != nil:
+		return c, newError(ErrInvalid, "token: the option or RUKUN_TOKEN %v", tokenErr)
 	case len(c.token.fixed) > maxTokenSize:
 		return c, newError(ErrOutOfBounds, "token: longer than %d bytes; check RUKUN_TOKEN", maxTokenSize)
 	case len(c.name) > maxNameSize || !utf8.ValidString(c.name):

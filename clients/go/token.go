@@ -20,7 +20,7 @@ const (
 // WithToken sets the access token. The default is RUKUN_TOKEN, or else the file RUKUN_TOKEN_FILE.
 // Of WithToken, WithTokenFile and WithTokenFunc, the last one applies.
 func WithToken(token string) Option {
-	return func(c *config) { c.token = tokenSource{fixed: secret.TrimToken(token)} }
+	return func(c *config) { c.token = tokenSource{fixed: token} }
 }
 
 // WithTokenFile reads the access token from a file, so that a rotation needs no restart. The client
@@ -45,7 +45,7 @@ type tokenSource struct {
 }
 
 func tokenFromEnvironment() tokenSource {
-	token := secret.TrimToken(os.Getenv("RUKUN_TOKEN"))
+	token := strings.Trim(os.Getenv("RUKUN_TOKEN"), secret.Spaces)
 	if path := os.Getenv("RUKUN_TOKEN_FILE"); token == "" && path != "" {
 		return tokenFile(path)
 	}
@@ -60,7 +60,10 @@ func tokenFile(path string) tokenSource {
 			return "", err
 		}
 		defer file.Close()
-		content, err := io.ReadAll(io.LimitReader(file, maxTokenFileSize))
+		content, err := io.ReadAll(io.LimitReader(file, maxTokenFileSize+1))
+		if len(content) > maxTokenFileSize {
+			return "", fmt.Errorf("it is larger than %d bytes", maxTokenFileSize)
+		}
 		return string(content), err
 	}}
 }
@@ -73,10 +76,14 @@ func (s tokenSource) reader(timeout time.Duration) func(context.Context) (string
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		token, err := s.read(ctx)
-		switch token = secret.TrimToken(token); {
-		case err != nil:
+		text, err := s.read(ctx)
+		if err != nil {
 			return "", fmt.Errorf("cannot get the token from %s: %w", s.name, err)
+		}
+		token, err := secret.ParseToken(text)
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("the text from %s %w", s.name, err)
 		case token == "":
 			return "", fmt.Errorf("the token from %s is empty", s.name)
 		case len(token) > maxTokenSize:

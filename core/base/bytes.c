@@ -208,3 +208,17 @@ bool rk_hex_decode(uint8_t *out, size_t size, struct rk_slice text,
     }
     return true;
 }
+
+static bool is_space(uint8_t byte)
+{
+    return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
+}
+
+struct rk_slice rk_slice_trim(struct rk_slice slice)
+{
+    while (slice.size > 0 && is_space(slice.data[0]))
+        slice = rk_slice_from(slice, 1);
+    while (slice.size > 0 && is_space(slice.data[slice.size - 1]))
+        slice.size--;
+    return slice;
+}

@@ -198,6 +198,8 @@ bool rk_hex_decode(uint8_t *out, size_t size, struct rk_slice text,
 
 /* True for well-formed UTF-8 without NUL (RFC 3629). */
 bool rk_slice_is_utf8(struct rk_slice slice);
+/* Without the spaces, tabs and line ends at both ends. */
+struct rk_slice rk_slice_trim(struct rk_slice slice);
 /* How many bytes of it, from its beginning, JSON strings hold as they are: up to the first
  * quote, backslash or control character. */
 size_t rk_slice_plain_size(struct rk_slice slice);

@@ -43,10 +43,6 @@ void rk_pem_look(struct rk_pem_seen *out, const char *path);
 /* All of a file; as above. */
 RK_MUST_CHECK enum rk_status rk_pem_load(struct rk_buf *out, const char *path,
                                          char why[RK_PEM_WHY_MAX]);
-/* The file that is meant: as typed, if there is one, else without the blanks and quotes
- * around it, and with the home folder (NULL: not known) for ~. Owned; NULL without
- * memory. */
-char *rk_pem_path(const char *typed, const char *home);
 
 /* A certificate, those between it and its authority, and its key. key: NULL or "" where it
  * is in the same file. *wrong: which of the two is not as it should be. */

@@ -1,7 +1,5 @@
-/* Files that hold secrets, and how people name them. */
+/* Reads files that hold secrets, and detects changes to them. */
 #include "pem/pem.h"
-
-#include "base/alloc.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -35,6 +33,9 @@ enum rk_status rk_pem_load(struct rk_buf *out, const char *path, char why[RK_PEM
 {
     struct stat state;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT && path[0] != '\0' && strchr("~\"'", path[0]) != NULL)
+        return refuse(why,
+                      "No such file; ~ and quotes are not expanded, so give the full path");
     if (fd < 0) return refuse(why, strerror(errno));
     enum rk_status status = RK_OK;
     if (fstat(fd, &state) == 0 && S_ISDIR(state.st_mode))
@@ -62,29 +63,4 @@ enum rk_status rk_pem_read(struct rk_pem *out, const char *path, char why[RK_PEM
     rk_buf_fini(&file);
     if (status != RK_OK) rk_pem_fini(out);
     return status;
-}
-
-static bool is_around(char byte)
-{
-    return byte != '\0' && strchr(" \t\r\n\"'", byte) != NULL;
-}
-
-char *rk_pem_path(const char *typed, const char *home)
-{
-    if (access(typed, F_OK) == 0) return rk_strdup(typed);
-    const char *from = typed;
-    size_t size = strlen(from);
-    while (is_around(*from)) {
-        from++;
-        size--;
-    }
-    while (size > 0 && is_around(from[size - 1]))
-        size--;
-    bool is_home = size > 1 && from[0] == '~' && from[1] == '/' && home != NULL;
-    size_t room = size + (is_home ? strlen(home) : 0) + 1;
-    char *path = size > 0 ? rk_malloc(room) : rk_strdup(typed);
-    if (path != NULL && size > 0)
-        (void)snprintf(path, room, "%s%.*s", is_home ? home : "",
-                       (int)size - (is_home ? 1 : 0), from + (is_home ? 1 : 0));
-    return path;
 }

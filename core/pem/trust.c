@@ -103,8 +103,12 @@ enum rk_status rk_trust_new(struct rk_trust **out, const struct rk_trust_options
     (void)snprintf(why, RK_TRUST_WHY_MAX, "out of memory");
     for (int i = 0; i < FILES && status == RK_OK; i++) {
         if (typed[i] == NULL || typed[i][0] == '\0') continue;
-        trust->paths[i] = rk_pem_path(typed[i], options->home);
-        if (trust->paths[i] == NULL) status = RK_ENOMEM;
+        struct rk_slice path = rk_slice_trim(rk_slice_of_string(typed[i]));
+        trust->paths[i] = rk_calloc(path.size + 1, 1);
+        if (trust->paths[i] == NULL)
+            status = RK_ENOMEM;
+        else
+            memcpy(trust->paths[i], path.data, path.size);
     }
     if (status == RK_OK && trust->paths[CERT] == NULL && trust->paths[KEY] != NULL) {
         (void)snprintf(why, RK_TRUST_WHY_MAX, "cert: required when key is set");

@@ -11,12 +11,11 @@
 
 enum { RK_TRUST_WHY_MAX = 220 };
 
-/* Paths as typed; "" or NULL: none. */
+/* Paths, of which surrounding white space is ignored; "" or NULL: none. */
 struct rk_trust_options {
     const char *ca;   /* none: the system's authorities */
     const char *cert; /* of who connects */
     const char *key;  /* none: in the file of cert */
-    const char *home; /* the folder that is meant by ~ */
     bool is_blind;    /* looks at no certificate, for trials */
 };
 

@@ -34,8 +34,7 @@ static enum rk_status trust_take(struct rukun_client *client, const rukun_option
 {
     const struct rk_trust_options trusted = {.ca = given(opts->ca, "RUKUN_CA"),
                                              .cert = given(opts->cert, "RUKUN_CERT"),
-                                             .key = given(opts->key, "RUKUN_KEY"),
-                                             .home = getenv("HOME")};
+                                             .key = given(opts->key, "RUKUN_KEY")};
     char error[RK_TRUST_WHY_MAX];
     if (said[RK_TLS_YES] && said[RK_TLS_NO])
         return rk_error_set(

@@ -14,44 +14,30 @@
 #include "c/src/net/token_file.h"
 #include "pem/pem.h"
 
-static bool copy_token(char out[CONNECTION_TOKEN_SIZE], struct rk_slice token,
-                       char error[CONNECTION_ERROR_SIZE])
-{
-    if (token.size >= CONNECTION_TOKEN_SIZE) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN is longer than %d bytes",
-                       CONNECTION_TOKEN_SIZE - 1);
-        return false;
-    }
-    /* A line break would end an HTTP header. No valid token has one. */
-    for (size_t i = 0; i < token.size; i++)
-        out[i] = (char)(token.data[i] < ' ' ? '?' : token.data[i]);
-    out[token.size] = '\0';
-    return true;
-}
-
 static bool take_token(char out[CONNECTION_TOKEN_SIZE], char error[CONNECTION_ERROR_SIZE])
 {
     _Static_assert((int)CONNECTION_ERROR_SIZE >= (int)RK_TOKEN_FILE_WHY_SIZE,
                    "the reason must fit");
+    _Static_assert((int)CONNECTION_TOKEN_SIZE > (int)RK_TOKEN_SIZE_MAX, "a token must fit");
     const char *typed = getenv("RUKUN_TOKEN"), *file = rk_token_file_of_environment();
-    if (file == NULL)
-        return copy_token(
-            out, rk_token_trim(rk_slice_of_string(typed != NULL ? typed : "")), error);
-    struct rk_buf token;
-    rk_buf_init(&token);
-    bool is_taken = rk_token_file_read(&token, file, error) &&
-                    copy_token(out, rk_buf_slice(&token), error);
-    rk_buf_fini(&token);
-    return is_taken;
+    if (file != NULL) return rk_token_file_read(out, file, error);
+    struct rk_slice token;
+    const char *why =
+        rk_token_parse(&token, rk_slice_of_string(typed != NULL ? typed : ""));
+    if (why == NULL && token.size > RK_TOKEN_SIZE_MAX) why = "is longer than 255 bytes";
+    if (why == NULL)
+        (void)snprintf(out, CONNECTION_TOKEN_SIZE, "%.*s", (int)token.size,
+                       (const char *)token.data);
+    else
+        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN %s", why);
+    return why == NULL;
 }
 
 bool connection_settings_init(struct connection_settings *out, const char *endpoints,
                               char error[CONNECTION_ERROR_SIZE])
 {
-    const struct rk_trust_options files = {.ca = getenv("RUKUN_CA"),
-                                           .cert = getenv("RUKUN_CERT"),
-                                           .key = getenv("RUKUN_KEY"),
-                                           .home = getenv("HOME")};
+    const struct rk_trust_options files = {
+        .ca = getenv("RUKUN_CA"), .cert = getenv("RUKUN_CERT"), .key = getenv("RUKUN_KEY")};
     struct rk_slice list = rk_slice_of_string(endpoints);
     struct rk_endpoint endpoint;
     struct rk_endpoint_error invalid;

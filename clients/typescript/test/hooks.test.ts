@@ -29,8 +29,8 @@ describe("tokens", { concurrency: true }, () => {
       [{}, both, "app.variable"],
       [{ token: "" }, file, undefined],
       [{ tokenFile: "" }, file, undefined],
-      [{ tokenFile: tokenFile(t, Buffer.from("\ufeffapp.wide\r\n", "utf16le")) }, both, "app.wide"],
-      [{ tokenProvider: async () => "Bearer app.callback\n" }, both, "app.callback"],
+      [{ tokenFile: tokenFile(t, "app.option") }, both, "app.option"],
+      [{ tokenProvider: async () => " app.callback\n" }, both, "app.callback"],
     ];
     for (const [options, environment, token] of cases) {
       assert.equal(await currentToken(readSettings(options, environment).token), token);

@@ -61,7 +61,7 @@ test("the development ports are the default only if nothing has the standard por
 
 test("an option overrides its variable, even if it is empty", () => {
   const environment = {
-    RUKUN_ENDPOINTS: "a:1", RUKUN_TOKEN: 'export RUKUN_TOKEN="app.secret"\n', RUKUN_CA: "ca.pem",
+    RUKUN_ENDPOINTS: "a:1", RUKUN_TOKEN: " app.secret\n", RUKUN_CA: "ca.pem",
   };
   const inherited = readSettings({}, environment);
   assert.deepEqual([inherited.endpoints[0].address, inherited.token, inherited.tls?.ca],

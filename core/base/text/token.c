@@ -2,70 +2,32 @@
 
 #include "base/text/encoding.h"
 
-#include <strings.h>
-
-static bool is_around(uint8_t byte)
+const char *rk_token_parse(struct rk_slice *out, struct rk_slice text)
 {
-    return byte <= ' ' || byte == '"' || byte == '\'' || byte == '`';
-}
-
-static struct rk_slice cut_ends(struct rk_slice text)
-{
-    while (text.size > 0 && is_around(text.data[0]))
-        text = rk_slice_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && is_around(text.data[text.size - 1]))
-        text.size--;
-    return text;
-}
-
-/* What stands before a token in a header or a shell. Shells drop the zeros of UTF-16 and
- * keep its mark. */
-static bool cut_word(struct rk_slice *text)
-{
-    static const char *const words[] = {"\xef\xbb\xbf",   "\xff\xfe",    "\xfe\xff",
-                                        "Authorization:", "Bearer ",     "export ",
-                                        "set ",           "RUKUN_TOKEN="};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        size_t size = strlen(words[i]);
-        if (text->size <= size ||
-            strncasecmp((const char *)text->data, words[i], size) != 0)
-            continue;
-        *text = rk_slice_of(text->data + size, text->size - size);
-        return true;
+    if (rk_encoding_is_utf16(text)) return "is UTF-16; save it as UTF-8";
+    struct rk_slice token = rk_slice_trim(rk_encoding_skip_mark(text));
+    bool has_more = rk_slice_has_prefix(token, RK_SLICE_LITERAL("RUKUN_TOKEN=")) ||
+                    (token.size > 0 && strchr("#\"'`", token.data[0]) != NULL);
+    for (size_t i = 0; i < token.size; i++) {
+        uint8_t byte = token.data[i];
+        if (byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n')
+            has_more = true;
+        else if (byte < ' ' || byte > '~')
+            return "has a control or non-ASCII character; save only the token, as UTF-8";
     }
-    return false;
+    if (has_more)
+        return "must contain exactly one token, without comments, quotes or a prefix";
+    *out = token;
+    return NULL;
 }
 
-struct rk_slice rk_token_trim(struct rk_slice typed)
+const char *rk_token_of_file(struct rk_slice *out, struct rk_slice file)
 {
-    struct rk_slice text = cut_ends(typed);
-    while (cut_word(&text))
-        text = cut_ends(text);
-    return text;
-}
-
-enum rk_status rk_token_of_file(struct rk_buf *out, struct rk_slice file)
-{
-    struct rk_buf text;
-    struct rk_slice token = RK_SLICE_EMPTY;
-    uint32_t count = 0;
-    rk_buf_init(&text);
-    enum rk_status status = rk_encoding_decode(&text, file);
-    for (size_t at = 0; status == RK_OK && at < text.size;) {
-        size_t end = at;
-        while (end < text.size && text.data[end] != '\n' && text.data[end] != '\r')
-            end++;
-        struct rk_slice line = cut_ends(rk_slice_of(text.data + at, end - at));
-        at = end + 1;
-        if (line.size == 0 || line.data[0] == '#') continue;
-        token = rk_token_trim(line);
-        count++;
-    }
-    if (status == RK_OK && (count != 1 || token.size == 0)) status = RK_EINVAL;
-    if (status == RK_OK) rk_buf_append_slice(out, token);
-    if (text.size > 0) memset(text.data, 0, text.size);
-    rk_buf_fini(&text);
-    return status == RK_OK ? rk_buf_check(out) : status;
+    if (file.size > RK_TOKEN_FILE_SIZE_MAX) return "is larger than 4096 bytes";
+    const char *why = rk_token_parse(out, file);
+    if (why != NULL) return why;
+    if (out->size == 0) return "is empty";
+    return out->size > RK_TOKEN_SIZE_MAX ? "has a token of more than 255 bytes" : NULL;
 }
 
 enum {

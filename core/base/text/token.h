@@ -1,17 +1,18 @@
-/* token.h - tokens as people copy, type and save them. */
+/* token.h - reads access tokens from settings and files, and masks them in messages. */
 #ifndef RK_BASE_TOKEN_H
 #define RK_BASE_TOKEN_H
 
 #include "base/bytes.h"
 
-/* The token that is meant, a part of what was typed: without blanks, line ends, quotes and
- * a byte-order mark around it, or "Bearer", "Authorization:" and a variable's name before
- * it. */
-struct rk_slice rk_token_trim(struct rk_slice typed);
+enum { RK_TOKEN_SIZE_MAX = 255, RK_TOKEN_FILE_SIZE_MAX = 4096 };
 
-/* The one token of a file that any editor may have written, appended to *out. Lines that
- * begin with # are remarks. RK_EINVAL: there is none, or more than one. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_token_of_file(struct rk_buf *out, struct rk_slice file);
+/* Sets *out to the text without a UTF-8 byte order mark and surrounding white space, which
+ * may be empty. Returns NULL, or why that is no token, as the end of a sentence that starts
+ * with the setting or file. The reason never quotes the text. The Go, TypeScript and
+ * OpenResty clients apply the same rules. */
+const char *rk_token_parse(struct rk_slice *out, struct rk_slice text);
+/* The same for a file, whose token must have 1 to RK_TOKEN_SIZE_MAX bytes. */
+const char *rk_token_of_file(struct rk_slice *out, struct rk_slice file);
 
 /* The first part of `text` that looks like the secret of a token, or an empty slice. That
  * is a secret as nodes make it (52 base32 digits, or at least 20 after a dot, since

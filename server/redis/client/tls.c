@@ -12,11 +12,8 @@
 enum rk_status rk_redis_tls_new(struct rk_trust **out, const struct rk_redis_url *url,
                                 struct rk_redis_error *err)
 {
-    const struct rk_trust_options options = {.ca = url->ca,
-                                             .cert = url->cert,
-                                             .key = url->key,
-                                             .home = getenv("HOME"),
-                                             .is_blind = url->is_insecure};
+    const struct rk_trust_options options = {
+        .ca = url->ca, .cert = url->cert, .key = url->key, .is_blind = url->is_insecure};
     char why[RK_TRUST_WHY_MAX];
     enum rk_status status = rk_trust_new(out, &options, why);
     if (status == RK_EINVAL && err != NULL)

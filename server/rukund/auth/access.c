@@ -447,23 +447,19 @@ static enum rk_status take_token(void *context, struct rk_slice content,
                                  char why[RK_PEM_WHY_MAX])
 {
     struct rk_access *access = context;
-    struct rk_buf token;
-    rk_buf_init(&token);
-    (void)snprintf(why, RK_PEM_WHY_MAX,
-                   "must contain exactly one token of 32 to 255 characters");
-    enum rk_status status = rk_token_of_file(&token, content);
-    if (status == RK_OK &&
-        (token.size < FILE_TOKEN_MIN || token.size > RK_ACCESS_TOKEN_MAX))
-        status = RK_EINVAL;
-    uint8_t hash[RK_TOKEN_HASH_SIZE];
-    if (status == RK_OK && !rk_access_hash(hash, rk_buf_slice(&token))) status = RK_ENOMEM;
-    if (status == RK_OK) {
-        memcpy(access->file_hash, hash, sizeof(hash));
-        access->has_file = true;
+    struct rk_slice token;
+    const char *cause = rk_token_of_file(&token, content);
+    if (cause == NULL && token.size < FILE_TOKEN_MIN)
+        cause = "must contain exactly one token of 32 to 255 characters";
+    if (cause != NULL) {
+        (void)snprintf(why, RK_PEM_WHY_MAX, "%s", cause);
+        return RK_EINVAL;
     }
-    if (token.data != NULL) OPENSSL_cleanse(token.data, token.size);
-    rk_buf_fini(&token);
-    return status;
+    uint8_t hash[RK_TOKEN_HASH_SIZE];
+    if (!rk_access_hash(hash, token)) return RK_ENOMEM;
+    memcpy(access->file_hash, hash, sizeof(hash));
+    access->has_file = true;
+    return RK_OK;
 }
 
 enum rk_status rk_access_new(struct rk_access **out,

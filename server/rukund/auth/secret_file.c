@@ -4,7 +4,6 @@
 
 #include <openssl/crypto.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { MESSAGE_SIZE = 160 };
 
@@ -56,7 +55,7 @@ enum rk_status rk_secret_file_open(struct rk_secret_file *file, const char *type
 {
     char why[RK_PEM_WHY_MAX] = "";
     if (typed[0] == '\0') return RK_OK;
-    file->path = rk_pem_path(typed, getenv("HOME"));
+    file->path = rk_strdup(typed);
     if (file->path == NULL) return RK_ENOMEM;
     (void)look(file); /* first, so that no change is missed */
     enum rk_status status = load(file, why);

@@ -1,17 +1,6 @@
 #include "rukund/http/credentials.h"
 
-#include "base/text/token.h"
-
 #include <strings.h>
-
-static struct rk_slice trim(struct rk_slice text)
-{
-    while (text.size > 0 && text.data[0] == ' ')
-        text = rk_slice_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && text.data[text.size - 1] == ' ')
-        text.size--;
-    return text;
-}
 
 /* Up to a byte, which goes too; all there is without it. */
 static struct rk_slice take_until(struct rk_slice *rest, uint8_t byte)
@@ -28,8 +17,8 @@ struct rk_slice rk_cookie_find(struct rk_slice cookies, const char *name)
 {
     while (cookies.size > 0) {
         struct rk_slice value = take_until(&cookies, ';');
-        struct rk_slice named = trim(take_until(&value, '='));
-        if (rk_slice_is_equal(named, rk_slice_of_string(name))) return trim(value);
+        struct rk_slice named = rk_slice_trim(take_until(&value, '='));
+        if (rk_slice_is_equal(named, rk_slice_of_string(name))) return rk_slice_trim(value);
     }
     return RK_SLICE_EMPTY;
 }
@@ -40,5 +29,5 @@ struct rk_slice rk_bearer_of(struct rk_slice authorization)
     if (authorization.size < sizeof(scheme) - 1 ||
         strncasecmp((const char *)authorization.data, scheme, sizeof(scheme) - 1) != 0)
         return RK_SLICE_EMPTY;
-    return rk_token_trim(authorization);
+    return rk_slice_trim(rk_slice_from(authorization, sizeof(scheme) - 1));
 }

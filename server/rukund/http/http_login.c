@@ -5,7 +5,6 @@
 
 #include "api/encoding/unpack.h"
 #include "base/alloc.h"
-#include "base/text/token.h"
 #include "rukund/http/credentials.h"
 
 #include <inttypes.h>
@@ -204,7 +203,7 @@ static bool read_token(struct http_request *in, struct rk_slice *out)
                      rk_unpack_text(out, rk_unpack_find(&body.data, "token"));
     msgpack_unpacked_destroy(&body);
     if (has_token) {
-        *out = rk_token_trim(*out);
+        *out = rk_slice_trim(*out);
         if (is_plain(*out)) return true;
     }
     rk_http_problem(in, RK_EINVAL, "token",

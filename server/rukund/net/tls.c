@@ -317,7 +317,7 @@ enum rk_status rk_tls_new(struct rk_tls **out, const struct rk_tls_files *files,
     enum rk_status status = tls->wires != NULL ? RK_OK : RK_ENOMEM;
     for (int i = 0; i < RK_TLS_FILES && status == RK_OK; i++) {
         const char *typed = files->paths[i] != NULL ? files->paths[i] : "";
-        tls->own[i] = rk_pem_path(typed, getenv("HOME"));
+        tls->own[i] = rk_strdup(typed);
         tls->files.paths[i] = tls->own[i];
         if (tls->own[i] == NULL) status = RK_ENOMEM;
     }

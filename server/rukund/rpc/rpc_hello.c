@@ -1,7 +1,6 @@
 /* How an RPC connection begins: who it is of, and what it is told. */
 #include "rukund/rpc/rpc_internal.h"
 
-#include "base/text/token.h"
 #include "rukund/runtime/documents.h"
 
 /* With its slots the document is large, and after a failure many clients ask at once: what
@@ -67,7 +66,7 @@ static bool log_in(struct rpc_connection *connection, const struct rk_rpc_messag
     struct rk_reply reply;
     if (value != NULL && !rk_unpack_text(&token, value)) token = RK_SLICE_LITERAL("?");
     enum rk_status status =
-        rk_connection_login(&connection->base, login, rk_token_trim(token), &reply);
+        rk_connection_login(&connection->base, login, rk_slice_trim(token), &reply);
     if (status == RK_EBUSY) return false;
     if (status == RK_OK && rk_access_allows_right(login, RK_OP_CLUSTER_INFO, &reply) &&
         rk_access_connect(login, &reply)) {

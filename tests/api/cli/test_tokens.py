@@ -21,7 +21,11 @@ def test_life_of_a_token(shell):
     root, name = shell.name(), shell.name()
     made = shell.run("rukun", "token", "create", root, "--role", "admin")
     assert made.returncode == 0, made.stderr
-    shell.environment["RUKUN_TOKEN"] = f' "Bearer {made.stdout.strip()}"\r\n'
+    shell.environment["RUKUN_TOKEN"] = f"Bearer {made.stdout}"
+    for words in (["token", "list"], ["doctor"]):
+        done = shell.run("rukun", *words)
+        assert "RUKUN_TOKEN must contain exactly one token" in done.stdout + done.stderr, done
+    shell.environment["RUKUN_TOKEN"] = f" {made.stdout.strip()}\r\n"
     for typed in ("90", "3 months", "soon"):
         done = shell.run("rukun", "token", "create", name, "--role", "app", "--expires", typed)
         assert done.returncode == 64 and "90d" in done.stderr, typed

@@ -250,7 +250,7 @@ def test_files_as_people_save_them(node, authority, tmp_path, monkeypatch):
                  openssl("x509", "-in", authority.ca, "-outform", "DER")):
         odd.write_bytes(data)
         assert call(node, authority=type("", (), {"ca": odd})) == ""
-    monkeypatch.setenv("RUKUN_CA", f' "{odd}"\r\n')
+    monkeypatch.setenv("RUKUN_CA", f" {odd}\r\n")
     monkeypatch.setenv("RUKUN_ENDPOINTS", f"tls://{node.rpc}")
     rukun.Client(deadline=5).close()
     subprocess.run([TOOL, "cluster", "info"], capture_output=True, check=True)

@@ -34,18 +34,16 @@ static void check_again(const struct rk_pem *pem)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct rk_pem pem = {0};
-    struct rk_buf token;
+    struct rk_slice token, again;
     struct rk_slice file = rk_slice_of(data, size);
     char why[RK_PEM_WHY_MAX] = "";
     enum rk_status status = rk_pem_parse(&pem, file, why);
     RK_ASSERT(status != RK_EINVAL || why[0] != '\0');
     if (status == RK_OK) check_again(&pem);
     rk_pem_fini(&pem);
-    rk_buf_init(&token);
-    if (rk_token_of_file(&token, file) == RK_OK) {
-        struct rk_slice once = rk_buf_slice(&token);
-        RK_ASSERT(once.size > 0 && rk_slice_is_equal(rk_token_trim(once), once));
+    if (rk_token_of_file(&token, file) == NULL) {
+        RK_ASSERT(token.size > 0 && rk_token_parse(&again, token) == NULL);
+        RK_ASSERT(rk_slice_is_equal(again, token));
     }
-    rk_buf_fini(&token);
     return 0;
 }

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from harness import token_files
 from harness.authority import Authority
 from harness.conformance.deployment import Certificates, Deployment
 from harness.conformance.drivers import SdkError
@@ -45,6 +46,20 @@ def client_with_role(sdk: Sdk, role: str) -> tuple[Client, str]:
 def test_a_bad_token_is_rejected(sdk: Sdk, token: str | None) -> None:
     error = rejection(sdk, token=token)
     assert error.code == "unauthorized" and "wrongwrong" not in error.message
+
+
+def test_a_token_file_has_one_token_or_is_rejected(sdk: Sdk) -> None:
+    name = sdk.name("app").replace("/", "-")
+    token = sdk.admin("token.create", name=name, role="app")["token"]
+    for form, (_, _, cause) in token_files.FORMS.items():
+        file = sdk.deployment.cluster.folder / f"{name}-{form}.token"
+        file.write_bytes(token_files.content(form, token))
+        if cause is None:
+            client = sdk.connect(token=None, token_file=str(file))
+            client.do("cache.put", cache=sdk.name("cache"), key="k", value=1)
+        else:
+            error = sdk.start_connect(token=None, token_file=str(file)).error()
+            token_files.assert_names_the_cause(error.message, form, file.name, token)
 
 
 def test_a_role_limits_the_operations(sdk: Sdk) -> None:

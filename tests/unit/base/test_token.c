@@ -8,64 +8,25 @@
 
 #include <cmocka.h>
 
-#define TOKEN "root.abcdefghijklmnopqrstuvwxyz234567"
-
-static void test_typed(void **state)
+/* tests/support/harness/token_files.py has the table for the SDKs, the CLI and rukund. */
+static void test_a_setting_may_be_empty_but_not_a_file(void **state)
 {
-    static const char *const forms[] = {
-        TOKEN,
-        TOKEN "\n",
-        " \t" TOKEN " \r\n",
-        "\"" TOKEN "\"",
-        "'" TOKEN "'",
-        "\xef\xbb\xbf" TOKEN,
-        "\xff\xfe" TOKEN "\r",
-        "Bearer " TOKEN,
-        "bearer   " TOKEN "\n",
-        "Bearer Bearer " TOKEN,
-        "Authorization: Bearer " TOKEN,
-        "RUKUN_TOKEN=" TOKEN,
-        "export RUKUN_TOKEN=\"" TOKEN "\"\n",
-        "`" TOKEN "`",
-    };
+    struct rk_slice token;
     (void)state;
-    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-        struct rk_slice token = rk_token_trim(rk_slice_of_string(forms[i]));
-        if (!rk_slice_is_equal(token, RK_SLICE_LITERAL(TOKEN)))
-            fail_msg("\"%s\" became \"%.*s\"", forms[i], (int)token.size,
-                     (const char *)token.data);
-    }
-    /* What is left may be another's word, and stays as it is. */
-    assert_int_equal(rk_token_trim(RK_SLICE_LITERAL("Bearer")).size, 6);
-    assert_int_equal(rk_token_trim(RK_SLICE_LITERAL(" \r\n")).size, 0);
-    assert_int_equal(rk_token_trim(RK_SLICE_EMPTY).size, 0);
+    assert_null(rk_token_parse(&token, RK_SLICE_LITERAL("\xef\xbb\xbf \r\n")));
+    assert_int_equal(token.size, 0);
+    assert_null(rk_token_parse(&token, RK_SLICE_EMPTY));
+    assert_string_equal(rk_token_of_file(&token, RK_SLICE_EMPTY), "is empty");
 }
 
-static void check_file(struct rk_slice file, enum rk_status expected)
+static void test_a_secret_may_have_any_visible_character(void **state)
 {
-    struct rk_buf out;
-    rk_buf_init(&out);
-    assert_int_equal(rk_token_of_file(&out, file), expected);
-    assert_true(rk_slice_is_equal(
-        rk_buf_slice(&out), expected == RK_OK ? RK_SLICE_LITERAL("a.b") : RK_SLICE_EMPTY));
-    rk_buf_fini(&out);
-}
-
-static void test_files(void **state)
-{
+    struct rk_slice token;
     (void)state;
-    check_file(RK_SLICE_LITERAL("a.b"), RK_OK);
-    check_file(RK_SLICE_LITERAL("\xef\xbb\xbf"
-                                "a.b\r\n\r\n"),
-               RK_OK);
-    check_file(RK_SLICE_LITERAL("\xff\xfe"
-                                "a\0.\0b\0\r\0\n\0"),
-               RK_OK);
-    check_file(RK_SLICE_LITERAL("a\0.\0b\0\n\0"), RK_OK);
-    check_file(RK_SLICE_LITERAL("# of the cluster in Jena\n\nRUKUN_TOKEN=a.b\n"), RK_OK);
-    check_file(RK_SLICE_LITERAL("a.b\nc.d\n"), RK_EINVAL);
-    check_file(RK_SLICE_LITERAL("# none\n"), RK_EINVAL);
-    check_file(RK_SLICE_EMPTY, RK_EINVAL);
+    assert_null(rk_token_of_file(&token, RK_SLICE_LITERAL("\ta.!#\"'`~=\n")));
+    assert_true(rk_slice_is_equal(token, RK_SLICE_LITERAL("a.!#\"'`~=")));
+    assert_non_null(rk_token_of_file(&token, RK_SLICE_LITERAL("a.b\x7f")));
+    assert_non_null(rk_token_of_file(&token, RK_SLICE_LITERAL("\0a.b")));
 }
 
 #define SECRET "7o4ayad2favjteasiak45nrdy7ck4nrf2yoy6wcdbae5pkto76fq"
@@ -104,8 +65,8 @@ static void test_masks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_typed),
-        cmocka_unit_test(test_files),
+        cmocka_unit_test(test_a_setting_may_be_empty_but_not_a_file),
+        cmocka_unit_test(test_a_secret_may_have_any_visible_character),
         cmocka_unit_test(test_masks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

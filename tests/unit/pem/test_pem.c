@@ -2,8 +2,6 @@
  * clean file is, or refused for what it is. */
 #include "pem/pem.h"
 
-#include "base/alloc.h"
-
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -321,23 +319,13 @@ static void test_other_key_and_folder(void **state)
     SSL_CTX_free(context);
 }
 
-static void test_paths(void **state)
+static void test_a_path_is_not_expanded(void **state)
 {
-    char path[64], typed[80];
-    static const char *const around[][2] = {
-        {"", ""}, {"\"", "\""}, {" ", ""}, {"", "\n"}, {"'", "' \r\n"}};
+    char why[RK_PEM_WHY_MAX];
+    struct rk_pem pem = {0};
     (void)state;
-    (void)write_file(path, "a file", "");
-    for (size_t i = 0; i < sizeof(around) / sizeof(around[0]); i++) {
-        (void)snprintf(typed, sizeof(typed), "%s%s%s", around[i][0], path, around[i][1]);
-        char *meant = rk_pem_path(typed, NULL);
-        assert_string_equal(meant, path);
-        rk_free(meant);
-    }
-    char *meant = rk_pem_path("~/a file", made.folder);
-    assert_string_equal(meant, path);
-    rk_free(meant);
-    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rk_pem_read(&pem, "~/ca.pem", why), RK_EINVAL);
+    assert_non_null(strstr(why, "~ and quotes are not expanded"));
 }
 
 static void add_name(X509_NAME *subject, const char *name, int size)
@@ -380,7 +368,7 @@ int main(void)
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_other_key_and_folder),
-        cmocka_unit_test(test_paths),
+        cmocka_unit_test(test_a_path_is_not_expanded),
         cmocka_unit_test(test_common_names),
     };
     return cmocka_run_group_tests(tests, make_all, free_all);

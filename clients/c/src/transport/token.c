@@ -31,16 +31,21 @@ static enum rk_status set(struct rukun_client *client, struct rk_slice text,
     return RK_OK;
 }
 
+static enum rk_status set_typed(struct rukun_client *client, const char *typed,
+                                rukun_error *err)
+{
+    struct rk_slice token;
+    const char *why = rk_token_parse(&token, rk_slice_of_string(typed));
+    if (why == NULL) return set(client, token, err);
+    return rk_error_set(err, RK_EINVAL, "token: the option or RUKUN_TOKEN %s", why);
+}
+
 static enum rk_status load(struct rukun_client *client, rukun_error *err)
 {
-    char why[RK_TOKEN_FILE_WHY_SIZE];
-    struct rk_buf text;
-    rk_buf_init(&text);
-    enum rk_status status = rk_token_file_read(&text, client->transport->token.file, why)
-                                ? set(client, rk_buf_slice(&text), err)
-                                : rk_error_set(err, RK_EINVAL, "token_file: %s", why);
-    rk_buf_fini(&text);
-    return status;
+    char token[RK_TOKEN_SIZE_MAX + 1], why[RK_TOKEN_FILE_WHY_SIZE];
+    if (!rk_token_file_read(token, client->transport->token.file, why))
+        return rk_error_set(err, RK_EINVAL, "token_file: %s", why);
+    return set(client, rk_slice_of_string(token), err);
 }
 
 enum rk_status rk_token_init(struct rukun_client *client, const rukun_options *opts,
@@ -54,9 +59,7 @@ enum rk_status rk_token_init(struct rukun_client *client, const rukun_options *o
         typed = getenv("RUKUN_TOKEN");
         file = rk_token_file_of_environment();
     }
-    if (file == NULL)
-        return set(client, rk_token_trim(rk_slice_of_string(typed != NULL ? typed : "")),
-                   err);
+    if (file == NULL) return set_typed(client, typed != NULL ? typed : "", err);
     client->transport->token.file = rk_strdup(file);
     if (client->transport->token.file == NULL)
         return rk_error_set(err, RK_ENOMEM, "out of memory");
@@ -116,5 +119,5 @@ rukun_status rukun_client_set_token(rukun_client *client, const char *token,
     enum rk_status status = rk_client_check(client, err);
     if (status != RK_OK) return (rukun_status)status;
     if (token == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "token is NULL");
-    return (rukun_status)set(client, rk_token_trim(rk_slice_of_string(token)), err);
+    return (rukun_status)set_typed(client, token, err);
 }

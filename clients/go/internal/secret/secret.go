@@ -1,27 +1,29 @@
-// Package secret cleans up pasted access tokens and keeps them out of error messages.
+// Package secret validates access tokens and keeps them out of error messages.
 package secret
 
-import "strings"
+import (
+	"errors"
+	"strings"
+)
 
-// pastedPrefixes can precede a token that was copied from a header, a shell or a text file.
-var pastedPrefixes = []string{
-	"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff", "Authorization:", "Bearer ", "export ", "set ", "RUKUN_TOKEN=",
-}
+// Spaces are the characters that are ignored around a token or a path.
+const Spaces = " \t\r\n"
 
-// TrimToken removes the spaces, quotes and prefixes around a pasted token.
-func TrimToken(token string) string {
-	token = TrimQuotes(token)
-	for _, prefix := range pastedPrefixes {
-		if len(token) >= len(prefix) && strings.EqualFold(token[:len(prefix)], prefix) {
-			return TrimToken(token[len(prefix):])
-		}
+// ParseToken removes a UTF-8 byte order mark and surrounding white space. The result may be empty.
+// An error continues a sentence that starts with the setting or file, and never quotes the text.
+func ParseToken(text string) (string, error) {
+	token := strings.Trim(strings.TrimPrefix(text, "\ufeff"), Spaces)
+	isInvisible := func(r rune) bool { return r > '~' || r < ' ' && !strings.ContainsRune(Spaces, r) }
+	switch {
+	case strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff"):
+		return "", errors.New("is UTF-16; save it as UTF-8")
+	case strings.IndexFunc(token, isInvisible) >= 0:
+		return "", errors.New("has a control or non-ASCII character; save only the token, as UTF-8")
+	case strings.ContainsAny(token, Spaces) || strings.IndexAny(token, "#\"'`") == 0 ||
+		strings.HasPrefix(token, "RUKUN_TOKEN="):
+		return "", errors.New("must contain exactly one token, without comments, quotes or a prefix")
 	}
-	return token
-}
-
-// TrimQuotes removes leading and trailing spaces, control characters and quotes.
-func TrimQuotes(text string) string {
-	return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' || r == '"' || r == '\'' || r == '`' })
+	return token, nil
 }
 
 // Mask replaces everything that looks like the secret part of a token with asterisks.

@@ -5,12 +5,15 @@ import (
 	"testing"
 )
 
-func TestTrimToken(t *testing.T) {
-	for _, pasted := range []string{
-		"app.abc", " 'app.abc'\r\n", "\ufeffapp.abc", "Authorization: bearer app.abc", `export RUKUN_TOKEN="app.abc"`,
-	} {
-		if got := TrimToken(pasted); got != "app.abc" {
-			t.Errorf("%q became %q", pasted, got)
+func TestParseToken(t *testing.T) {
+	for text, want := range map[string]string{"\ufeff app.a#'=\r\n": "app.a#'=", " \n": ""} {
+		if got, err := ParseToken(text); got != want || err != nil {
+			t.Errorf("%q became %q, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"'app.abc'", "Bearer app.abc", "RUKUN_TOKEN=app.abc", "app.abc\x00"} {
+		if _, err := ParseToken(text); err == nil || strings.Contains(err.Error(), "abc") {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 
@@ -35,7 +34,7 @@ func NewCredentials(base *tls.Config, ca, cert, key string) (*Credentials, error
 	if base == nil {
 		base = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	c := &Credentials{base: base.Clone(), ca: expandPath(ca), cert: expandPath(cert), key: expandPath(key)}
+	c := &Credentials{base: base.Clone(), ca: trim(ca), cert: trim(cert), key: trim(key)}
 	var err error
 	if c.current, err = c.load(); err != nil {
 		return nil, err
@@ -43,23 +42,17 @@ func NewCredentials(base *tls.Config, ca, cert, key string) (*Credentials, error
 	return c, nil
 }
 
-// expandPath does what a shell would have done with a path from an environment file.
-func expandPath(path string) string {
-	trimmed := secret.TrimQuotes(path)
-	if _, err := os.Stat(path); err == nil || trimmed == "" {
-		return path
-	}
-	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(trimmed, "~/") {
-		return filepath.Join(home, trimmed[2:])
-	}
-	return trimmed
-}
+func trim(path string) string { return strings.Trim(path, secret.Spaces) }
 
 // readPEM reads a file. Its errors never repeat a key that was given in place of a path.
 func readPEM(option, path, variables string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil && isContents(path) {
 		return nil, fmt.Errorf("%s: expected the path of a PEM file, got its contents; check %s", option, variables)
+	}
+	if err != nil && strings.IndexAny(path, `~"'`) == 0 {
+		return nil, fmt.Errorf("%s: %.200s: %w; ~ and quotes are not expanded, so give the full path in %s",
+			option, path, errors.Unwrap(err), variables)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %.200s: %w; check %s", option, path, errors.Unwrap(err), variables)

@@ -6,9 +6,7 @@ import { invalid, outOfBounds } from "./arguments";
 import { clearTimeout, setTimeout } from "./timers";
 
 const TOKEN_BYTES_MAX = 255;
-/** What surrounds a token that was pasted from a header or a shell script. `\s` matches a BOM. */
-const TOKEN_PREFIX = /^(?:[\s"'`]|Authorization:|Bearer |export |set |RUKUN_TOKEN=)+/i;
-const TOKEN_SUFFIX = /[\s"'`]+$/;
+const FILE_BYTES_MAX = 4096;
 
 /** A token that can change. */
 export interface TokenSource {
@@ -30,8 +28,18 @@ export function withAdvice(why: string, token: Token): string {
   return why.includes("RUKUN_TOKEN") ? why : `${why}; set RUKUN_TOKEN to a valid token`;
 }
 
-function trim(field: string, typed: string, origin: string): string {
-  const token = typed.replace(TOKEN_PREFIX, "").replace(TOKEN_SUFFIX, "");
+/** Removes a byte order mark and surrounding white space. No error quotes the text. */
+function parse(field: string, text: string, origin: string): string {
+  const bare = text.replace(/^\ufeff/, "");
+  if (/[^ -~\t\r\n]/.test(bare)) {
+    throw invalid(field,
+      `${origin} has a control or non-ASCII character; save only the token, as UTF-8`);
+  }
+  const token = bare.trim();
+  if (/\s|^[#"'`]|^RUKUN_TOKEN=/.test(token)) {
+    throw invalid(field,
+      `${origin} must contain exactly one token, without comments, quotes or a prefix`);
+  }
   if (token.length > TOKEN_BYTES_MAX) {
     throw outOfBounds(field, `longer than ${TOKEN_BYTES_MAX} bytes; check ${origin}`);
   }
@@ -62,7 +70,7 @@ function shared(field: string, limitMs: number, read: () => Promise<string>): To
 }
 
 export function fixedToken(typed: string | undefined): string | undefined {
-  return trim("token", typed ?? "", "RUKUN_TOKEN") || undefined;
+  return parse("token", typed ?? "", "RUKUN_TOKEN") || undefined;
 }
 
 export function fileToken(path: string, limitMs: number): TokenSource {
@@ -70,10 +78,15 @@ export function fileToken(path: string, limitMs: number): TokenSource {
     const bytes = await readFile(path).catch((cause) => {
       throw failure("tokenFile", `cannot read the token file "${path}"`, cause);
     });
-    // Windows PowerShell redirects output as UTF-16.
-    const text = bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8");
-    const token = trim("tokenFile", text, `the token file "${path}"`);
-    if (token === "") throw invalid("tokenFile", `the token file "${path}" is empty`);
+    const origin = `the token file "${path}"`;
+    if (bytes.length > FILE_BYTES_MAX) {
+      throw invalid("tokenFile", `${origin} is larger than ${FILE_BYTES_MAX} bytes`);
+    }
+    if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2))) {
+      throw invalid("tokenFile", `${origin} is UTF-16; save it as UTF-8`);
+    }
+    const token = parse("tokenFile", bytes.toString("utf8"), origin);
+    if (token === "") throw invalid("tokenFile", `${origin} is empty`);
     return token;
   };
   return { read: shared("tokenFile", limitMs, read), advice: `write a valid token to "${path}"` };
@@ -90,7 +103,7 @@ export function providedToken(provider: () => unknown, limitMs: number): TokenSo
     if (typeof typed !== "string") {
       throw invalid("tokenProvider", `expected a string, got a value of type ${typeof typed}`);
     }
-    const token = trim("tokenProvider", typed, "what the callback returns");
+    const token = parse("tokenProvider", typed, "what the callback returns");
     if (token === "") throw invalid("tokenProvider", "the callback returned an empty token");
     return token;
   };

@@ -2,7 +2,6 @@
 
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { createSecureContext, SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import { invalid } from "../core/arguments";
 import type { TlsSources } from "../core/options";
@@ -20,12 +19,6 @@ function isPem(source: string): boolean {
   return source.includes("-----BEGIN");
 }
 
-/** Forgives the quotes and the `~` that reach a program when no shell has removed them. */
-function resolvePath(typed: string): string {
-  if (existsSync(typed)) return typed;
-  return typed.replace(/^[\s"'`]+|[\s"'`]+$/g, "").replace(/^~(?=\/)/, () => homedir());
-}
-
 /** Runs `action`, and blames one of the sources if it fails. */
 function blaming<T>(name: keyof TlsSources, source: string, action: () => T): T {
   try {
@@ -39,11 +32,14 @@ function blaming<T>(name: keyof TlsSources, source: string, action: () => T): T 
 
 function read(name: keyof TlsSources, source: string | undefined): string | undefined {
   if (source === undefined) return undefined;
-  if (!isPem(source) && BASE64_RUN.test(source) && !existsSync(resolvePath(source))) {
+  if (!isPem(source) && BASE64_RUN.test(source) && !existsSync(source.trim())) {
     throw invalid(name, "is neither an existing file nor PEM text; if it is base64, decode it");
   }
   return blaming(name, source, () => {
-    const pem = isPem(source) ? source : readFileSync(resolvePath(source), "utf8");
+    if (!isPem(source) && /^[~"']/.test(source) && !existsSync(source)) {
+      throw new Error("no such file; ~ and quotes are not expanded, so give the full path");
+    }
+    const pem = isPem(source) ? source : readFileSync(source.trim(), "utf8");
     const wanted = name === "key" ? "PRIVATE KEY" : "CERTIFICATE";
     if (!pem.includes(`${wanted}-----`)) throw new Error(`has no PEM ${wanted.toLowerCase()}`);
     // Node silently skips a CA certificate that it cannot parse.
