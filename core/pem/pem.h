@@ -1,7 +1,7 @@
-/* pem.h - certificates and keys as people save them: PEM of any editor, in any order and
- * with other text around it, DER, PKCS #7; in one file or in several.
+/* pem.h - loads certificates, keys and revocation lists from PEM, DER and PKCS #7 files.
  *
- * What is no certificate or key, or none that can be used, is refused with the cause. */
+ * PEM blocks can be in any order, with other text between them. A file with a truncated or
+ * corrupt block is rejected as a whole, with the cause. */
 #ifndef RK_PEM_PEM_H
 #define RK_PEM_PEM_H
 
@@ -24,7 +24,8 @@ struct rk_pem {
     const char *other;          /* instead of a key, or of anything: what there is */
 };
 
-/* RK_EINVAL: why is the end of a sentence that begins with the file. RK_ENOMEM. */
+/* A file has at most RK_PEM_FILE_MAX bytes. Call rk_pem_fini after an error, too.
+ * RK_EINVAL: why is the end of a sentence that begins with the file. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_pem_parse(struct rk_pem *out, struct rk_slice file,
                                           char why[RK_PEM_WHY_MAX]);
 RK_MUST_CHECK enum rk_status rk_pem_read(struct rk_pem *out, const char *path,

@@ -167,7 +167,7 @@ def test_files_as_people_save_them(certificates, tmp_path):
     both.write_bytes(clean.encode() + convert("ec", "-in", certificates.client_key)
                      + certificates.client_cert.read_bytes())
     with Redis(tls=certificates, tls_auth_clients="yes") as redis:
-        for data in (clean.encode("utf-16"), f"of us all\n  {clean}".encode(),
+        for data in (clean.encode("utf-8-sig"), f"of us all\n{clean}".encode(),
                      convert("x509", "-in", certificates.ca, "-outform", "DER")):
             ca.write_bytes(data)
             with Probe(redis.url(query=f"ca={ca}&cert={both}")) as probe:

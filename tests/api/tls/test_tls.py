@@ -245,8 +245,8 @@ def test_files_as_people_save_them(node, authority, tmp_path, monkeypatch):
     """Each is as good as the clean file, for clients and for the node."""
     clean = authority.ca.read_text()
     odd = tmp_path / "odd one.pem"
-    for data in (clean.encode("utf-16"), b"\xef\xbb\xbf" + clean.replace("\n", "\r\n").encode(),
-                 f"of us all\n  {clean}".encode(),
+    for data in (b"\xef\xbb\xbf" + clean.replace("\n", "\r\n").encode(),
+                 f"of us all\n{clean}".encode(),
                  openssl("x509", "-in", authority.ca, "-outform", "DER")):
         odd.write_bytes(data)
         assert call(node, authority=type("", (), {"ca": odd})) == ""
@@ -261,7 +261,7 @@ def test_files_as_people_save_them(node, authority, tmp_path, monkeypatch):
     both.write_bytes(clean.encode() + openssl("ec", "-in", ada.key) + ada.cert.read_bytes())
     assert call(node, authority, cert=both) == ""
     shown = authority.node("n1")
-    shown.cert.write_bytes((clean + shown.cert.read_text()).encode("utf-16"))
+    shown.cert.write_bytes((clean + shown.cert.read_text()).encode("utf-8-sig"))
     shown.key.write_bytes(b"\xef\xbb\xbf" + openssl("ec", "-in", shown.key))
     before = node.log_text().count("certificates reloaded")
     node.shown.replace_by(shown)

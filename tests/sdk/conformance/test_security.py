@@ -1,6 +1,7 @@
 """Tokens and TLS. These nodes are secure whatever RUKUN_TEST_SECURE says."""
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -95,6 +96,21 @@ def test_a_certificate_of_another_ca_is_rejected(sdk: Sdk, other_ca: str) -> Non
     process = None if sdk.has("environment") else sdk.spawn(CONFORMANCE_CA=other_ca)
     error = rejection(sdk, process=process, ca=other_ca)
     assert error.code == "connect" and "certificate" in error.message
+
+
+@needs("environment")
+def test_a_ca_file_is_loaded_completely_or_rejected(sdk: Sdk, other_ca: str) -> None:
+    own, other = (Path(ca).read_text() for ca in (sdk.deployment.certificates.ca, other_ca))
+    file = sdk.deployment.cluster.folder / sdk.name("ca").replace("/", "-")
+    file.write_bytes(f"\ufeff{other}\ufeff{own}\n".replace("\n", "\r\n").encode())
+    sdk.connect(ca=str(file)).do("cache.put", cache=sdk.name("cache"), key="k", value=1)
+    for content, cause in (((own + other[:200]).encode(), "truncated"),
+                           ((own + other.replace("\nMII", "\nAII", 1)).encode(), "corrupt"),
+                           ((own + other[1:]).encode(), "corrupt"),
+                           (own.encode("utf-16"), "is UTF-16")):
+        file.write_bytes(content)
+        message = sdk.start_connect(ca=str(file)).error().message
+        assert file.name in message and cause in message
 
 
 @needs("eager_connect")

@@ -167,8 +167,14 @@ static void encoded(struct rk_buf *out, const char *text)
     out->size = (size_t)EVP_EncodeBlock(out->data, (const unsigned char *)text, (int)size);
 }
 
-static void (*const forms[])(struct rk_buf *, const char *) = {
-    as_is, with_mark, old_mac, utf16, indented, with_words, one_line, escaped, encoded};
+static void with_trailing_space(struct rk_buf *out, const char *text)
+{
+    replace(out, text, '\n', " \t\n");
+    rk_buf_append_string(out, "\n\n");
+}
+
+static void (*const forms[])(struct rk_buf *, const char *) = {as_is, with_mark, with_words,
+                                                               with_trailing_space};
 enum { FORMS = sizeof(forms) / sizeof(forms[0]) };
 
 static void test_forms(void **state)
@@ -191,6 +197,80 @@ static void test_forms(void **state)
         rk_pem_fini(&pem);
         rk_buf_fini(&file);
     }
+}
+
+static void assert_rejected(struct rk_slice file, const char *cause)
+{
+    char why[RK_PEM_WHY_MAX] = "";
+    struct rk_pem pem = {0};
+    if (rk_pem_parse(&pem, file, why) != RK_EINVAL || strstr(why, cause) == NULL)
+        fail_msg("%zu bytes: expected \"%s\", got \"%s\"", file.size, cause, why);
+    rk_pem_fini(&pem);
+}
+
+static void test_rejected_forms(void **state)
+{
+    static const struct {
+        void (*save)(struct rk_buf *, const char *);
+        const char *cause;
+    } rows[] = {{old_mac, "on one line"}, {utf16, "is UTF-16"},
+                {indented, "indented"},   {one_line, "on one line"},
+                {escaped, "on one line"}, {encoded, "decode base64"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct rk_buf file;
+        rk_buf_init(&file);
+        rows[i].save(&file, made.cert_text[ROOT]);
+        assert_rejected(rk_buf_slice(&file), rows[i].cause);
+        rk_buf_fini(&file);
+    }
+}
+
+static void test_no_file_is_partly_loaded(void **state)
+{
+    char text[16384];
+    (void)state;
+    size_t second = strlen(made.cert_text[ROOT]);
+    size_t size = (size_t)snprintf(text, sizeof(text), "%s%s", made.cert_text[ROOT],
+                                   made.cert_text[BETWEEN]);
+    for (size_t cut = second + strlen("-----BEGIN"); cut < size - 1; cut++)
+        assert_rejected(rk_slice_of(text, cut), "truncated");
+    /* The BEGIN line, the first DER byte and the END line of each block. */
+    const size_t places[] = {0, 28, second - 3, second, second + 28, size - 3};
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        char original = text[places[i]];
+        text[places[i]] = 'A';
+        assert_rejected(rk_slice_of(text, size), "corrupt");
+        text[places[i]] = original;
+    }
+    unsigned char *end = (unsigned char *)text;
+    size_t der_size = (size_t)i2d_X509(made.certs[ROOT], &end);
+    assert_true(i2d_X509(made.certs[BETWEEN], &end) > 100);
+    assert_rejected(rk_slice_of(text, der_size - 1), "valid DER");
+    assert_rejected(rk_slice_of(text, der_size + 100), "valid DER");
+}
+
+static void test_bundles(void **state)
+{
+    PKCS7 *bundle = PKCS7_new();
+    (void)state;
+    assert_int_equal(PKCS7_set_type(bundle, NID_pkcs7_signed), 1);
+    assert_int_equal(PKCS7_content_new(bundle, NID_pkcs7_data), 1);
+    for (int i = 0; i < COUNT; i++)
+        assert_int_equal(PKCS7_add_certificate(bundle, made.certs[i]), 1);
+    for (int is_pem = 0; is_pem < 2; is_pem++) {
+        char why[RK_PEM_WHY_MAX], *data;
+        struct rk_pem pem = {0};
+        BIO *bio = BIO_new(BIO_s_mem());
+        assert_int_equal(
+            is_pem ? PEM_write_bio_PKCS7(bio, bundle) : i2d_PKCS7_bio(bio, bundle), 1);
+        size_t size = (size_t)BIO_get_mem_data(bio, &data);
+        assert_int_equal(rk_pem_parse(&pem, rk_slice_of(data, size), why), RK_OK);
+        assert_int_equal(sk_X509_num(pem.certs), COUNT);
+        rk_pem_fini(&pem);
+        BIO_free(bio);
+    }
+    PKCS7_free(bundle);
 }
 
 static void test_binary(void **state)
@@ -269,12 +349,12 @@ static void test_refusals(void **state)
         const char *text, *why;
     } rows[] = {
         {"", "is empty"},
-        {"no certificate", "it has no -----BEGIN"},
+        {"no certificate", "is neither PEM nor"},
         {made.cert_text[LEAF], "contains no key, only a certificate"},
         {locked, "contains no key, only a passphrase-protected key"},
-        {cut, "the END line is missing"},
-        {"-----BEGIN PRIVATE KEY-----END PRIVATE KEY-----\n", "the END line is missing"},
-        {"-----BEGIN PRIVATE KEY-----\nMII*\n-----END PRIVATE KEY-----\n", "is corrupt"},
+        {cut, "truncated"},
+        {"-----BEGIN PRIVATE KEY-----END PRIVATE KEY-----\n", "truncated"},
+        {"-----BEGIN PRIVATE KEY-----\nMII*\n-----END PRIVATE KEY-----\n", "corrupt"},
         {"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n",
          "contains no key, only an OpenSSH key"},
     };
@@ -364,6 +444,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_forms),
+        cmocka_unit_test(test_rejected_forms),
+        cmocka_unit_test(test_no_file_is_partly_loaded),
+        cmocka_unit_test(test_bundles),
         cmocka_unit_test(test_binary),
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_refusals),

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -57,7 +58,35 @@ func readPEM(option, path, variables string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %.200s: %w; check %s", option, path, errors.Unwrap(err), variables)
 	}
+	data = bytes.ReplaceAll(data, []byte("\ufeff"), nil)
+	if err := checkPEM(data); err != nil {
+		return nil, fmt.Errorf("%s: %s: %w; check %s", option, path, err, variables)
+	}
 	return data, nil
+}
+
+// checkPEM finds the corrupt blocks that the standard library would skip silently.
+func checkPEM(data []byte) error {
+	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
+		return errors.New("the file is UTF-16; save it as UTF-8")
+	}
+	begins, valid := bytes.Count(data, []byte("-----BEGIN")), 0
+	if begins == 0 {
+		return errors.New("the file has no PEM certificate or key; convert DER with openssl x509 -inform DER " +
+			"or openssl pkey -inform DER, and PKCS #7 with openssl pkcs7 -print_certs")
+	}
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "PKCS7" {
+			return errors.New("the file is PKCS #7; convert it with openssl pkcs7 -print_certs")
+		}
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil || block.Type != "CERTIFICATE" {
+			valid++
+		}
+	}
+	if valid != begins || valid != bytes.Count(data, []byte("-----END")) {
+		return errors.New("a PEM block is truncated, corrupt, indented or on one line; copy the file again")
+	}
+	return nil
 }
 
 // isContents recognizes PEM text, and PEM or DER in base64, which is how secret stores export them.

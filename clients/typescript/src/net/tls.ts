@@ -30,6 +30,20 @@ function blaming<T>(name: keyof TlsSources, source: string, action: () => T): T 
   }
 }
 
+/** Node silently ignores a CA certificate that it cannot parse, and those after it. */
+function checkBlocks(pem: string): void {
+  const corrupt = "a PEM block is truncated, corrupt, indented or on one line; copy the file again";
+  const blocks = pem.match(/^-----BEGIN ([^-\n]+)-----\s[^]*?^-----END \1-----/gm) ?? [];
+  if (["-----BEGIN", "-----END"].some((mark) => pem.split(mark).length !== blocks.length + 1)) {
+    throw new Error(corrupt);
+  }
+  try {
+    for (const block of blocks) if (block.endsWith("CERTIFICATE-----")) new X509Certificate(block);
+  } catch {
+    throw new Error(corrupt);
+  }
+}
+
 function read(name: keyof TlsSources, source: string | undefined): string | undefined {
   if (source === undefined) return undefined;
   if (!isPem(source) && BASE64_RUN.test(source) && !existsSync(source.trim())) {
@@ -39,11 +53,16 @@ function read(name: keyof TlsSources, source: string | undefined): string | unde
     if (!isPem(source) && /^[~"']/.test(source) && !existsSync(source)) {
       throw new Error("no such file; ~ and quotes are not expanded, so give the full path");
     }
-    const pem = isPem(source) ? source : readFileSync(source.trim(), "utf8");
+    const text = isPem(source) ? source : readFileSync(source.trim(), "utf8");
+    if (text.includes("-\0-\0-")) throw new Error("is UTF-16; save it as UTF-8");
+    const pem = text.replace(/\ufeff/g, "");
     const wanted = name === "key" ? "PRIVATE KEY" : "CERTIFICATE";
-    if (!pem.includes(`${wanted}-----`)) throw new Error(`has no PEM ${wanted.toLowerCase()}`);
-    // Node silently skips a CA certificate that it cannot parse.
-    if (name !== "key") new X509Certificate(pem);
+    if (!pem.includes(`${wanted}-----`)) {
+      throw new Error(`has no PEM ${wanted.toLowerCase()}; convert DER with openssl ` +
+        (name === "key" ? "pkey -inform DER" :
+          "x509 -inform DER, and PKCS #7 with openssl pkcs7 -print_certs"));
+    }
+    checkBlocks(pem);
     return pem;
   });
 }
