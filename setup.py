@@ -30,10 +30,10 @@ ADAPTERS = {path.name.replace("-", "_"): f"{LAYER}/{path.name}"
 SCRIPTS = [f"rukun-{name} = rukun.{name}.__main__:main" for name in ("outbox", "worker")]
 HEADERS = """
 Building rukun from source needs a C compiler, pkg-config and the headers of libevent,
-jansson, msgpack-c, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
+jansson, llhttp, msgpack-c, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
     apt-get install gcc pkg-config libevent-dev libjansson-dev libssl-dev libxxhash-dev \\
-        libmsgpack-dev
-On Debian 13, replace libmsgpack-dev with libmsgpack-c-dev.
+        libmsgpack-dev node-llhttp
+On Debian 13, replace libmsgpack-dev with libmsgpack-c-dev, and node-llhttp with libllhttp-dev.
 """
 
 

@@ -5,8 +5,8 @@ FROM ${BASE}
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         cmake curl esbuild gcc golang-go libc6-dev libevent-dev libjansson-dev liblua5.4-dev \
-        libmsgpack-dev libssl-dev libxxhash-dev lua5.4 nano ninja-build node-typescript nodejs \
-        pkg-config python3 python3-dev swig \
+        libmsgpack-dev libssl-dev libxxhash-dev lua5.4 nano ninja-build node-llhttp \
+        node-typescript nodejs pkg-config python3 python3-dev swig \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /rukun
 COPY . .

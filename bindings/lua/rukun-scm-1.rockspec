@@ -1,6 +1,7 @@
 -- From the top of the tree: luarocks make bindings/lua/rukun-scm-1.rockspec
 -- Needed are a C compiler, cmake, pkg-config, swig and the headers of libevent, jansson,
--- msgpack-c, OpenSSL and xxhash. luarocks says for which Lua: --lua-version 5.1, 5.4 ...
+-- llhttp, msgpack-c, OpenSSL and xxhash. luarocks says for which Lua: --lua-version 5.1, 5.4 ...
+-- CMake checks for llhttp, because Debian 12 has it where luarocks does not look.
 rockspec_format = "3.0"
 package = "rukun"
 version = "scm-1"

@@ -6,6 +6,11 @@ include(CMakePackageConfigHelpers)
 add_library(rukun_archive STATIC
     $<TARGET_OBJECTS:rukun_client_objects> $<TARGET_OBJECTS:rk_api> $<TARGET_OBJECTS:rk_pem>
     $<TARGET_OBJECTS:rk_base>)
+if(LLHTTP_FOUND)
+    list(JOIN LLHTTP_LDFLAGS " " pc_llhttp)
+else()
+    target_sources(rukun_archive PRIVATE $<TARGET_OBJECTS:rk_llhttp>)
+endif()
 set_target_properties(rukun_archive PROPERTIES OUTPUT_NAME rukun LINKER_LANGUAGE C)
 rk_machine_code_only(rukun_archive)
 

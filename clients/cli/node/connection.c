@@ -240,20 +240,21 @@ void connection_close(struct connection *connection)
 static bool read_response(struct connection *connection, struct rk_get_response *response,
                           FILE *out, uint64_t *size)
 {
+    enum { UNFRAMED_SIZE_MAX = 4096 };
     char buffer[64 << 10];
-    struct rk_slice input = RK_SLICE_EMPTY, body;
     while (response->state != RK_GET_DONE) {
-        /* Only a TLS port's rejection of plaintext has a body without framing. */
-        if (response->state == RK_GET_BODY_UNTIL_CLOSE &&
-            (response->status != 400 || *size >= RK_GET_LINE_MAX))
-            break;
-        if (input.size == 0)
-            input =
-                rk_slice_of(buffer, connection_read(connection, buffer, sizeof(buffer)));
-        if (input.size == 0) return false;
-        const char *error = rk_get_parse(response, &input, &body);
+        size_t read_size = connection_read(connection, buffer, sizeof(buffer));
+        if (read_size == 0) return false;
+        rk_buf_reset(&response->body);
+        const char *error = rk_get_parse(response, rk_slice_of(buffer, read_size));
         if (response->is_http_1_0 || (error != NULL && strcmp(error, RK_GET_NOT_HTTP) == 0))
             error = RK_GET_NOT_HTTP "; use the node's HTTP port";
+        /* Only a TLS port's rejection of plaintext has a body without framing. */
+        if (error == NULL && response->state == RK_GET_BODY_UNTIL_CLOSE &&
+            (response->status != 400 || *size >= UNFRAMED_SIZE_MAX))
+            break;
+        struct rk_slice body = rk_buf_slice(&response->body);
+        if (error == NULL && body.size == 0) continue;
         if (error == NULL && connection->consume != NULL && response->status == 200) {
             if (!connection->consume(connection->context, body))
                 error = "cannot write the response";
@@ -270,12 +271,14 @@ static bool read_response(struct connection *connection, struct rk_get_response 
 static int exchange(struct connection *connection, const char *request, size_t request_size,
                     FILE *out, uint64_t *size)
 {
-    struct rk_get_response response = {0};
+    struct rk_get_response response;
     *size = 0;
     if (!connection_write(connection, request, request_size)) return 0;
-    if (!read_response(connection, &response, out, size) &&
-        response.state != RK_GET_BODY_UNTIL_CLOSE)
-        return 0;
+    rk_get_init(&response);
+    bool is_read = read_response(connection, &response, out, size) ||
+                   (response.state == RK_GET_BODY_UNTIL_CLOSE && !response.is_http_1_0);
+    rk_get_fini(&response);
+    if (!is_read) return 0;
     connection->failure = CONNECTION_OK;
     connection->error[0] = '\0';
     return response.status;

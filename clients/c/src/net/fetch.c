@@ -20,7 +20,6 @@ struct rk_fetch {
     bool is_sent;
     bool is_done;
     size_t received_size;
-    struct rk_buf body;
     struct rk_get_response response;
     bool is_timeout;
 };
@@ -32,7 +31,7 @@ static void end(struct rk_fetch *fetch, int status, const char *why)
     (void)bufferevent_disable(fetch->stream, EV_READ | EV_WRITE);
     const struct rk_fetch_result result = {
         .status = status,
-        .body = status != 0 ? rk_buf_slice(&fetch->body) : RK_SLICE_EMPTY,
+        .body = status != 0 ? rk_buf_slice(&fetch->response.body) : RK_SLICE_EMPTY,
         .why = why,
         .is_timeout = fetch->is_timeout,
         .was_connected = fetch->is_connected,
@@ -54,15 +53,14 @@ static void send_request(struct rk_fetch *fetch)
 static void parse(struct rk_fetch *fetch, struct evbuffer *from)
 {
     size_t size = evbuffer_get_length(from);
-    struct rk_slice input = rk_slice_of(evbuffer_pullup(from, -1), size), part;
+    struct rk_slice input = rk_slice_of(evbuffer_pullup(from, -1), size);
     fetch->received_size += size;
     if (size > 0 && input.data == NULL) end(fetch, 0, "out of memory");
     if (fetch->received_size > RESPONSE_MAX) end(fetch, 0, "the response exceeds 4 MiB");
-    while (input.size > 0 && !fetch->is_done) {
-        const char *error = rk_get_parse(&fetch->response, &input, &part);
-        rk_buf_append_slice(&fetch->body, part);
-        if (error != NULL || fetch->body.is_failed)
-            end(fetch, 0, error != NULL ? RK_GET_NOT_HTTP : "out of memory");
+    if (size > 0 && !fetch->is_done) {
+        if (rk_get_parse(&fetch->response, input) != NULL)
+            end(fetch, 0,
+                fetch->response.body.is_failed ? "out of memory" : RK_GET_NOT_HTTP);
         else if (fetch->response.state == RK_GET_DONE)
             end(fetch, fetch->response.status, "");
     }
@@ -72,7 +70,7 @@ static void parse(struct rk_fetch *fetch, struct evbuffer *from)
 static void on_closed(struct rk_fetch *fetch, const char *why)
 {
     enum rk_get_state state = fetch->response.state;
-    if (fetch->received_size > 0 && state <= RK_GET_HEADERS) why = RK_GET_NOT_HTTP;
+    if (fetch->received_size > 0 && state == RK_GET_HEADERS) why = RK_GET_NOT_HTTP;
     end(fetch, state == RK_GET_BODY_UNTIL_CLOSE ? fetch->response.status : 0, why);
 }
 
@@ -122,6 +120,7 @@ struct rk_fetch *rk_fetch_new(const struct rk_fetch_options *options,
     struct rk_fetch *fetch = rk_calloc(1, sizeof(*fetch));
     if (fetch == NULL) return NULL;
     fetch->options = *options;
+    rk_get_init(&fetch->response);
     /* Deferred callbacks report an immediate failure from the loop, like any other. */
     fetch->stream = bufferevent_socket_new(options->base, -1,
                                            BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
@@ -142,6 +141,6 @@ void rk_fetch_free(struct rk_fetch *fetch)
     if (fetch == NULL) return;
     rk_channel_free(fetch->channel);
     if (fetch->stream != NULL) bufferevent_free(fetch->stream);
-    rk_buf_fini(&fetch->body);
+    rk_get_fini(&fetch->response);
     rk_free(fetch);
 }
