@@ -172,7 +172,7 @@ static void refuses_with_the_line(void **state)
         rk_config_fini(&config);
     }
     assert_int_equal(load_file(&config, "\0\0\xfe\xff\0\0\0a", 8), RK_EINVAL);
-    assert_non_null(strstr(error, "UTF-32"));
+    assert_non_null(strstr(error, "save it as UTF-8"));
     rk_config_fini(&config);
     assert_int_equal(load_file(&config, "name = n1\n\0\n", 12), RK_EINVAL);
     assert_non_null(strstr(error, "NUL"));
