@@ -94,8 +94,7 @@ static int cache_add(struct cli *cli)
     errno = 0;
     long long delta = strtoll(cli->arguments[1], &end, 10);
     if (end == cli->arguments[1] || *end != '\0' || errno != 0) {
-        fprintf(rk_stderr(), "rukun: invalid number \"%s\": expected a 64-bit integer\n",
-                cli->arguments[1]);
+        fprintf(rk_stderr(), "rukun: invalid number: expected a 64-bit integer\n");
         return EXIT_USAGE;
     }
     int code = EXIT_DONE;

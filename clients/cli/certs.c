@@ -41,9 +41,8 @@ static bool is_name(const char *name)
                                 "0123456789._-") == size;
     if (!is_good)
         fprintf(rk_stderr(),
-                "rukun: invalid name \"%s\": use 1 to 63 letters, digits, '.', '_' or '-', "
-                "without a leading '.'; \"ca\" and \"revoked\" are reserved\n",
-                name);
+                "rukun: invalid name: use 1 to 63 letters, digits, '.', '_' or '-', "
+                "without a leading '.'; \"ca\" and \"revoked\" are reserved\n");
     return is_good;
 }
 

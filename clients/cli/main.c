@@ -18,8 +18,7 @@ static int completion(struct cli *cli)
 {
     if (cli_print_completion(stdout, cli->arguments[0])) return EXIT_DONE;
     fprintf(rk_stderr(),
-            "rukun: unsupported shell \"%s\": completions exist for bash, zsh and fish\n",
-            cli->arguments[0]);
+            "rukun: unsupported shell: completions exist for bash, zsh and fish\n");
     return EXIT_USAGE;
 }
 

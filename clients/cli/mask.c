@@ -91,40 +91,17 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     return (ssize_t)at;
 }
 
-static bool is_existing_path(const char *argument)
-{
-    const char *equals = argument[0] == '-' ? strchr(argument, '=') : NULL;
-    return access(equals != NULL ? equals + 1 : argument, F_OK) == 0;
-}
-
-/* Names of topics, keys and locks may be hashes, which errors should show. */
-static void add_arguments(int argc, char **argv)
-{
-    for (int i = 1; i < argc; i++) {
-        bool is_setting = (i <= 2 || argv[i][0] == '-' || argv[i - 1][0] == '-') &&
-                          !is_existing_path(argv[i]);
-        rk_secrets_add(&misplaced, argv[i],
-                       is_setting ? RK_SECRET_IN_SETTING : RK_SECRET_IN_NAME);
-    }
-}
-
-static void add_variables(void)
-{
-    static const char *const files[] = {"RUKUN_TOKEN_FILE", "RUKUN_CA", "RUKUN_CERT",
-                                        "RUKUN_KEY", "RUKUN_RUKUND"};
-    const char *endpoints = getenv("RUKUN_ENDPOINTS");
-    if (endpoints != NULL) rk_secrets_add(&misplaced, endpoints, RK_SECRET_IN_SETTING);
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        const char *path = getenv(files[i]);
-        if (path != NULL && access(path, F_OK) != 0)
-            rk_secrets_add(&misplaced, path, RK_SECRET_IN_MISTAKE);
-    }
-}
-
 void cli_mask_errors(int argc, char **argv)
 {
-    add_arguments(argc, argv);
-    add_variables();
+    static const char *const variables[] = {"RUKUN_ENDPOINTS", "RUKUN_TOKEN_FILE",
+                                            "RUKUN_CA",        "RUKUN_CERT",
+                                            "RUKUN_KEY",       "RUKUN_RUKUND"};
+    for (int i = 1; i < argc; i++)
+        rk_secrets_add(&misplaced, argv[i]);
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+        const char *value = getenv(variables[i]);
+        if (value != NULL) rk_secrets_add(&misplaced, value);
+    }
     rk_stderr_replace(
         fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked}));
 }

@@ -17,9 +17,10 @@ const struct cli_option_info cli_options[CLI_OPTIONS] = {
 #undef CLI_OPTION
 };
 
-static int refuse(const char *option, const char *value, const char *expected)
+/* The message omits the value, which may be a misplaced password. */
+static int refuse(const char *option, const char *expected)
 {
-    fprintf(rk_stderr(), "rukun: invalid value \"%s\" for %.*s: expected %s\n", value,
+    fprintf(rk_stderr(), "rukun: invalid value for %.*s: expected %s\n",
             (int)strcspn(option, "="), option, expected);
     return EXIT_USAGE;
 }
@@ -27,7 +28,7 @@ static int refuse(const char *option, const char *value, const char *expected)
 static int take_span(uint64_t *ms, const char *option, const char *value)
 {
     if (rk_duration_parse(ms, value, 1000) == RK_OK) return EXIT_DONE;
-    return refuse(option, value, "a duration such as 250ms, 5s or 1h30m");
+    return refuse(option, "a duration such as 250ms, 5s or 1h30m");
 }
 
 static bool is_word(const char *value, const char *word, size_t size)
@@ -49,7 +50,7 @@ static int take_word(const char **out, const char *words, const char *option, ch
         }
         at += size;
     }
-    return refuse(option, value, words);
+    return refuse(option, words);
 }
 
 /* Splits the value in place. */
@@ -57,8 +58,7 @@ static int take_pair(struct cli_pairs *pairs, const struct cli_option_info *opti
                      char *value)
 {
     char *equals = strchr(value, '=');
-    if (equals == NULL || equals == value)
-        return refuse(option->name, value, option->value);
+    if (equals == NULL || equals == value) return refuse(option->name, option->value);
     if (pairs->count == CLI_PAIRS_MAX) {
         fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
                 CLI_PAIRS_MAX);
@@ -77,7 +77,7 @@ static bool is_no_limit(const char *value)
 static int take_size_limit(uint64_t *bytes, const char *option, const char *value)
 {
     if (rk_size_parse(bytes, is_no_limit(value) ? "0" : value) == RK_OK) return EXIT_DONE;
-    return refuse(option, value, "a size such as 500MB or 2GiB, or none");
+    return refuse(option, "a size such as 500MB or 2GiB, or none");
 }
 
 static int take_value(struct cli *cli, enum cli_option id, const char *word, char *value)
@@ -93,7 +93,7 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word, cha
     case CLI_KIND_FORM:
         *(bool *)field = strcmp(value, "json") == 0;
         if (*(bool *)field || strcmp(value, "table") == 0) return EXIT_DONE;
-        return refuse(word, value, "json or table");
+        return refuse(word, "json or table");
     case CLI_KIND_WORD: return take_word(field, option->value, word, value);
     case CLI_KIND_PAIRS: return take_pair(field, option, value);
     case CLI_KIND_SIZE_LIMIT: return take_size_limit(field, word, value);
@@ -107,9 +107,8 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word, cha
     errno = 0;
     unsigned long long number = strtoull(value, &end, 10);
     if (value[0] < '0' || value[0] > '9' || *end != '\0' || errno != 0)
-        return refuse(word, value, "a non-negative integer");
-    if (option->kind == CLI_KIND_PRIORITY && number > 9)
-        return refuse(word, value, "0 to 9");
+        return refuse(word, "a non-negative integer");
+    if (option->kind == CLI_KIND_PRIORITY && number > 9) return refuse(word, "0 to 9");
     if (option->kind == CLI_KIND_PRIORITY)
         *(int *)field = (int)number;
     else
@@ -175,7 +174,7 @@ static int take_flag(struct cli *cli, enum cli_option id, const char *word, cons
     if (is == NULL) return take_value(cli, id, word, NULL);
     while (at < WORDS && strcmp(is, words[at]) != 0)
         at++;
-    if (at == WORDS) return refuse(word, is, "true or false");
+    if (at == WORDS) return refuse(word, "true or false");
     return at < WORDS / 2 ? take_value(cli, id, word, NULL) : EXIT_DONE;
 }
 

@@ -67,9 +67,9 @@ static bool take_life(uint64_t *ms, const char *option, const char *typed)
         typed[strspn(typed, " .0123456789")] == '\0' && strpbrk(typed, "123456789") != NULL;
     if (!is_plain && rk_duration_parse(ms, typed, 1000) == RK_OK) return true;
     fprintf(rk_stderr(),
-            "rukun: invalid value \"%s\" for %s: expected a duration with a unit, such as "
+            "rukun: invalid value for %s: expected a duration with a unit, such as "
             "90d or 12h\n",
-            typed, option);
+            option);
     return false;
 }
 
@@ -79,9 +79,8 @@ static int token_create(struct cli *cli)
     if (!take_life(&expires_ms, "--expires", cli->expires)) return EXIT_USAGE;
     if (expires_ms == 0 && cli->expires != NULL) { /* which would be never */
         fprintf(rk_stderr(),
-                "rukun: invalid value \"%s\" for --expires: the minimum is 1ms; omit the "
-                "option for no expiry\n",
-                cli->expires);
+                "rukun: invalid value for --expires: the minimum is 1ms; omit the "
+                "option for no expiry\n");
         return EXIT_USAGE;
     }
     if (cli->role == NULL) {

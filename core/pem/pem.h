@@ -41,6 +41,10 @@ struct rk_pem_seen {
 /* Zeros where there is none. */
 void rk_pem_look(struct rk_pem_seen *out, const char *path);
 
+/* The path of a file with a secret, for a message. A path that names no file is withheld,
+ * because it may be the secret itself. */
+const char *rk_pem_shown_path(const char *path);
+
 /* All of a file; as above. */
 RK_MUST_CHECK enum rk_status rk_pem_load(struct rk_buf *out, const char *path,
                                          char why[RK_PEM_WHY_MAX]);

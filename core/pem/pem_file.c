@@ -29,6 +29,11 @@ void rk_pem_look(struct rk_pem_seen *out, const char *path)
 #endif
 }
 
+const char *rk_pem_shown_path(const char *path)
+{
+    return access(path, F_OK) == 0 || errno == EACCES ? path : "(path not shown)";
+}
+
 enum rk_status rk_pem_load(struct rk_buf *out, const char *path, char why[RK_PEM_WHY_MAX])
 {
     struct stat state;

@@ -30,7 +30,8 @@ static enum rk_status refuse(char why[RK_TRUST_WHY_MAX], enum file which, const 
                              const char *reason)
 {
     static const char *const names[FILES] = {"ca", "cert", "key"};
-    (void)snprintf(why, RK_TRUST_WHY_MAX, "%s: %.80s: %.120s", names[which], path, reason);
+    (void)snprintf(why, RK_TRUST_WHY_MAX, "%s: %.80s: %.120s", names[which],
+                   which == KEY ? rk_pem_shown_path(path) : path, reason);
     return RK_EINVAL;
 }
 

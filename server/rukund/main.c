@@ -57,7 +57,7 @@ static int run_command(int argc, char **argv)
     for (size_t i = 0; argc > 1 && i < sizeof(commands) / sizeof(commands[0]); i++) {
         if (strcmp(argv[1], commands[i].name) != 0) continue;
         for (int at = 2; at < argc; at++)
-            rk_hide_value(argv[at], RK_SECRET_IN_SETTING);
+            rk_hide_value(argv[at]);
         return commands[i].run(argc - 2, argv + 2);
     }
     return -1;

@@ -22,8 +22,7 @@ int cli_queue_configure(struct cli *cli)
     rukun_topic_opts_init(&opts);
     if (cli->keep != NULL && rk_duration_parse(&cli->keep_ms, cli->keep, 1000) != RK_OK) {
         fprintf(rk_stderr(),
-                "rukun: invalid value \"%s\" for --keep: expected a duration such as 1h\n",
-                cli->keep);
+                "rukun: invalid value for --keep: expected a duration such as 1h\n");
         return EXIT_USAGE;
     }
 #define SET(FIELD, name, ...) set(&opts.name, CLI_HAS(cli, FIELD), cli->name);

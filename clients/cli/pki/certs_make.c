@@ -162,9 +162,8 @@ bool certs_add_hosts(GENERAL_NAMES *names, const char *typed)
     if (!is_good)
         (void)fprintf(
             rk_stderr(),
-            "rukun: invalid host \"%.200s\": expected a DNS name or an IP address, such as "
-            "db1.example.org or 10.0.0.1; write non-ASCII names in Punycode (xn--...)\n",
-            typed);
+            "rukun: invalid host: expected a DNS name or an IP address, such as "
+            "db1.example.org or 10.0.0.1; write non-ASCII names in Punycode (xn--...)\n");
     return is_good;
 }
 

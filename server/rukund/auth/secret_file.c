@@ -47,7 +47,8 @@ static void log_failure(const struct rk_secret_file *file, const char *effect,
 {
     char message[MESSAGE_SIZE];
     (void)snprintf(message, sizeof(message), "cannot load %s%s", file->title, effect);
-    rk_log_event(file->log, RK_LOG_ERROR, message, RK_LOG_TEXT("file", file->path),
+    rk_log_event(file->log, RK_LOG_ERROR, message,
+                 RK_LOG_TEXT("file", rk_pem_shown_path(file->path)),
                  RK_LOG_TEXT("reason", why));
 }
 

@@ -24,6 +24,7 @@ struct loading {
     const char *source;
 };
 
+/* No message quotes a value that is invalid, because it may be a misplaced password. */
 __attribute__((format(printf, 3, 4))) static enum rk_status
 fail(struct loading *loading, enum rk_status status, const char *format, ...)
 {
@@ -37,7 +38,7 @@ fail(struct loading *loading, enum rk_status status, const char *format, ...)
 static enum rk_status unknown_setting(struct loading *loading, const char *name)
 {
     const char *nearest = rk_setting_nearest(name);
-    rk_hide_value(name, RK_SECRET_IN_SETTING);
+    rk_hide_value(name);
     if (nearest == NULL)
         return fail(loading, RK_EINVAL, "unknown setting \"%.64s\" (%s)", name,
                     loading->source);
@@ -88,11 +89,11 @@ static enum rk_status set_uint(struct loading *loading, const struct rk_setting 
     uint64_t number = 0;
     const char *wanted = parse_uint(&number, row, text);
     if (wanted != NULL)
-        return fail(loading, RK_EINVAL, "%s: \"%.64s\" is not %s (%s)",
-                    name_of(loading, row), text, wanted, loading->source);
+        return fail(loading, RK_EINVAL, "%s: must be %s (%s)", name_of(loading, row),
+                    wanted, loading->source);
     if (number < row->min || number > row->max)
-        return fail(loading, RK_EINVAL, "%s: %s must be between %llu and %llu (%s)",
-                    name_of(loading, row), text, (unsigned long long)row->min,
+        return fail(loading, RK_EINVAL, "%s: must be between %llu and %llu (%s)",
+                    name_of(loading, row), (unsigned long long)row->min,
                     (unsigned long long)row->max, loading->source);
     *field = number;
     return RK_OK;
@@ -152,8 +153,8 @@ static enum rk_status set_choice(struct loading *loading, const struct rk_settin
     struct rk_slice word = rk_setting_translate(text, words, row->words);
     char stored[RK_SETTING_NAME_SIZE];
     if (word.size == 0)
-        return fail(loading, RK_EINVAL, "%s: \"%.64s\" must be one of %s (%s)",
-                    name_of(loading, row), text, words, loading->source);
+        return fail(loading, RK_EINVAL, "%s: must be one of %s (%s)", name_of(loading, row),
+                    words, loading->source);
     (void)snprintf(stored, sizeof(stored), "%.*s", (int)word.size, (const char *)word.data);
     return set_text(loading, row, field, stored);
 }
@@ -168,8 +169,8 @@ static enum rk_status set_value(struct loading *loading, const struct rk_setting
     case RK_SETTING_UINT: return set_uint(loading, row, field, text);
     case RK_SETTING_SWITCH:
         if (parse_switch(field, text)) return RK_OK;
-        return fail(loading, RK_EINVAL, "%s: \"%.64s\" must be on or off (%s)",
-                    name_of(loading, row), text, loading->source);
+        return fail(loading, RK_EINVAL, "%s: must be on or off (%s)", name_of(loading, row),
+                    loading->source);
     case RK_SETTING_CHOICE: return set_choice(loading, row, field, text);
     case RK_SETTING_TEXT: break;
     }
@@ -244,10 +245,7 @@ static enum rk_status take_typed(struct loading *loading, const struct rk_settin
     if (status == RK_OK && strcmp(row->name, "data") == 0)
         status = check_former_folder(loading, typed, value);
     if (status == RK_OK) status = set_value(loading, row, value);
-    if (status == RK_OK)
-        rk_setting_hide(row, value);
-    else
-        rk_hide_value(value, RK_SECRET_IN_MISTAKE);
+    if (status == RK_OK) rk_setting_hide(row, value);
     rk_free(copy);
     return status;
 }
@@ -270,7 +268,7 @@ static enum rk_status load_file(struct loading *loading, const char *path)
     const struct rk_config_reader reader = {loading, is_list, take_line};
     char why[RK_CONFIG_ERROR_MAX] = "";
     uint32_t line = 0;
-    rk_hide_value(path, RK_SECRET_IN_MISTAKE);
+    rk_hide_value(path);
     loading->source = "file";
     loading->error[0] = '\0';
     enum rk_status status = rk_config_file_read(path, &reader, &line, why);
@@ -331,20 +329,15 @@ static bool is_switch_word(const char *text)
     return text != NULL && parse_switch(&ignored, text);
 }
 
-static enum rk_status fail_stray(struct loading *loading, const char *typed)
-{
-    rk_hide_value(typed, RK_SECRET_IN_MISTAKE);
-    return fail(loading, RK_EINVAL, "unexpected argument \"%.64s\"; see rukund --help",
-                typed);
-}
-
 /* Splits argv[*at] (and the next) into name and value; false at the end of the flags. */
 static enum rk_status take_flag(struct loading *loading, int argc, char *const *argv,
                                 int *at, char name[RK_SETTING_NAME_SIZE],
                                 const char **value)
 {
     const char *flag = argv[*at];
-    if (strncmp(flag, "--", 2) != 0) return fail_stray(loading, flag);
+    if (strncmp(flag, "--", 2) != 0)
+        return fail(loading, RK_EINVAL,
+                    "unexpected argument at position %d; see rukund --help", *at);
     const char *equals = strchr(flag, '=');
     size_t size = equals != NULL ? (size_t)(equals - flag) - 2 : strlen(flag) - 2;
     if (size >= RK_SETTING_NAME_SIZE) size = RK_SETTING_NAME_SIZE - 1;
@@ -385,7 +378,7 @@ static enum rk_status walk_flags(struct loading *loading, int argc, char *const 
         const struct rk_setting *row = rk_setting_find(name);
         /* The name may be cut from a whole "--flag value" that a program passed as one
          * word. */
-        if (row == NULL) rk_hide_value(argv[i], RK_SECRET_IN_SETTING);
+        if (row == NULL) rk_hide_value(argv[i]);
         if (row == NULL) return unknown_setting(loading, name);
         if (config_path != NULL) continue;
         status = take_typed(loading, row, name, value, RK_VALUE_OF_FLAG);
@@ -399,8 +392,7 @@ static enum rk_status check_bind(struct loading *loading, const char *name,
 {
     struct rk_address address;
     if (rk_address_parse(&address, text) != RK_OK)
-        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is not a valid HOST:PORT address",
-                    name, text);
+        return fail(loading, RK_EINVAL, "%s: is not a valid HOST:PORT address", name);
     if (loading->config->insecure || rk_address_is_loopback(&address)) return RK_OK;
     const char *missing = rk_config_open_needs(loading->config);
     if (missing != NULL)
@@ -417,8 +409,7 @@ static enum rk_status check_advertised(struct loading *loading, const char *name
     struct rk_address address;
     if (text[0] == '\0') return RK_OK;
     if (rk_address_parse(&address, text) != RK_OK)
-        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is not a valid HOST:PORT address",
-                    name, text);
+        return fail(loading, RK_EINVAL, "%s: is not a valid HOST:PORT address", name);
     if (rk_address_is_any(&address) || address.port == 0)
         return fail(
             loading, RK_EINVAL,
@@ -432,21 +423,24 @@ static enum rk_status parse_peer(struct loading *loading, char *item)
     struct rk_config *config = loading->config;
     char *equals = strchr(item, '=');
     if (equals == NULL)
-        return fail(loading, RK_EINVAL,
-                    "peers: \"%.200s\" must have the form NAME=HOST:PORT", item);
+        return fail(loading, RK_EINVAL, "peers: entry %u must have the form NAME=HOST:PORT",
+                    (unsigned)config->node_count + 1);
     *equals = '\0';
     if (!rk_node_name_is_valid(item))
         return fail(loading, RK_EINVAL,
-                    "peers: invalid node name \"%.80s\"; use 1 to 64 letters, digits, '.', "
-                    "'_' or '-'",
-                    item);
+                    "peers: entry %u has an invalid node name; use 1 to 64 letters, "
+                    "digits, '.', '_' or '-'",
+                    (unsigned)config->node_count + 1);
     if (config->node_count == RK_HOST_PEERS_MAX)
         return fail(loading, RK_EINVAL, "peers: too many nodes; the maximum is %d",
                     (int)RK_HOST_PEERS_MAX);
     for (uint32_t i = 0; i < config->node_count; i++)
         if (strcmp(config->nodes[i].name, item) == 0)
             return fail(loading, RK_EINVAL, "peers: %s is listed twice", item);
-    enum rk_status status = check_advertised(loading, "peers", equals + 1);
+    char label[32];
+    (void)snprintf(label, sizeof(label), "peers: entry %u",
+                   (unsigned)config->node_count + 1);
+    enum rk_status status = check_advertised(loading, label, equals + 1);
     if (status != RK_OK) return status;
     if (equals[1] == '\0')
         return fail(loading, RK_EINVAL, "peers: %s has no address; use NAME=HOST:PORT",
@@ -501,10 +495,9 @@ static enum rk_status check_all(struct loading *loading)
 {
     struct rk_config *config = loading->config;
     if (!rk_node_name_is_valid(config->name))
-        return fail(loading, RK_EINVAL,
-                    "name: invalid node name \"%.80s\"; use 1 to 64 letters, digits, '.', "
-                    "'_' or '-'",
-                    config->name);
+        return fail(
+            loading, RK_EINVAL,
+            "name: invalid node name; use 1 to 64 letters, digits, '.', '_' or '-'");
     if (config->data[0] == '\0')
         return fail(loading, RK_EINVAL,
                     "data: must not be empty; set it to the data directory");

@@ -79,7 +79,7 @@ static enum rk_status clean_quoted(char **text, enum rk_value_place place, char 
     bool is_remark =
         behind > end + 1 && (*behind == '#' || *behind == ';') && place != RK_VALUE_OF_FLAG;
     if (*behind != '\0' && !is_remark)
-        return refuse(why, "unexpected \"%.40s\" after the closing quote", behind);
+        return refuse(why, "unexpected text after the closing quote");
     *end = '\0';
     (*text)++;
     return RK_OK;
@@ -97,10 +97,8 @@ static enum rk_status clean(char **text, enum rk_value_place place, char *why)
     char *remark = find_remark(*text, place == RK_VALUE_OF_FILE ? "#;" : "#");
     if (remark == NULL) return RK_OK;
     if (place == RK_VALUE_OF_VARIABLE)
-        return refuse(why,
-                      "the value contains \"%.40s\"; remove it if it is a comment, or "
-                      "quote the value",
-                      remark);
+        return refuse(
+            why, "the value contains #; remove it if it is a comment, or quote the value");
     *remark = '\0';
     *text = trim(*text);
     return RK_OK;
@@ -186,10 +184,9 @@ static enum rk_status begin_section(struct reading *reading, char *text)
     if (end == NULL) return refuse(reading->why, "the section header has no closing ]");
     char *behind = trim(end + 1);
     if (*behind != '\0' && *behind != '#' && *behind != ';')
-        return refuse(reading->why, "unexpected \"%.40s\" after the section header",
-                      behind);
+        return refuse(reading->why, "unexpected text after the section header");
     *end = '\0';
-    rk_hide_value(name, RK_SECRET_IN_SETTING);
+    rk_hide_value(name);
     (void)snprintf(reading->section, sizeof(reading->section), "%s", trim(name));
     return RK_OK;
 }
@@ -232,7 +229,7 @@ static enum rk_status read_line(struct reading *reading, char *text)
 static void hide_line(const char *line, const char *end)
 {
     for (; line < end; line += strlen(line) + 1)
-        rk_hide_value(line, RK_SECRET_IN_SETTING);
+        rk_hide_value(line);
 }
 
 enum rk_status rk_config_file_read(const char *path, const struct rk_config_reader *reader,

@@ -70,7 +70,7 @@ static bool print_hidden(struct rk_buf *out, const char *text)
 {
     char *copy = rk_strdup(text);
     if (copy == NULL) return false;
-    (void)rk_secret_cover(copy, RK_SECRET_IN_NAME);
+    (void)rk_secret_cover(copy);
     rk_hide_text(copy, strlen(copy));
     bool is_hidden = strcmp(copy, text) != 0;
     print_text(out, copy);

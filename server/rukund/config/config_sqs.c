@@ -20,8 +20,7 @@ enum rk_status rk_config_check_sqs_url(const struct rk_config *config,
                            (rest[0] == '\0' || strcmp(rest, "/") == 0)))
         return RK_OK;
     (void)snprintf(error, RK_CONFIG_ERROR_MAX,
-                   "advertise-sqs: \"%.80s\" is not a valid base URL; use "
-                   "http://HOST[:PORT] or https://HOST[:PORT]",
-                   url);
+                   "advertise-sqs: is not a valid base URL; use "
+                   "http://HOST[:PORT] or https://HOST[:PORT]");
     return RK_EINVAL;
 }

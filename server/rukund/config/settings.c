@@ -80,9 +80,5 @@ struct rk_slice rk_setting_translate(const char *word, const char *from, const c
 void rk_setting_hide(const struct rk_setting *row, const char *value)
 {
     /* No message quotes a valid Redis URL, and its password may be an ordinary word. */
-    if (row->kind != RK_SETTING_TEXT || row->offset == AT(redis_url)) return;
-    /* Any word is a valid name, directory or host, but not a valid address or file. */
-    bool takes_any_word = strcmp(row->arg, "NAME") == 0 || strcmp(row->arg, "DIR") == 0 ||
-                          row->offset == AT(allowed_hosts);
-    rk_hide_value(value, takes_any_word ? RK_SECRET_IN_SETTING : RK_SECRET_IN_MISTAKE);
+    if (row->kind == RK_SETTING_TEXT && row->offset != AT(redis_url)) rk_hide_value(value);
 }

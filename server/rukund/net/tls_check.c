@@ -18,8 +18,10 @@ static const char *const setting_names[RK_TLS_FILES] = {
 enum rk_status rk_tls_blame(char error[RK_TLS_ERROR_MAX], const struct rk_tls_files *files,
                             enum rk_tls_file which, const char *why)
 {
-    (void)snprintf(error, RK_TLS_ERROR_MAX, "%s: %.80s: %.150s", setting_names[which],
-                   files->paths[which], why);
+    const char *path = files->paths[which];
+    if (which == RK_TLS_KEY || which == RK_TLS_PEER_KEY) path = rk_pem_shown_path(path);
+    (void)snprintf(error, RK_TLS_ERROR_MAX, "%s: %.80s: %.150s", setting_names[which], path,
+                   why);
     return RK_EINVAL;
 }
 

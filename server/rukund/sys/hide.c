@@ -14,17 +14,9 @@
 /* Filled before any thread starts. */
 static struct rk_secrets misplaced;
 
-/* A path that exists is no misplaced secret, however random it looks. */
-static enum rk_secret_place place_of(const char *value, enum rk_secret_place place)
+void rk_hide_value(const char *value)
 {
-    const char *equals = value[0] == '-' ? strchr(value, '=') : NULL;
-    return access(equals != NULL ? equals + 1 : value, F_OK) == 0 ? RK_SECRET_IN_NAME
-                                                                  : place;
-}
-
-void rk_hide_value(const char *value, enum rk_secret_place place)
-{
-    rk_secrets_add(&misplaced, value, place_of(value, place));
+    rk_secrets_add(&misplaced, value);
 }
 
 void rk_hide_text(void *text, size_t size)
@@ -36,7 +28,7 @@ void rk_hide_text(void *text, size_t size)
 bool rk_hide_is_needed(const char *url)
 {
     char *copy = rk_strdup(url);
-    bool is_needed = copy == NULL || rk_secret_cover(copy, RK_SECRET_IN_NAME);
+    bool is_needed = copy == NULL || rk_secret_cover(copy);
     rk_free(copy);
     return is_needed;
 }
@@ -49,7 +41,7 @@ char **rk_hide_arguments(int argc, char **argv)
         own[i] = rk_strdup(argv[i]);
         if (own[i] == NULL) abort();
         if (rk_hide_is_needed(argv[i])) rk_hide_memory();
-        (void)rk_secret_cover(argv[i], place_of(argv[i], RK_SECRET_IN_SETTING));
+        (void)rk_secret_cover(argv[i]);
         (void)rk_token_mask(argv[i], strlen(argv[i]));
     }
     return own != NULL ? own : argv;

@@ -4,9 +4,9 @@
 
 #include "base/secrets/secrets.h"
 
-/* From now on, a secret in this value is masked in the log and on stderr. Call it before
- * any thread starts. The path of an existing file does not count as a mistake. */
-void rk_hide_value(const char *value, enum rk_secret_place place);
+/* From now on, a URL password or PEM key in this value is masked in the log and on stderr.
+ * Call it before any thread starts. */
+void rk_hide_value(const char *value);
 /* Masks those secrets, and whatever looks like the secret of a token. */
 void rk_hide_text(void *text, size_t size);
 /* The arguments for this program, which others do not see any more: in the list of

@@ -1,10 +1,11 @@
-"""A secret that is typed into the wrong setting appears in no output of rukund or the CLI."""
+"""rukund and the CLI print no invalid value, URL password or private key."""
 
 import os
 import re
 import subprocess
 
 import pytest
+from harness.authority import Authority
 from harness.migration import RUKUN
 from harness.redis_server import Redis
 from harness.rukun_cluster import RUKUND, free_ports, wait_until
@@ -14,14 +15,13 @@ BASE64 = "k3Jx+Qm9ZpA7vLw2/Rt8YbN4cHs6DfG1eUo5iXq0Twz="
 PASSWORD = "hunter2hunter2"
 # Each value with its secret. The long user makes a message end inside the password.
 VALUES = {
-    KEY: KEY,
-    BASE64: BASE64,
-    f"root.{KEY[:32]}": KEY[:32],
     f"redis://{PASSWORD}@127.0.0.1:1": PASSWORD,
     f"redis://{'u' * 45}:{PASSWORD}@127.0.0.1:1": PASSWORD,
     f"redis://ada:12/34?{PASSWORD}@127.0.0.1:1": PASSWORD,
     f"-----BEGIN PRIVATE KEY-----\\n{BASE64}": BASE64,
 }
+# Only the first could be recognized as a secret by its form.
+WORDS = [KEY, BASE64, PASSWORD, "opensesame"]
 
 
 def output_of(program, *words, cwd, **variables):
@@ -73,35 +73,40 @@ def test_a_secret_outside_any_setting(tmp_path):
                                             cwd=tmp_path), text)
 
 
-def test_ordinary_mistakes_are_still_quoted(tmp_path):
-    for words in (["--engine", "rediss"], ["--memory-bytes", "1024MiBs"], ["--name", KEY[:32]],
-                  ["--tls-cert", "certs/node12.pem"], ["--http", "node12:76000"],
-                  ["--cluster", "prod.eu-west-1a-k8s-v2-blue01x"], ["--engine", "redis7"],
-                  ["--http", "node01"], ["--peers", "node01"],
-                  ["--election-timeout-ms", "1h30minutes5s"]):
-        assert words[1] in output_of(RUKUND, *words, "--check-config", cwd=tmp_path)
-    missing = "backup.2026-12-29T14-00-00Z-prod1"
-    assert missing in output_of(RUKUN, "snapshot", "verify", missing, cwd=tmp_path)
+def test_an_invalid_value_is_not_printed(tmp_path):
+    for word in WORDS:
+        for name in ("engine", "groups", "memory-bytes", "heartbeat-ms", "forward", "http",
+                     "advertise-rpc", "peers"):
+            shown = output_of(RUKUND, f"--{name}={word}", "--check-config", cwd=tmp_path)
+            assert f"{name}: " in shown
+            assert_hidden(word, shown, name)
+        for words in ([word], ["--name", f"{word}!"], ["--peers", f"n1={word}"],
+                      ["--peers", f"{word}!=h:1"]):
+            assert_hidden(word, output_of(RUKUND, *words, "--check-config", cwd=tmp_path), words)
+        for line in (f"data = 'a' {word}", f"[rukund] {word}", word.rstrip("=")):
+            (tmp_path / "conf").write_text(line)
+            shown = output_of(RUKUND, "--config", "conf", "--check-config", cwd=tmp_path)
+            assert "line 1" in shown
+            assert_hidden(word, shown, line)
+        for option in ("--limit", "--output"):
+            shown = output_of(RUKUN, "queue", "list", f"{option}={word}", cwd=tmp_path)
+            assert f"invalid value for {option}" in shown
+            assert_hidden(word, shown, option)
 
 
-def test_a_path_is_quoted_once_it_exists(tmp_path):
-    name = f"rukun.{KEY[:32]}"
-    commands = ([RUKUND, "--data", name, "--check-config"], [RUKUND, "verify", name],
-                [RUKUN, "queue", "list", "--limit", name],
-                [RUKUN, "queue", "list", f"--limit={name}"])
-    for command in commands:
-        assert_hidden(KEY[:32], output_of(*command, cwd=tmp_path), command)
-    (tmp_path / name).mkdir()
-    for command in commands:
-        assert name in output_of(*command, cwd=tmp_path), command
+def test_a_valid_name_is_printed_however_random_it_looks(tmp_path):
+    assert KEY in output_of(RUKUND, "--data", KEY, "--check-config", cwd=tmp_path)
+    assert KEY in output_of(RUKUN, "snapshot", "verify", KEY, cwd=tmp_path)
 
 
-@pytest.mark.parametrize("flag", ["--admin-token-file", "--sqs-key-file", "--tls-cert"])
+@pytest.mark.parametrize("flag", ["--admin-token-file", "--sqs-key-file", "--tls-key"])
 def test_the_log_of_a_node_that_gets_a_secret_as_a_file_name(flag, tmp_path):
-    for value in (KEY[:32], BASE64, PASSWORD):
+    cert = Authority(tmp_path / "ca", "a CA").node("n1").cert
+    others = ["--tls-cert", cert] if flag == "--tls-key" else []
+    for value in WORDS:
         http, rpc, peer = (f"127.0.0.1:{port}" for port in free_ports(3))
         log = output_of(RUKUND, "--http", http, "--rpc", rpc, "--peer", peer, "--reserve-bytes",
-                        "0", flag, value, cwd=tmp_path)
+                        "0", *others, flag, value, cwd=tmp_path)
         assert "No such file" in log
         assert_hidden(value, log, flag)
 
@@ -123,7 +128,8 @@ def test_the_offline_commands(tmp_path):
             assert_hidden(secret, output_of(RUKUND, *words, cwd=tmp_path), words)
 
 
-def test_the_cli(tmp_path):
+def test_the_cli(tmp_path, tmp_path_factory):
+    cert = Authority(tmp_path_factory.mktemp("pki") / "ca", "a CA").client("ada").cert
     nowhere = f"127.0.0.1:{free_ports(1)[0]}"
     for value, secret in VALUES.items():
         for words in ([value], ["queue", value], ["queue", "list", "--limit", value],
@@ -136,6 +142,11 @@ def test_the_cli(tmp_path):
             for variable in variables:
                 assert_hidden(secret, output_of(RUKUN, *words, cwd=tmp_path, **{
                     "RUKUN_ENDPOINTS": nowhere, variable: value}), (words, variable))
+    for word in WORDS:
+        shown = output_of(RUKUN, "queue", "list", cwd=tmp_path, RUKUN_ENDPOINTS=f"tls://{nowhere}",
+                          RUKUN_CERT=str(cert), RUKUN_KEY=word)
+        assert "key: " in shown
+        assert_hidden(word, shown, "RUKUN_KEY")
     assert not os.listdir(tmp_path)
 
 
@@ -143,7 +154,7 @@ def test_doctor_with_a_token_as_its_endpoint(tmp_path):
     """The namespace keeps the lookup of that name on this machine."""
     if subprocess.run(["unshare", "-rn", "true"], capture_output=True, check=False).returncode:
         pytest.skip("network namespaces are not available")
-    shown = output_of("unshare", "-rn", RUKUN, "doctor", "--endpoints", f"root.{KEY[:32]}",
+    shown = output_of("unshare", "-rn", RUKUN, "doctor", "--endpoints", f"root.{KEY[:60]}",
                       cwd=tmp_path)
     assert "the endpoint root.***" in shown
     assert_hidden(KEY[:32], shown, "doctor")

@@ -215,7 +215,7 @@ def test_all_is_installed(tmp_path):
 @pytest.mark.parametrize("text", ["5x", "1h30", "-5s", "30m1h", "", "5 5"])
 def test_what_is_no_duration_is_refused(text):
     said = run("rukun", "lock", "run", "a", f"--wait={text}", "--", "true", code=64)
-    assert f'invalid value "{text}" for --wait: expected a duration' in said
+    assert "invalid value for --wait: expected a duration" in said
 
 
 def test_durations_as_people_type_them(shell):

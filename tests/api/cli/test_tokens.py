@@ -36,7 +36,7 @@ def test_life_of_a_token(shell):
     (line,) = json.loads(listed.stdout)["tokens"]
     assert 13 < (line["expires_at"] / 1000 - time.time()) / 86400 < 15, line
     done = shell.run("rukun", "token", "rotate", name, "--keep", "1")
-    assert done.returncode == 64 and '"1" for --keep' in done.stderr
+    assert done.returncode == 64 and "invalid value for --keep" in done.stderr
     done = shell.run("rukun", "role", "set", name, "queue.publish mail/*")
     assert done.returncode != 0 and "without *" in done.stderr
     assert shell.run("rukun", "token", "revoke", name).returncode == 0

@@ -74,12 +74,12 @@ def test_each_name_has_its_own_words(tmp_path):
         done = check_config(tmp_path, flag=[*exposed, ("tls-client-auth", value)])
         assert done.returncode == code, done.stderr
     done = check_config(tmp_path, flag=[("tls-client-auth", "named")])
-    assert 'tls-client-auth: "named" must be one of optional|required' in done.stderr
+    assert "tls-client-auth: must be one of optional|required" in done.stderr
 
 
 def test_errors_use_the_name_that_was_given():
-    assert "metrics-max-names: 5000 must be" in rukund("--metrics-max-names=5000").stderr
-    assert "metrics-names: 5000 must be" in rukund("--metrics-names=5000").stderr
+    assert "metrics-max-names: must be" in rukund("--metrics-max-names=5000").stderr
+    assert "metrics-names: must be" in rukund("--metrics-names=5000").stderr
     assert 'did you mean "auth-mode"' in rukund("--auth-mod=auto").stderr
 
 

@@ -113,13 +113,12 @@ static void takes_sizes_and_times_with_units(void **state)
     assert_int_equal(config.heartbeat_ms, 50);
     assert_int_equal(config.verify_seconds, 7200);
     rk_config_fini(&config);
-    expect_error(FLAGS("--memory-bytes", "64M"),
-                 "\"64M\" is not a size such as 64MB or 64MiB");
-    expect_error(FLAGS("--memory-bytes", "1h"), "is not a size");
-    expect_error(FLAGS("--heartbeat-ms", "1h30"), "\"1h30\" is not a duration");
-    expect_error(FLAGS("--heartbeat-ms", "1h"), "1h must be between 5 and 10000");
-    expect_error(FLAGS("--verify-seconds", "1500ms"), "is not a whole number of seconds");
-    expect_error(FLAGS("--max-connections", "10k"), "\"10k\" is not a number");
+    expect_error(FLAGS("--memory-bytes", "64M"), "must be a size such as 64MB or 64MiB");
+    expect_error(FLAGS("--memory-bytes", "1h"), "must be a size");
+    expect_error(FLAGS("--heartbeat-ms", "1h30"), "must be a duration");
+    expect_error(FLAGS("--heartbeat-ms", "1h"), "must be between 5 and 10000");
+    expect_error(FLAGS("--verify-seconds", "1500ms"), "must be a whole number of seconds");
+    expect_error(FLAGS("--max-connections", "10k"), "must be a number");
 }
 
 static void flag_wins_over_environment_over_file(void **state)
@@ -161,10 +160,10 @@ static void names_what_is_wrong(void **state)
     (void)state;
     expect_error(FLAGS("--nmae", "x"), "did you mean \"name\"");
     expect_error(FLAGS("--zzzzzzzz", "x"), "unknown setting \"zzzzzzzz\"");
-    expect_error(FLAGS("stray"), "unexpected argument \"stray\"");
+    expect_error(FLAGS("stray"), "unexpected argument at position 1");
     expect_error(FLAGS("--name"), "--name needs a value");
     expect_error(FLAGS("--name", "a b"), "name:");
-    expect_error(FLAGS("--groups", "0"), "groups: 0 must be between 1 and 64");
+    expect_error(FLAGS("--groups", "0"), "groups: must be between 1 and 64");
     expect_error(FLAGS("--groups", "-1"), "groups:");
     expect_error(FLAGS("--groups", "99999999999999999999"), "groups:");
     expect_error(FLAGS("--forward", "maybe"), "unexpected argument");

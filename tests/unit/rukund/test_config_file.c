@@ -149,7 +149,7 @@ static void refuses_with_the_line(void **state)
         const char *typed, *part;
     } rows[] = {
         {"name = n1\ndata = \"/srv", "line 2: data: the opening \" has no closing quote"},
-        {"data = \"/srv\" /x", "line 1: data: unexpected \"/x\" after the closing quote"},
+        {"data = \"/srv\" /x", "line 1: data: unexpected text after the closing quote"},
         {"\n\ndata = \xe2\x80\x9c/srv\xe2\x80\x9d",
          "line 3: data: the value contains a typographic quote"},
         {"data = /srv\xc2\xa0", "line 1: data: the value contains a no-break space"},
@@ -157,7 +157,7 @@ static void refuses_with_the_line(void **state)
         {"data = /srv/\xe4", "line 1: data: the value is not valid UTF-8"},
         {"data", "line 1: expected `name = value`"},
         {"= x", "line 1: expected `name = value`"},
-        {"name = n1\ngroups = 9x", "line 2: groups: \"9x\" is not a number"},
+        {"name = n1\ngroups = 9x", "line 2: groups: must be a number"},
         {"[rukund\n", "line 1: the section header has no closing ]"},
         {"name = n1\n[rukun]\nname = n1\n", "line 3: unknown section [rukun]"},
         {"grups = 9", "line 1: unknown setting \"grups\"; did you mean \"groups\"?"},
@@ -198,7 +198,7 @@ static void reads_variables_and_flags(void **state)
         rk_config_fini(&config);
     }
     assert_int_equal(load_variable(&config, "RUKUND_DATA=/srv/rukun # disk"), RK_EINVAL);
-    assert_non_null(strstr(error, "data: the value contains \"# disk\""));
+    assert_non_null(strstr(error, "data: the value contains #"));
     rk_config_fini(&config);
     static const char *const flags[] = {"--data=/srv/a #1", "--data='/srv/a #1'",
                                         "--data=\"/srv/a #1\" "};
