@@ -16,13 +16,13 @@ local must_check = ARGV[RK_CHANGE_MUST_CHECK]
 -- Returns the record of an earlier attempt, or else a refusal: `gone` if that attempt is confirmed,
 -- and `evicted` if its record may have been evicted.
 local function recall()
-    local keep, first = ARGV[RK_CHANGE_KEEP_MS], ARGV[RK_CHANGE_FIRST_UNANSWERED] + 0
+    local keep, first = ARGV[RK_CHANGE_KEEP_MS], tonumber(ARGV[RK_CHANGE_FIRST_UNANSWERED])
     if keep == '0' then return nil end
     request_name = KEYS[#KEYS - 1]:sub(#KEYS[1] + #':request:' + 1)
     local client, seq = request_name:match('^(.*)/(%d+)$')
     request = {
         [RK_ARG_OP] = '', [RK_ARG_CLIENT] = client, [RK_ARG_SEQ] = seq,
-        [RK_ARG_FIRST_UNANSWERED] = first, [RK_ARG_KEEP_MS] = keep, is_cache = true,
+        [RK_ARG_FIRST_UNANSWERED] = first or 0, [RK_ARG_KEEP_MS] = keep, is_cache = true,
     }
     local known = tables().get(KEYS[1], 'request', request_name)
     if known then return known end
