@@ -146,7 +146,7 @@ size_t rk_real_print(char text[RK_REAL_SIZE], double value)
     }
     leave_c_locale(previous);
     if (strpbrk(text, ".e") != NULL) return size;
-    memcpy(text + size, ".0", 2);
+    memcpy(text + size, ".0", 3);
     return size + 2;
 }
 
