@@ -3,7 +3,7 @@
 A gate is a name that switches behavior by state machine version or Redis format, such as
 RK_EDITS_VERSION. A new use of a released gate changes that version in place: a released node and a
 new one would then agree on the version, but behave differently. A change without any gate is not
-found here. The golden logs and the stored data detect those."""
+found here. README.md lists the checks that detect those."""
 
 import collections
 import pathlib

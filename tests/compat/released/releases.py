@@ -35,3 +35,10 @@ def format_versions(*commit: str) -> set[str]:
 def newest_redis_format() -> int:
     return max(int(line.split()[-1]) for line in format_versions()
                if line.startswith("RK_STORE_FORMAT"))
+
+
+def has_released_versions() -> bool:
+    """Whether the working tree writes the state machine version and Redis format of the last release."""
+    _, machine_version, redis_format = TABLE[RELEASES[-1]]
+    return (f"RK_MACHINE_VERSION = {machine_version}" in format_versions()
+            and newest_redis_format() == redis_format)
