@@ -57,31 +57,11 @@ def run_quietly(*command: str | pathlib.Path) -> None:
         sys.exit(f"{done.stdout[-5000:]}\nfailed: {' '.join(map(str, command))}")
 
 
-def extract(release: str, folder: pathlib.Path, *paths: str) -> None:
-    """Writes the release's files, or only those under `paths`, to `folder`."""
-    archive = subprocess.run(["git", "-C", ROOT, "archive", release, *paths], stdout=subprocess.PIPE)
+def extract(release: str, folder: pathlib.Path) -> None:
+    archive = subprocess.run(["git", "-C", ROOT, "archive", release], stdout=subprocess.PIPE)
     if archive.returncode != 0:
         sys.exit(f"cannot read release {release} from git; use a clone with the full history")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-
-
-def build_typescript(source: pathlib.Path) -> pathlib.Path:
-    """Returns a compiled copy of a tree's TypeScript SDK, which parts with the same sources share."""
-    sdk = source / "clients/typescript"
-    files = {path.relative_to(sdk): path.read_bytes()
-             for path in sorted([*sdk.iterdir(), *sdk.glob("src/**/*")]) if path.is_file()}
-    package = ROOT / "build/released-packages" / hashlib.sha256(repr(files).encode()).hexdigest()[:16]
-    package.mkdir(parents=True, exist_ok=True)
-    with open(package / "state", "a+") as state:
-        fcntl.flock(state, fcntl.LOCK_EX)
-        state.seek(0)
-        if not state.read():
-            for name, content in files.items():
-                (package / name).parent.mkdir(parents=True, exist_ok=True)
-                (package / name).write_bytes(content)
-            run_quietly("tsc", "--build", package)
-            state.write("built\n")
-    return package
 
 
 def build_release(release: str) -> Build:

@@ -7,7 +7,6 @@ import shutil
 import subprocess
 import tempfile
 
-from builds import ROOT, build_typescript
 from checks.context import Context
 from kit import SLOW, Cluster
 
@@ -51,14 +50,14 @@ def lua(context: Context) -> None:
 def typescript(context: Context) -> None:
     """Puts the compiled package in a temporary node_modules, and uses it by its name."""
     compiler = pathlib.Path(shutil.which("tsc")).resolve().parents[1]
-    types = ROOT / "node_modules/@types"
-    if not (types / "node").is_dir():
-        subprocess.run([ROOT / "tests/sdk/build-typescript"], cwd=ROOT, check=True)
+    source = pathlib.Path(context.target.source)
+    subprocess.run([source / "tests/sdk/build-typescript"], cwd=source, check=True)
     with tempfile.TemporaryDirectory() as folder:
         modules = pathlib.Path(folder, "node_modules")
-        shutil.copytree(build_typescript(pathlib.Path(context.target.source)), modules / "rukun")
+        shutil.copytree(source / "clients/typescript/dist", modules / "rukun/dist")
+        shutil.copy(source / "clients/typescript/package.json", modules / "rukun")
         (modules / "typescript").symlink_to(compiler)
-        (modules / "@types").symlink_to(types)
+        (modules / "@types").symlink_to(source / "node_modules/@types")
         shutil.copy(HERE / "names.js", folder)
         pathlib.Path(folder, "use.ts").write_text(
             'import * as rukun from "rukun";\nimport * as testing from "rukun/testing";\n')
