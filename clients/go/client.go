@@ -108,7 +108,7 @@ func (c *Client) discover(ctx context.Context) error {
 	case failure == nil:
 		return nil
 	case failure.Kind == transport.NoToken:
-		return newError(ErrUnauthorized, "%s", failure.Reason)
+		return newError(ErrInvalid, "%s", failure.Reason)
 	case failure.Kind == transport.Unauthorized:
 		return c.unauthorizedError(failure)
 	case failure.Kind == transport.Incompatible:

@@ -210,7 +210,7 @@ func TestAMissingTokenNamesItsCause(t *testing.T) {
 		}),
 	} {
 		_, err := rukun.Connect(testContext(t), rukun.WithEndpoints("tcp://"+f.nodes[0]), option)
-		if !errors.Is(err, rukun.ErrUnauthorized) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, rukun.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

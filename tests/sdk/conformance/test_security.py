@@ -60,6 +60,7 @@ def test_a_token_file_has_one_token_or_is_rejected(sdk: Sdk) -> None:
             client.do("cache.put", cache=sdk.name("cache"), key="k", value=1)
         else:
             error = sdk.start_connect(token=None, token_file=str(file)).error()
+            assert error.code == "invalid", form
             token_files.assert_names_the_cause(error.message, form, file.name, token)
 
 

@@ -41,7 +41,8 @@ function parse(field: string, text: string, origin: string): string {
       `${origin} must contain exactly one token, without comments, quotes or a prefix`);
   }
   if (token.length > TOKEN_BYTES_MAX) {
-    throw outOfBounds(field, `longer than ${TOKEN_BYTES_MAX} bytes; check ${origin}`);
+    const error = field === "tokenFile" ? invalid : outOfBounds;
+    throw error(field, `longer than ${TOKEN_BYTES_MAX} bytes; check ${origin}`);
   }
   return token;
 }
