@@ -412,8 +412,7 @@ groups:
         annotations:
           summary: "Rukun's diagnosis is incomplete, so other alerts may be missing"
           description: >-
-            rukun_diagnosis_unchecked has the reason. Scrape every node at least once a minute, and
-            upgrade nodes that are older than 0.5.0.
+            rukun_diagnosis_unchecked has the reason. Scrape every node at least once a minute.
       - alert: RukunClustersMixed
         expr: >-
           count by (job, cluster, namespace, service)
