@@ -213,28 +213,6 @@ func takeScripted(t *testing.T, f *fakeCluster, options rukun.TakeOptions) *ruku
 	return jobs[0]
 }
 
-func TestSettlingFallsBackForOlderNodes(t *testing.T) {
-	t.Parallel()
-	ctx, f := testContext(t), newFakeCluster(t, 1)
-	job := takeScripted(t, f, rukun.TakeOptions{})
-	for _, code := range []string{"invalid", "unavailable"} {
-		done := inBackground(func() error { return job.Nack(ctx, errors.New("why")) })
-		first := f.expect("queue.nack")
-		first.send(1, first.id, fields{"code": code, "outcome": "not_done", "detail": "queue.nack: too new"}, nil)
-		second := f.expect("queue.nack")
-		second.respond(fields{})
-		must(t, receive(t, done))
-		equal(t, []any{first.fields["reason"], second.fields["reason"]}, []any{"why", nil})
-	}
-
-	done := inBackground(func() error { return job.Release(ctx) })
-	f.expect("queue.return").reject(rukun.ErrNotFound)
-	nack := f.expect("queue.nack")
-	nack.respond(fields{})
-	must(t, receive(t, done))
-	equal[any](t, nack.fields["delay_ms"], int64(0))
-}
-
 func TestKeepaliveRetriesEveryFailureExceptALoss(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t, 1)

@@ -3,8 +3,8 @@
  * An entry that contains "fault:KIND" fails in that way. RUKUN_FAULT=old makes the binary
  * know only the first machine version, and RUKUN_FAULT=retire makes every restore fail.
  *
- * RUKUN_FAULT=no-spill is no bug: it holds the cluster at the last machine version that
- * keeps all messages in memory. The backlog benchmark uses it as its baseline. */
+ * RUKUN_FAULT=no-spill is no bug: it keeps all messages in memory.
+ * The backlog benchmark uses it as its baseline. */
 #include "base/assert.h"
 #include "host/host.h"
 #include "state/backlog.h"
@@ -70,6 +70,6 @@ enum rk_status faulty_open(struct rk_host **out, const struct rk_host_options *o
 {
     struct rk_host_options changed = *options;
     is_baseline = is_fault("no-spill");
-    if (is_baseline) changed.machine_version = RK_BACKLOG_VERSION - 1;
+    if (is_baseline) changed.hot_bytes = UINT64_C(1) << 40;
     return real_open(out, &changed, io, error);
 }

@@ -45,7 +45,7 @@ export class FakeNode {
   private isDown = false;
   cluster = "fake";
   restoredAt: number | undefined;
-  quorum: boolean | undefined;
+  quorum = true;
   leader = "n1";
   term = 1;
   /** The addresses that the node advertises, by name. */

@@ -102,10 +102,10 @@ class Topics:
     features = ""
     grace = ("", "", "")  # RK_ARG_VALID_UNTIL, RK_ARG_GRACE_MS and RK_ARG_GRACE_ID
 
-    def __init__(self, connection, has_clock=True):
+    def __init__(self, connection, has_clock=True, lua=LUA):
         self.redis = connection
         self.has_clock = has_clock
-        self.texts = {name: script(name, has_clock=has_clock)
+        self.texts = {name: script(name, has_clock, lua)
                       for name in set(self.SCRIPTS.values())}
         self.seq = 0
         self.numbers = {}
@@ -222,6 +222,14 @@ def unpack_records(packed):
         size = struct.unpack_from("<I", packed, at - 4)[0]
         records[seq], at = packed[at:at + size], at + size
     return records
+
+
+def records_of(redis, client):
+    """The idempotency records of a client in the topic t, wherever they are stored."""
+    for bucket in redis("KEYS", "q:{t}:table:client:*"):
+        if item := redis("HGET", bucket, client):
+            return unpack_records(item[8:])
+    return unpacked_contents(redis)[f"q:{{t}}:client:{client}".encode()]
 
 
 def unpack_messages(found, base):

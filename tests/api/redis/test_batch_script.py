@@ -7,8 +7,8 @@ import time
 
 import pytest
 from harness.waiting import soak_seconds
-from api.redis.script_bench import (LUA, Connection, RedisError, Refused, Topics, contents, script,
-                                    unpacked_contents)
+from api.redis.script_bench import (LUA, Connection, RedisError, Refused, Topics, records_of,
+                                    script, unpacked_contents)
 
 BODY = b"\x01\x011"  # JSON, one byte
 GENERAL = ("publish", "consume", "settle")
@@ -37,48 +37,8 @@ class Batched(Topics):
         return self.evaluate(self.TEXT, keys, [packed(keys, args)])[0]
 
 
-class General(Topics):
-    features = "w"
-
-
-class Unpacked(Batched):
-    """A node in a cluster that still has older nodes."""
-    features = "w"
-
-
-class Packed(Batched):
-    features = "pw"
-
-
-class GeneralTabled(Topics):
-    features = "tpw"
-
-
-class Tabled(Batched):
-    features = "tpw"
-
-
-class GeneralLifecycle(Topics):
-    features = "jtpw"
-
-
-class Lifecycle(Batched):
-    features = "jtpw"
-
-
-class Upgrading(Batched):
-    """Nodes that have noticed the new format take turns with nodes that have not."""
-    count = 0
-
-    @property
-    def features(self):
-        self.count += 1
-        return "pw" if self.count > 20 and self.count % 7 > 2 else "w"
-
-
 class Recorder(Topics):
     """Collects requests for one batch."""
-    features = "pw"
 
     def __init__(self, connection):
         super().__init__(connection)
@@ -137,7 +97,7 @@ class Workload:
         options = dict(max=pick([1, 1, 4, 4, 0]), visibility=pick(["", "", "", 5000, 90000, 40, 0]),
                        node=pick(["", " aaaa", " bbbb"]),
                        wait=pick(["", "", 30000]), bytes_max=pick([1 << 20, 10, 200, 800]),
-                       flags=pick(["", "n", "dn", "gd"]), **self.request_id())
+                       flags=pick(["", "", "d", "gd"]), **self.request_id())
 
         def run():
             out = self.topics.consume("t", **options)
@@ -187,9 +147,8 @@ class Workload:
             return str(refusal)
 
 
-def live_contents(redis, kind):
-    """Older nodes must find format 1."""
-    found = contents(redis) if kind in (General, Unpacked) else unpacked_contents(redis)
+def live_contents(redis):
+    found = unpacked_contents(redis)
     assert all(redis("PTTL", key) > 0 for key in found if b":client:" in key)
     return found
 
@@ -205,7 +164,7 @@ def trace(kind, redis, seed):
     listener("SUBSCRIBE", "q:wake")
     workload = Workload(kind(connection), seed)
     steps = [(workload.step(), wake_count(listener),
-              i % 8 == 7 and live_contents(connection, kind)) for i in range(96)]
+              i % 8 == 7 and live_contents(connection)) for i in range(96)]
     connection.close()
     listener.close()
     return steps
@@ -219,25 +178,22 @@ def test_the_fast_paths_agree_with_the_general_scripts(redis, seconds):
     for seed in itertools.count(first):
         if seed >= first + len(OPTIONS) and time.monotonic() > end:
             break
-        for general, *kinds in ((General, Unpacked, Packed, Upgrading), (GeneralTabled, Tabled),
-                                (GeneralLifecycle, Lifecycle)):
-            expected = trace(general, redis, seed)
-            for kind in kinds:
-                for i, step in enumerate(trace(kind, redis, seed)):
-                    assert step == expected[i], f"{kind.__name__}, seed {seed}, step {i}"
+        expected = trace(Topics, redis, seed)
+        for i, step in enumerate(trace(Batched, redis, seed)):
+            assert step == expected[i], f"seed {seed}, step {i}"
 
 
 @pytest.fixture
 def topics(redis):
     connection = Connection(redis.port)
-    batched = Packed(connection)
+    batched = Batched(connection)
     batched.publish("t", BODY)
     yield batched
     connection.close()
 
 
 @pytest.mark.parametrize("window", [0, 2])
-@pytest.mark.parametrize("ttl_ms, flags", [(0, "n"), (60000, "dn")])
+@pytest.mark.parametrize("ttl_ms, flags", [(0, ""), (60000, "d")])
 def test_a_plain_cycle_costs_few_commands_and_drops_old_records(topics, window, ttl_ms, flags):
     topics.configure("t", ttl_ms=ttl_ms)
     topics.redis("CONFIG", "RESETSTAT")
@@ -247,7 +203,7 @@ def test_a_plain_cycle_costs_few_commands_and_drops_old_records(topics, window, 
     assert topics.settle("ack", "t", *taken, **next(calls)) == [0] * 1000
     counts = re.findall(rb":calls=(\d+)", topics.redis("INFO", "commandstats"))
     assert sum(map(int, counts)) < 60
-    assert sorted(unpacked_contents(topics.redis)[b"q:{t}:client:a"]) == [b"70", b"first"]
+    assert sorted(records_of(topics.redis, "a")) == [b"70", b"first"]
 
 
 def test_empty_consumes_drop_old_records(topics):
@@ -257,7 +213,7 @@ def test_empty_consumes_drop_old_records(topics):
         topics.publish("t", BODY, client="a", seq=seq, first=seq - 1)
         assert topics.consume("t", client="a", seq=seq + 1, first=seq)
         assert not topics.consume("t", client="a", seq=seq + 2, first=seq + 1)
-    assert sorted(unpacked_contents(topics.redis)[b"q:{t}:client:a"]) == [b"40", b"first"]
+    assert sorted(records_of(topics.redis, "a")) == [b"40", b"first"]
 
 
 def test_a_failing_request_does_not_affect_the_others(topics):

@@ -113,7 +113,7 @@ def over():
     def make(**options):
         redis = Redis(aof=True, **options)
         made.append(redis)
-        cluster = Cluster(flags=[*engine(redis), "--redis-hold-ms", str(HOLD_MS)])
+        cluster = Cluster(flags=[*engine(redis), "--redis-lock-grace-ms", str(HOLD_MS)])
         made.append(cluster)
         return cluster.wait_ready(), redis
 
@@ -524,7 +524,7 @@ def group():
     """Over a Sentinel group; a write that was answered is one that a replica has."""
     with Sentinels(aof=True) as servers:
         flags = engine(servers, query="wait=1&wait-ms=4000")
-        with Cluster(flags=[*flags, "--redis-hold-ms", str(HOLD_MS)]) as cluster:
+        with Cluster(flags=[*flags, "--redis-lock-grace-ms", str(HOLD_MS)]) as cluster:
             yield cluster.wait_ready(), servers
 
 

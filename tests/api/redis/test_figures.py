@@ -38,12 +38,12 @@ def test_since_when_the_oldest_waits(topics):
         waits = topics.info(topic)["since"]
         return waits and waits - start
 
-    topics.publish("t", "a", "b")
+    topics.publish("t", b"\x01\x011", b"\x01\x012")
     assert since() == 0
     topics.publish("t", "later", delay_ms=5000)
     topics.at(start + 1000)
     first = topics.take("t")
-    assert since() == 1, "the second one has the next number"
+    assert since() == 0, "both were published at the start"
     second = topics.take("t")
     assert since() == 0 and topics.info("t")["since"] == 0, "nothing can be handed out"
     topics.settle("nack", "t", first, delay=0)

@@ -91,7 +91,7 @@ def test_a_new_argument_takes_the_general_path_if_it_is_set(
         delivery = usual.take("t")
         took_general_path(connection)
         if op == "consume":
-            assert trial.consume("t", flags="n")
+            assert trial.consume("t", flags="d")
         elif op == "ack":
             assert trial.settle("ack", "t", delivery) == 0
         else:
@@ -104,8 +104,8 @@ def test_a_new_flag_of_consume_takes_the_general_path(connection: Connection) ->
     topics = Batched(connection)
     topics.publish("t", BODY, BODY)
     took_general_path(connection)
-    assert topics.consume("t", flags="gdn") and not took_general_path(connection)
-    assert topics.consume("t", flags="gdnx") and took_general_path(connection)
+    assert topics.consume("t", flags="gd") and not took_general_path(connection)
+    assert topics.consume("t", flags="gdx") and took_general_path(connection)
 
 
 @pytest.mark.full

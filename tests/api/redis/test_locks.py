@@ -24,7 +24,7 @@ def store():
 
 def make(store, *flags, query=""):
     return Cluster(flags=["--engine", "redis", "--redis-url", store.url(query=query),
-                          "--redis-hold-ms", str(HOLD_MS), *flags])
+                          "--redis-lock-grace-ms", str(HOLD_MS), *flags])
 
 
 @pytest.fixture
@@ -384,7 +384,7 @@ def test_foreign_data_is_refused(store):
         fence_of(acquire(first["n1"], "theirs", "alice"))
         with make(store) as second:
             node = second["n1"]
-            second.leader()
+            second.wait_version()
             answer = node.post("/lock/acquire", {"resource": "r", "owner": "bob"},
                                headers={"Rukun-Deadline-Ms": "3000"})
             assert answer.status == 503 and "another prefix" in answer["detail"], answer

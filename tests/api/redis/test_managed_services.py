@@ -23,6 +23,7 @@ def test_a_server_that_cannot_run_the_scripts_is_rejected(rules: list[str]) -> N
         with on(redis) as nodes:
             node = nodes["n1"]
             wait_until(lambda: "Redis cannot run the scripts" in node.log_text())
+            nodes.wait_version()
             reason = node.get("/readyz")["reason"]
             assert re.search("cannot run the scripts.*(permission|can't)", reason)
             rejected = node.post("/queue/publish", {"topic": "t", "data": 1})

@@ -4,8 +4,8 @@ import re
 
 import pytest
 from harness.redis_server import Redis
-from api.redis.script_bench import (HISTORY, START_MS, Connection, RedisError, Topics, contents,
-                                    embedded)
+from api.redis.script_bench import (HISTORY, START_MS, Connection, RedisError, Topics,
+                                    embedded, unpacked_contents)
 
 BODY = b"\x01\x011"  # JSON, one byte
 UNWATCHED = 3
@@ -255,7 +255,7 @@ def test_the_fast_path_of_deliver_stores_what_the_general_path_does(topics, sett
         for seqs in ([1, 2, 2], [2, 3], [4], [4]):
             origins = [(source, HISTORY, 2 ** 52 + seq, 0) for seq in seqs for source in "ab"]
             steps.append(topics.publish("t", *[BODY] * len(origins), origins=origins, **fields))
-            steps.append(contents(topics.redis))
+            steps.append(unpacked_contents(topics.redis))
             topics.take("t", visibility=15)
             topics.at(topics.now + 10)
         return steps
@@ -266,10 +266,10 @@ def test_the_fast_path_of_deliver_stores_what_the_general_path_does(topics, sett
     assert with_fast_path == deliver_all()
 
 
-def test_a_plain_batch_costs_six_commands_per_source_and_few_others(topics):
+def test_a_plain_batch_costs_seven_commands_per_source_and_few_others(topics):
     origins = [(f"source{i % 100}", HISTORY, i + 1, 0) for i in range(1000)]
     topics.redis("CONFIG", "RESETSTAT")
     assert topics.publish("t", *[BODY] * 1000, origins=origins) == [1000]
     calls = re.findall(rb":calls=(\d+)", topics.redis("INFO", "commandstats"))
-    assert sum(map(int, calls)) < 620
+    assert sum(map(int, calls)) < 740
     assert topics.info("t")["ready"] == 1000

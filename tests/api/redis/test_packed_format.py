@@ -4,14 +4,15 @@ import random
 import re
 
 import pytest
+from api.redis import earlier_formats
 from api.redis.script_bench import Connection, RedisError, Refused, unpacked_contents
-from api.redis.test_batch_script import BODY, Packed, Unpacked
+from api.redis.test_batch_script import BODY, Batched
 
 
 @pytest.fixture
 def topics(redis):
     with contextlib.closing(Connection(redis.port)) as connection:
-        packed = Packed(connection)
+        packed = Batched(connection)
         packed.configure("t")
         yield packed
 
@@ -26,12 +27,12 @@ def commands(topics):
 def cycle(topics, seq, **options):
     calls = ({"client": "a", "seq": one, "first": one} for one in range(seq, seq + 3))
     [id] = topics.publish("t", BODY, **options, **next(calls))
-    assert topics.take("t", flags="n", **next(calls)) == (id, 1)
+    assert topics.take("t", **next(calls)) == (id, 1)
     assert topics.settle("ack", "t", (id, 1), **next(calls)) == 0
 
 
 @pytest.mark.parametrize("options, expected",
-                         [({}, 24), ({"priority": 5}, 24), ({"ttl_ms": 99}, 25)])
+                         [({}, 27), ({"priority": 5}, 27), ({"ttl_ms": 99}, 28)])
 def test_the_commands_of_a_cycle(topics, options, expected):
     cycle(topics, 1, **options)
     cycle(topics, 4, **options)
@@ -48,23 +49,24 @@ def test_a_waiting_message_is_a_list_entry_and_one_field(topics):
     assert topics.redis("HSTRLEN", "q:{t}:msg", ids[0]) == 21 + len(BODY)
 
 
-def test_records_outgrow_their_string_and_return_to_it(topics):
+def test_records_outgrow_their_table_item_and_return_to_it(topics):
     def kind():
         return topics.redis("TYPE", "q:{t}:client:a")
 
-    ids = {1: Unpacked(topics.redis).publish("t", BODY, client="a", seq=1, first=1)}
+    old = earlier_formats.writer(topics.redis, 1)
+    ids = {1: old.publish("t", BODY, client="a", seq=1, first=1)}
     assert kind() == b"hash"
     assert topics.publish("t", BODY, client="a", seq=1, first=1) == ids[1]
     kinds = []
     for seq in range(2, 30):
         ids[seq] = topics.publish("t", BODY, client="a", seq=seq, first=2)
         kinds.append(kind())
-        for old in range(2, seq + 1):
-            assert topics.publish("t", BODY, client="a", seq=old, first=2) == ids[old]
-        assert topics.redis("PTTL", "q:{t}:client:a") > 0
-    assert kinds[0] == b"string" and kinds[-1] == b"hash"
+        for one in range(2, seq + 1):
+            assert topics.publish("t", BODY, client="a", seq=one, first=2) == ids[one]
+        assert topics.redis("PTTL", "q:{t}:client:a") != -1
+    assert kinds[0] == b"none" and kinds[-1] == b"hash"
     topics.publish("t", BODY, client="a", seq=30, first=30)
-    assert kind() == b"string"
+    assert kind() != b"hash"
     with pytest.raises(Refused):
         topics.publish("t", BODY, client="a", seq=29, first=2)
     assert topics.info("t")["published"] == 30
@@ -96,7 +98,7 @@ def test_only_a_delivered_message_can_be_acked(topics):
 @pytest.mark.full
 @pytest.mark.parametrize("priorities", [[0], [0, 0, 4, 9]])
 def test_pages_follow_publish_order_across_lists_and_deleted_messages(topics, priorities):
-    dice, old, ids = random.Random(1), Unpacked(topics.redis), []
+    dice, old, ids = random.Random(1), earlier_formats.writer(topics.redis, 1), []
     for _ in range(60):
         ids += dice.choice([topics, topics, old]).publish(
             "t", *[BODY] * dice.randint(1, 60), priority=dice.choice(priorities),

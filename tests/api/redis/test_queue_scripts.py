@@ -4,7 +4,9 @@ import random
 
 import pytest
 from harness.redis_server import Redis
-from api.redis.script_bench import EPOCH_MS, HISTORY, Connection, Refused, Topics, embedded, message_id
+from api.redis.script_bench import (EPOCH_MS, HISTORY, Connection, Refused, Topics, embedded,
+                                    message_id, records_of)
+from api.redis.test_batch_script import BODY
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +66,7 @@ def test_priorities_have_lists_of_their_own(topics):
 
 
 def test_dead_letters_stand_in_keys_of_the_same_slot(topics):
-    [id] = topics.publish("t", "a")
+    [id] = topics.publish("t", BODY)
     assert topics.settle("nack", "t", topics.take("t"), dead=1) == 0
     assert topics.listing == 1  # until its topic stands in the list of topics
     assert topics.redis("LRANGE", "q:{t}:dead", 0, -1) == [id]
@@ -78,8 +80,8 @@ def test_dead_letters_stand_in_keys_of_the_same_slot(topics):
 
 
 def test_redrive_to_another_topic_and_back(topics):
-    topics.publish("a", "x")
-    topics.publish("b", "y")
+    topics.publish("a", BODY)
+    topics.publish("b", BODY)
     topics.settle("nack", "a", topics.take("a"), dead=1)
     topics.settle("ack", "b", topics.take("b"))
     assert topics.admin("redrive", "a", keys=["q:{b}"], name="b") == 1
@@ -108,15 +110,16 @@ def test_same_request_same_answer(topics):
     assert topics.info("t")["published"] == 2
     call = {"client": "c", "seq": 2, "first": 1}
     batch = topics.consume("t", 2, **call)
-    assert topics.settle("ack", "t", *[(line[0], line[1]) for line in batch]) == [0, 0]
     assert topics.consume("t", 2, **call) == batch
+    assert topics.settle("ack", "t", *[(line[0], line[1]) for line in batch]) == [0, 0]
     # Acknowledged ones are dropped and refused.
     topics.publish("t", "c", client="c", seq=4, first=3)
-    assert sorted(topics.redis("HKEYS", "q:{t}:client:c")) == [b"4", b"first"]
+    assert sorted(records_of(topics.redis, "c")) == [b"4", b"first"]
     with pytest.raises(Refused) as refused:
         topics.publish("t", "d", client="c", seq=2, first=3)
     assert refused.value.status == -12
-    assert 0 < topics.redis("PTTL", "q:{t}:client:c") <= 660000
+    [key] = topics.redis("KEYS", "q:{t}:*client:*")
+    assert 0 < topics.redis("PTTL", key) <= 660000
 
 
 def test_empty_consume_is_not_remembered(topics):
@@ -197,7 +200,8 @@ def test_group_and_window_keys(topics):
     topics.settle("ack", "t", topics.take("t"))
     assert topics.redis("LRANGE", "q:{t}", 0, -1) == [b]
     topics.publish("t", "c", publish_id="p")
-    assert 0 < topics.redis("PTTL", "q:{t}:id:p") <= 300000
+    [bucket] = topics.redis("KEYS", "q:{t}:table:id:*")
+    assert 0 < topics.redis("PTTL", bucket) <= 300000
     topics.publish("t", "d", scope=2, unique="u")
     assert topics.redis("HEXISTS", "q:{t}:unique", "u") == 1
     assert topics.admin("purge", "t") == 3
@@ -338,7 +342,7 @@ LISTED = ("{q:topics}", "rukun:meta")
 def test_a_topic_is_made_as_told(topics, way):
     """While Redis holds what the node was told before, else nothing is made."""
     redis = topics.redis
-    [dead] = topics.publish("old", "a", number=1)
+    [dead] = topics.publish("old", BODY, number=1)
     topics.settle("nack", "old", topics.take("old"), dead=1)
 
     def make():
@@ -370,7 +374,7 @@ def test_a_bound_never_falls(topics):
     assert topics.publish("t", "a", client="c", seq=7, first=7)
     assert topics.publish("t", "b", client="c", seq=10, first=8)
     assert topics.publish("t", "c", client="c", seq=9, first=7)
-    assert topics.redis("HGET", "q:{t}:client:c", "first") == b"8"
+    assert records_of(topics.redis, "c")[b"first"] == b"8"
     with pytest.raises(Refused) as refused:
         topics.publish("t", "a", client="c", seq=7, first=7)
     assert refused.value.status == -12
@@ -397,16 +401,17 @@ def test_keys_of_a_job_go_by_themselves(topics):
     delivery = topics.take("t")
     assert job(topics, "t", id)["state"] == b"in_flight"
     assert redis("ZRANGE", "q:{t}:jobs", 0, -1) == [id]
-    assert redis("HGET", b"q:{t}:job:" + id, "consumer") == b"c1"
+    assert b"c1" in redis("HGET", "q:{t}:running", id)
     topics.settle("ack", "t", delivery, value=b"\x01[7]")
-    assert sorted(redis("KEYS", "q:*")) == [b"q:{t}:ended", b"q:{t}:info", b"q:{t}:job:" + id]
-    for key in b"q:{t}:ended", b"q:{t}:job:" + id:
+    [bucket] = redis("KEYS", "q:{t}:table:job:*")
+    assert sorted(redis("KEYS", "q:*")) == [b"q:{t}:ended", b"q:{t}:info", bucket]
+    for key in b"q:{t}:ended", bucket:
         assert 0 < redis("PTTL", key) <= 60000
     assert job(topics, "t", id)["result"] == b"\x01[7]"
     topics.at(topics.now + 60000)
     with pytest.raises(Refused, match="-4"):
         job(topics, "t", id)
-    redis("DEL", "q:{t}:ended", b"q:{t}:job:" + id)  # which Redis does
+    redis("DEL", "q:{t}:ended", bucket)  # which Redis does
     topics.configure("t", keep_ms=0)
     topics.info("t")
     assert redis("HGET", "q:{t}:info", "jobs") == b"0"

@@ -3,7 +3,9 @@ import subprocess
 
 import pytest
 from harness.redis_server import Redis
-from api.redis.script_bench import HISTORY, ROOT, Connection, RedisError, Refused, Topics, script
+from api.redis import earlier_formats
+from api.redis.script_bench import (HISTORY, ROOT, Connection, RedisError, Refused, Topics,
+                                    records_of, script)
 from api.redis.test_batch_script import BODY, Batched, Recorder
 
 STALE, GONE, UNKNOWN_OUTCOME = -11, -12, -20
@@ -41,11 +43,11 @@ def finished(topics, topic="t"):
     return [line.split()[1] for line in topics.redis("ZRANGE", f"q:{{{topic}}}:ended", 0, -1)]
 
 
-@pytest.mark.parametrize("flags", ["n", "dn"])
+@pytest.mark.parametrize("flags", ["k", "dk"])
 def test_a_stored_consume_response_names_its_deliveries(topics, flags):
     topics.publish("t", *[b"\x03\x64" + bytes(100)] * 4)
     first = topics.consume("t", max=4, visibility=100, flags=flags, **CALL)
-    assert topics.redis("HSTRLEN", "q:{t}:client:c", 1) < 150
+    assert len(records_of(topics.redis, "c")[b"1"]) < 150
     assert topics.consume("t", max=4, flags=flags, **CALL) == first
     topics.settle("ack", "t", first[0][:2])
     topics.settle("nack", "t", first[1][:2], delay=0)
@@ -68,19 +70,13 @@ def released_consume(release):
 
 
 @pytest.mark.parametrize("release", ["3c74fb4", "bb09a4f", "2f6f8116"])
-def test_releases_share_stored_consume_responses(topics, release):
+def test_a_consume_response_of_an_earlier_release_is_found(topics, release):
     old = Topics(topics.redis)
     old.context = tuple
     old.texts["queue_consume.lua"] = released_consume(release)
     topics.publish("t", BODY, BODY, BODY)
-    for seq, (writer, reader, flags) in enumerate([(old, topics, "n"), (topics, old, "")], 1):
-        first = writer.consume("t", client="c", seq=seq, first=1)
-        assert first and reader.consume("t", client="c", seq=seq, first=1, flags=flags) == first
-    # Nodes pass the flag only after the last upgrade. An old node would still not guess.
-    topics.consume("t", client="c", seq=3, first=1, flags="n")
-    with pytest.raises(Refused) as refused:
-        old.consume("t", client="c", seq=3, first=1)
-    assert refused.value.status == UNKNOWN_OUTCOME
+    first = old.consume("t", **CALL)
+    assert first and topics.consume("t", **CALL) == first
 
 
 def test_results_in_a_full_redis_displace_older_ones(topics):
@@ -94,7 +90,8 @@ def test_results_in_a_full_redis_displace_older_ones(topics):
     assert finished(topics) == [id for id, _ in taken[60:70]]
     assert topics.settle("ack", "t", *taken[70:], value=RESULT) == [0] * 30
     assert finished(topics) == [id for id, _ in taken[90:]]
-    assert len(topics.redis("KEYS", "q:{t}:job:*")) == 10
+    assert sum(topics.redis("HLEN", key) - topics.redis("HEXISTS", key, "")
+               for key in topics.redis("KEYS", "q:{t}:table:job:*")) == 10
 
 
 def test_one_ack_does_not_copy_its_result_far_beyond_maxmemory(topics, server):
@@ -178,8 +175,9 @@ def test_a_nack_in_a_full_redis_loses_its_reason(topics):
     set_maxmemory(topics)
     assert batch.send() == [[0], [0]]
     for id, _ in taken:
-        assert topics.redis("HGET", "q:{t}:msg", id) == BODY
-        assert b"why" not in b"".join(topics.redis("HVALS", b"q:{t}:job:" + id))
+        assert topics.redis("HGET", "q:{t}:msg", id).endswith(BODY)
+        assert b"why" not in topics.redis("HGET", "q:{t}:msg", id)
+        assert b"why" not in topics.redis("HGET", "q:{t}:running", id)
 
 
 def test_progress_in_a_full_redis_has_a_reserve(topics):
@@ -190,7 +188,7 @@ def test_progress_in_a_full_redis_has_a_reserve(topics):
     assert topics.settle("progress", "t", taken[1], value=BODY) == 0
     with pytest.raises(RedisError, match="OOM"):
         topics.settle("progress", "t", taken[1], value=RESULT)
-    assert topics.redis("HGET", b"q:{t}:job:" + taken[1][0], "progress") == BODY
+    assert BODY in topics.run("job", "t", taken[1][0])
     topics.settle("ack", "t", *taken[5:])
     assert topics.settle("progress", "t", taken[1], value=RESULT) == 0
 
@@ -206,21 +204,25 @@ def test_a_full_redis_configures_only_existing_topics(topics):
 
 def test_a_drop_removes_publish_ids_in_steps(topics):
     name, other = "t[1]*", "t1"  # as a pattern, the first name matches the second
-    topics.publish(other, BODY, publish_id="p")
-    [id] = topics.publish(name, BODY, publish_id="p", scope=3, unique="u")
+    old = earlier_formats.writer(topics.redis, 1)
+    old.numbers = topics.numbers
+    old.publish(other, BODY, publish_id="p")
+    [id] = old.publish(name, BODY, publish_id="p", scope=3, unique="u")
     topics.redis("EVAL", "for i = 1, 12000 do redis.call('SET', KEYS[1] .. i, ARGV[1]) end", 1,
                  f"q:{{{name}}}:id:", b"%d %s" % (topics.now + 60000, id))
 
+    topics.redis("HSET", f"q:{{{name}}}:info", "came_ms", topics.now)  # as after a migration
+
     def windows():
-        return {key for key in topics.redis("KEYS", "*") if b":id:" in key or b":window:" in key}
+        return {*topics.redis("KEYS", "*}:id:*"), *topics.redis("KEYS", "*}:window:*")}
 
     topics.admin("drop", name)
     assert 2000 < len(windows()) < 12000
     [new] = topics.publish(name, BODY, publish_id="1")
     for _ in range(15):
         topics.run("numbers", name)
-    assert windows() == {b"q:{t1}:id:p", b"q:{t[1]*}:id:1"}
-    assert topics.publish(name, BODY, publish_id="1") == [new]
+    assert windows() == {b"q:{t1}:id:p"}
+    assert topics.publish(name, BODY, publish_id="1") == [new, 0]
     assert topics.redis("HEXISTS", f"q:{{{name}}}:info", "drop_cursor") == 0
 
 
@@ -228,17 +230,13 @@ def test_a_drop_shortens_the_watermarks_that_are_not_used_again(topics):
     topics.publish("t", BODY)
     topics.run("watermark", "t", "source", 5, HISTORY)
     topics.admin("drop", "t")
-    keys = topics.redis("KEYS", "q:{t}:mark:*")
-    assert len(keys) == 2 and all(0 < topics.redis("PTTL", key) < 601000 for key in keys)
-    # As if more steps were needed.
-    topics.redis("HSET", "q:{t}:info", "drop_cursor", 0, "dropped_at", topics.now)
+    keys = topics.redis("KEYS", "q:{t}:table:mark:*")
+    assert keys and all(0 < topics.redis("PTTL", key) < 601000 for key in keys)
     topics.run("watermark", "t", "source", 6, HISTORY)
-    topics.run("numbers", "t")
     assert all(topics.redis("PTTL", key) > 601000 for key in keys)
 
 
 def test_a_drop_shrinks_the_records_of_its_node_and_repeats_no_request(topics):
-    topics.features = "tsikjpwe"
     lane = {"client": "~node-0123456789abcdef.0", "seq": 1, "first": 1}
     topics.publish("t", BODY, BODY, **lane)
     topics.run("drop", "t", "t", "", HISTORY, 0, **lane | {"client": "~node-0123456789abcdef.1"})

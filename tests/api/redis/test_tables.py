@@ -4,8 +4,9 @@ from collections.abc import Iterator
 
 import pytest
 from harness.redis_server import Redis
+from api.redis import earlier_formats
 from api.redis.script_bench import HISTORY, Connection, Refused, Topics
-from api.redis.test_batch_script import BODY, Packed, Tabled
+from api.redis.test_batch_script import BODY, Batched
 
 BUCKETS = 32
 
@@ -13,7 +14,7 @@ BUCKETS = 32
 @pytest.fixture
 def topics(redis: Redis) -> Iterator[Topics]:
     with contextlib.closing(Connection(redis.port)) as connection:
-        tabled = Tabled(connection)
+        tabled = Batched(connection)
         tabled.configure("t")
         yield tabled
 
@@ -45,14 +46,14 @@ def test_a_drained_topic_has_few_keys_and_all_of_them_expire(topics: Topics) -> 
 
 
 def test_nodes_of_both_formats_find_and_update_each_other_s_items(topics: Topics) -> None:
-    old = Packed(topics.redis)
+    old = earlier_formats.writer(topics.redis, 2)
     topics.configure("t", keep_ms=60000)
     for name, writer, reader in ("a", old, topics), ("b", topics, old):
         id = leave_items(writer, name)
         assert (item_count(topics) == 0) == (writer is old)
         for repeat in ({"publish_id": name}, {"scope": 3, "unique": name},
                        {"client": name, "seq": 1}):
-            assert reader.publish("t", BODY, **repeat) == [id]
+            assert reader.publish("t", BODY, **repeat)[0] == id
         assert reader.run("job", "t", id)[10] == BODY
         reader.publish("t", BODY, origins=[(name, HISTORY, 5, 0)])
         assert reader.info("t")["count"] == 0
@@ -79,7 +80,7 @@ def test_writes_and_checks_delete_expired_items(topics: Topics) -> None:
         topics.at(topics.now + 1000)
         topics.run("numbers", "t")
     assert item_count(topics, "id") < 100 and item_count(topics, "job") == 0
-    assert topics.publish("t", BODY, publish_id="live") == [id]
+    assert topics.publish("t", BODY, publish_id="live") == [id, 0]
 
 
 def test_a_check_sweeps_buckets_whose_cursor_is_at_the_end(topics: Topics) -> None:
@@ -153,7 +154,7 @@ def test_only_new_messages_under_a_maxmemory_get_a_reserve(topics: Topics) -> No
     def reserved() -> int:
         return 2000 * topics.redis("LLEN", "q:{t}:reserve")
 
-    topics.features = "rtpw"
+    topics.features = "r"
     for _ in range(4):
         topics.publish("t", *[BODY] * 512)
     topics.redis("CONFIG", "SET", "maxmemory", "1gb")
@@ -167,7 +168,7 @@ def test_only_new_messages_under_a_maxmemory_get_a_reserve(topics: Topics) -> No
 
 
 def test_an_overdrawn_redis_keeps_every_record(topics: Topics) -> None:
-    topics.features = "mtpw"
+    topics.features = "m"
     topics.publish("t", *[BODY] * 99)
     topics.redis("CONFIG", "SET", "maxmemory", 1)
     taken = [topics.take("t", client=number, seq=1, first=1) for number in range(90)]
@@ -176,7 +177,7 @@ def test_an_overdrawn_redis_keeps_every_record(topics: Topics) -> None:
 
 
 def test_the_records_of_a_client_that_never_confirms_expire(topics: Topics) -> None:
-    topics.features = "tpw"
+    topics.features = ""
     ids = [topics.publish("t", BODY, client="c", seq=seq) for seq in range(1, 1101)]
     topics.at(topics.now + 659_000)
     for seq in range(1101, 1151):
@@ -194,7 +195,7 @@ def test_the_records_of_a_client_that_never_confirms_expire(topics: Topics) -> N
 
 
 def test_an_overdrawn_redis_remembers_a_purge_of_nothing(topics: Topics) -> None:
-    topics.features = "mtpw"
+    topics.features = "m"
     for maxmemory in 1, 0:
         topics.redis("CONFIG", "SET", "maxmemory", maxmemory)
         assert topics.run("purge", "t", "t", "", HISTORY, 0, 0, client="admin", seq=1) == [0]

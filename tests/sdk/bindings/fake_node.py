@@ -89,19 +89,20 @@ class FakeNode:
                        "rpc": self.address, "up": True}],
             "groups": [{"id": 0, "leader": "n1", "term": 1},
                        {"id": 1, "leader": "n1", "term": 1}],
-            "slots": [[0, 4095, 1]],
+            "slots": [[0, 4095, 1]], "quorum": True,
         }
         if operation in ("hello", "cluster.info"):
             return document | ({"events": True} if "events" in self.answers else {})
         with self.changed:
             self.calls.append((operation, fields))
             self.changed.notify_all()
-        if operation == "cache.get" and "fill_token" in fields:  # as nodes of 0.1.0 do
-            raise Problem("invalid", 400, field="fill_token")
         if operation not in self.answers:
             raise Problem("not_found", 404)
         answer = self.answers[operation]
-        return answer(fields) if callable(answer) else answer
+        result = answer(fields) if callable(answer) else answer
+        if "fill_ms" in fields and result is not SILENCE and not result["found"]:
+            return {"fill_token": "granted"} | result
+        return result
 
     def grant(self, fields):
         """An answer for lock.acquire."""

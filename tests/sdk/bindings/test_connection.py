@@ -345,5 +345,5 @@ def test_a_late_token_ends_no_wait(roles, tmp_path, source):
 def test_a_bad_token_file_is_named(node, tmp_path, content, cause):
     if content is not None:
         (tmp_path / "token").write_text(content)
-    with pytest.raises(rukun.Invalid, match=f"{tmp_path}/token: .*{cause}"):
+    with pytest.raises(rukun.Invalid, match=f"{tmp_path}/token\".*{cause}"):
         rukun.Client(node.address, token_file=tmp_path / "token")

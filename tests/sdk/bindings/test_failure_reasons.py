@@ -7,7 +7,6 @@ import threading
 import pytest
 import rukun
 import rukun.aio
-from fake_node import Problem, deliver, delivery
 from rukun import _rukun, failures
 
 
@@ -101,21 +100,6 @@ def test_librukun_cuts_at_a_character_and_masks_tokens(node, client):
     _rukun.queue_fail(client._handle(), "d1", 0, f"app.{secret} " + "é" * 1000)
     reason = node.asked("queue.nack")[0]["reason"]
     assert secret not in reason and len(reason.encode()) == 1023 and reason.endswith("é")
-
-
-@pytest.mark.parametrize("problem", [
-    Problem("invalid", 400, field="reason", detail="reason: unknown field"),
-    Problem("unavailable", 503,
-            detail="queue.nack: this request is not supported until all nodes are upgraded"),
-], ids=["old node", "rolling upgrade"])
-def test_an_old_cluster_gets_a_plain_nack(node, client, problem):
-    node.answers["queue.consume"] = deliver([delivery(1)])
-    node.answers["queue.nack"] = \
-        lambda fields: fail(problem) if "reason" in fields else {"ok": True}
-    job = client.queue("t").take()[0]
-    job.nack(2, "why")
-    assert [(fields.get("reason"), fields["delay_ms"]) for fields in node.asked("queue.nack")] == \
-        [("why", 2000), (None, 2000)]
 
 
 @pytest.mark.parametrize("error", [SystemExit(2), asyncio.CancelledError()], ids=repr)

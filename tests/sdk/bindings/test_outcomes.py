@@ -58,13 +58,6 @@ def test_a_grant_whose_renewal_fails(client, node):
     assert error_of(client.lock("s", lease=1).acquire) == ("forbidden", "unknown")
 
 
-def test_a_return_that_falls_back_to_a_nack(client, node):
-    node.answers["queue.return"] = in_turn(node, "drop", Problem("not_found", 404))
-    node.answers["queue.nack"] = in_turn(node, Problem("gone"))
-    job = rukun.Job(client, "d1", "m1", 1, b"1", 1, 0.0)
-    assert error_of(job.release) == ("gone", "unknown")
-
-
 @pytest.mark.slow
 def test_a_write_that_stays_busy(client, node):
     def reject(fields):

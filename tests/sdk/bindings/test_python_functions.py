@@ -84,8 +84,11 @@ def test_a_coroutine_of_a_handler_is_no_work_done(node, client):
         """Set as soon as the job was settled."""
 
         @staticmethod
-        def wait(_seconds):
-            return wait_until(lambda: node.asked("queue.nack") + node.asked("queue.ack"))
+        def is_set():
+            return bool(node.asked("queue.nack") + node.asked("queue.ack"))
+
+        def wait(self, _seconds):
+            return wait_until(self.is_set)
 
     client.queue("t").run(lambda job: nothing(job), visibility=30, concurrency=1, stop=Stop())
     assert node.asked("queue.nack") and not node.asked("queue.ack")

@@ -5,8 +5,6 @@ import contextvars
 import dataclasses
 import datetime
 import functools
-import hashlib
-import json
 import os
 import subprocess
 import sys
@@ -188,20 +186,6 @@ def test_scripts_are_identified_by_their_contents(endpoint, name, tmp_path):
 
 def profile(user, full=False):
     return "new"
-
-
-def test_a_cache_is_shared_with_an_earlier_sdk(cache):
-    def earlier_key(*arguments, **named):
-        text = json.dumps([arguments, named], sort_keys=True)
-        return f"{__name__}.profile/{hashlib.sha256(text.encode()).hexdigest()}"
-
-    keys = [earlier_key(7, False), earlier_key(7), earlier_key(user=7), earlier_key(7, full=False),
-            earlier_key(user=7, full=False)]
-    cache.put_many(dict.fromkeys([*keys, earlier_key(8)], "old"))
-    memoized = cache.memoize(60)(profile)
-    assert memoized(user=7) == "old"
-    assert memoized.forget(7)
-    assert cache.get_many([*keys, earlier_key(8)]) == {earlier_key(8): "old"}
 
 
 # --- put_many

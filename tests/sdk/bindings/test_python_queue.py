@@ -14,6 +14,7 @@ from harness.waiting import wait_until
 @pytest.fixture
 def queue(node, client):
     node.answers |= {"queue.ack": {"ack": True}, "queue.nack": {"ok": True},
+                     "queue.return": {"ok": True},
                      "queue.extend": {"ok": True, "visibility_ms": 1000},
                      "queue.info": {"topic": "t", "visibility_ms": 30000}}
     return client.queue("t")
@@ -73,7 +74,7 @@ def test_job_goes_back_at_once_on_ctrl_c(node, queue):
         for job in queue.consume(wait=0):
             with job:
                 raise KeyboardInterrupt
-    assert node.asked("queue.nack")[0]["delay_ms"] == 0
+    assert node.asked("queue.return")[0]["id"] == "d1" and not node.asked("queue.nack")
 
 
 @pytest.mark.parametrize("leave", ["next", "break", "error"])
@@ -90,7 +91,8 @@ def test_job_left_alone_is_given_back(node, queue, leave):
         pass
     jobs.close()
     assert not node.asked("queue.ack")
-    assert sorted(fields["id"] for fields in node.asked("queue.nack")) == ["d1", "d2"]
+    requeued = node.asked("queue.nack") + node.asked("queue.return")
+    assert sorted(fields["id"] for fields in requeued) == ["d1", "d2"]
     assert all(fields["delay_ms"] == 0 for fields in node.asked("queue.nack"))
 
 
@@ -199,8 +201,8 @@ def test_what_comes_after_the_caller_left_is_given_back(node, client, queue):
     threading.Timer(0.2, client.interrupt).start()
     with pytest.raises(rukun.Cancelled):
         queue.take(max=2, wait=10)
-    (fields,) = node.wait_asked("queue.nack")
-    assert fields["ids"] == ["d1", "d2"] and fields["delay_ms"] == 0
+    (fields,) = node.wait_asked("queue.return")
+    assert fields["ids"] == ["d1", "d2"]
 
 
 def test_a_job_that_cannot_be_extended_is_given_back(node, queue, clock):
@@ -229,5 +231,5 @@ def test_run_begins_nothing_once_it_is_stopped(node, queue):
     queue.take = late
     handled = []
     queue.run(handled.append, concurrency=1, stop=stop)
-    assert [fields["delay_ms"] for fields in node.asked("queue.nack")] == [0]
+    assert [fields["id"] for fields in node.asked("queue.return")] == ["d1"]
     assert not handled

@@ -2,7 +2,6 @@
 
 tests/sdk/conformance/test_roles.py has the calls of all SDKs. Never add a rule to these roles."""
 
-import hashlib
 import itertools
 import pathlib
 import sqlite3
@@ -15,7 +14,7 @@ import rukun
 import rukun.outbox
 import rukun.worker
 from harness.roles import Roles
-from harness.rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 
@@ -25,18 +24,7 @@ def roles() -> Iterator[Roles]:
         yield made
 
 
-@pytest.mark.parametrize("near", [False, True])
-def test_memoize_sees_an_old_forget_without_cache_delete(roles: Roles, near: bool) -> None:
-    name, runs = f"memo-{near}", itertools.count(1)
-    with roles.client(f"cache.get {name}/price/", f"cache.put {name}/price/") as client:
-        price = client.cache(name, near=near).memoize(600, name="price")(
-            lambda currency="EUR": next(runs))
-        assert price() == price() == 1
-        assert roles.admin.cache(name).delete("price/" + hashlib.sha256(b"[[], {}]").hexdigest())
-        assert wait_until(lambda: price() == 2, 60, "the new value") and price() == 2
-
-
-def test_memoize_without_access_to_the_version_1_key(roles: Roles) -> None:
+def test_memoize(roles: Roles) -> None:
     runs = itertools.count(1)
 
     def price() -> int:

@@ -15,7 +15,7 @@ import rukun
 import rukun.aio
 import rukun.testing
 from harness.rukun_cluster import Cluster, wait_until
-from rukun import dropped, grants, notices
+from rukun import dropped, notices
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 Log = pytest.LogCaptureFixture
@@ -78,22 +78,6 @@ def test_correct_uses_of_locks_log_nothing(client: rukun.Client, caplog: Log) ->
     assert not caplog.text
 
 
-def test_reentry_from_a_later_pool_job(client: rukun.Client, caplog: Log) -> None:
-    lock = client.lock("a", reentrant=True, wait=0)
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(lock.acquire).result()
-        pytest.raises(rukun.LockHeld, pool.submit(lock.acquire).result)
-    assert "pass the same owner=" in caplog.text
-
-
-def test_reentry_from_a_helper_task(client: rukun.Client, caplog: Log) -> None:
-    async def main() -> None:
-        async with rukun.aio.Client(client).lock("a", reentrant=True, wait=0) as lock:
-            await asyncio.ensure_future(lock.acquire())
-    pytest.raises(rukun.LockHeld, asyncio.run, main())
-    assert "pass the same owner=" in caplog.text
-
-
 def test_exit_in_a_handler(client: rukun.Client, caplog: Log) -> None:
     stop = threading.Event()
     client.queue("exit").publish(1)
@@ -117,19 +101,7 @@ def test_lua(address: str) -> None:
         collectgarbage(); collectgarbage()
         assert(#client:call("lock.info", { resource = "dropped" }).holders == 1)
         repeat client:call("lock.break", { resource = "dropped" }) until is_lost
-
-        local loop = require("rukun.async").loop()
-        loop:spawn(function() assert(not client:lock("kept", { reentrant = true, wait = 0 })) end)
-        loop:run()
         """)
     assert done.returncode == 0, done.stderr
-    dropped, reentry = done.stderr.splitlines()
-    assert "lock dropped was dropped" in dropped and "pass the same owner" in reentry
-
-
-def test_reentry_is_checked_without_visiting_other_locks(client: rukun.Client) -> None:
-    with client.lock("one", reentrant=True), client.lock("two", reentrant=True):
-        for _, lock in grants.held_by_name(client, "one"):
-            del lock._is_reentrant  # visiting this stand-in now fails
-        client.lock("two", reentrant=True).acquire().release()
-    assert not {"one", "two"} & grants._held.get().by_name.keys()
+    (dropped,) = done.stderr.splitlines()
+    assert "lock dropped was dropped" in dropped

@@ -18,7 +18,7 @@ def guarded(request, tmp_path_factory):
     folder, token = tmp_path_factory.mktemp("guarded"), f"root.{secrets.token_hex(32)}"
     (folder / "token").write_text(token)
     (folder / "token").chmod(0o600)
-    flags = ["--admin-token", str(folder / "token"), "--tokens", "required"]
+    flags = ["--admin-token-file", str(folder / "token"), "--auth-mode", "required"]
     with Cluster(1, flags=flags, start=False) as cluster, pytest.MonkeyPatch.context() as patch:
         node = cluster["n1"]
         if request.param == "https":

@@ -1,10 +1,9 @@
-"""The keys of a memoized function's arguments, and the copies for earlier releases."""
+"""The keys of a memoized function's arguments, and its behavior in an outage."""
 
 import json
 
 import pytest
 from harness.conformance.drivers import encode
-from harness.conformance.proxy import Reject
 from harness.conformance.sdk import LONG_MS
 
 needs = pytest.mark.needs
@@ -32,19 +31,11 @@ def test_each_call_has_its_own_entry(sdk, calls):
         assert start(sdk, client, **fields).result()["value"] == number
 
 
-@needs("memoize_copies")
-@pytest.mark.parametrize("may_delete", [True, False])
-def test_an_earlier_release_can_forget_an_entry(sdk, may_delete):
-    """Its `forget` deletes only the copy."""
+@needs("memoize")
+def test_a_call_stores_one_entry(sdk):
     proxy = sdk.proxy()
-    proxy.script("cache.delete", Reject("forbidden", times=0 if may_delete else float("inf")))
-    client = sdk.connect(proxy)
-    computes(start(sdk, client, arguments="[1]"), "old")
-    link, = (it.request["value"] for it in proxy.exchanges("cache.put")
-             if it.request["key"].endswith("/link"))
-    sdk.admin("cache.delete", cache=sdk.name("cache"), key=link["copy"])
-    computes(start(sdk, client, arguments="[1]"), "new")
-    assert start(sdk, client, arguments="[1]").result()["value"] == "new"
+    computes(start(sdk, sdk.connect(proxy), arguments="[1]"), "value")
+    assert len(proxy.exchanges("cache.put")) == 1
 
 
 @needs("fill", "frozen_detection")

@@ -130,12 +130,9 @@ def test_a_handler_snoozes_without_using_an_attempt(sdk: Sdk) -> None:
     sdk.wait_for_stats(topic, delayed=1, acked=0, failed=0, dead=0)
 
 
-def reject_snoozes(proxy: Proxy, code: str) -> Reject:
-    """As a role without `queue.return`, an older node, or a cluster in mid-upgrade does."""
-    rejection = Reject(code, times=float("inf"), detail={
-        "invalid": "delay_ms: unknown field",
-        "unavailable": "queue.return: this request is not supported until all nodes are upgraded",
-    }.get(code, ""))
+def reject_snoozes(proxy: Proxy) -> Reject:
+    """As a role without `queue.return` does."""
+    rejection = Reject("forbidden", times=float("inf"))
     proxy.script("queue.return", rejection)
     return rejection
 
@@ -144,18 +141,6 @@ def empty_limiter(sdk: Sdk, per_ms: int) -> dict[str, object]:
     limit: dict[str, object] = {"name": sdk.name("limit"), "rate": 1, "per_ms": per_ms}
     assert sdk.admin("limit.take", **limit)["allowed"]
     return limit
-
-
-@needs("job_controls")
-def test_a_snooze_that_needs_an_upgrade_fails_the_attempt_with_its_cause(sdk: Sdk) -> None:
-    proxy, topic = sdk.proxy(), publish(sdk, 1)
-    reject_snoozes(proxy, "unavailable")
-    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1)
-    job = worker.event()
-    worker.control("resume", job=job["id"], snooze_ms=LONG_MS)
-    sdk.wait_for_stats(topic, failed=1)
-    assert "upgraded" in sdk.admin("queue.job", id=job["message_id"])["reason"]
-    stop(worker)
 
 
 @needs("handler_limit")
@@ -191,10 +176,9 @@ def test_rate_limited_jobs_keep_their_order_and_priority(sdk: Sdk) -> None:
 
 
 @needs("handler_limit")
-@pytest.mark.parametrize("code", ["forbidden", "invalid", "unavailable"])
-def test_a_job_waits_for_its_token_if_it_cannot_be_snoozed(sdk: Sdk, code: str) -> None:
+def test_a_job_waits_for_its_token_if_it_cannot_be_snoozed(sdk: Sdk) -> None:
     proxy, topic = sdk.proxy(), publish(sdk, 1, deliveries_max=1)
-    rejection = reject_snoozes(proxy, code)
+    rejection = reject_snoozes(proxy)
     limit = empty_limiter(sdk, LONG_MS)
     # An expiry would make the job a dead letter, so the timeout must outlast a stalled node.
     worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1, limit=limit,
@@ -215,7 +199,7 @@ def test_a_failing_limiter_postpones_a_job(sdk: Sdk, can_snooze: bool) -> None:
     proxy, topic = sdk.proxy(), publish(sdk, 1, deliveries_max=1)
     proxy.script("limit.take", Reject("forbidden"))
     if not can_snooze:
-        reject_snoozes(proxy, "forbidden")
+        reject_snoozes(proxy)
     worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1,
                                       limit={"name": sdk.name("limit"), "rate": 1, "per_ms": 100})
     worker.control("resume", job=worker.event()["id"])

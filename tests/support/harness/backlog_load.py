@@ -20,7 +20,6 @@ from typing import Any
 
 from harness.rukun_cluster import SLOW, Cluster, Node, Rpc, RpcError, wait_until
 
-BACKLOG_VERSION = 10  # the first machine version that moves messages to disk
 NOISE = random.Random(1).randbytes(4 << 20)
 RETRY_SECONDS = 60
 Fields = dict[str, Any]
@@ -138,11 +137,10 @@ class Backlog:
         return done
 
 
-def leader(cluster: Cluster, version: int = BACKLOG_VERSION) -> Node:
-    """Waits until one node leads all groups, at this machine version or later."""
+def leader(cluster: Cluster) -> Node:
+    """Waits until one node leads all groups."""
     def leads(node: Node) -> bool:
-        return all(group["role"] == "leader" and group["machine_version"] >= version
-                   for group in node.raft()["groups"])
+        return all(group["role"] == "leader" for group in node.raft()["groups"])
 
     cluster.wait_ready(timeout=120)
     return wait_until(lambda: next(filter(leads, cluster.running()), None), 60, "one leader")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
-from .. import _rukun, paging, values
+from .. import paging, values
 from ..handling import waits
 from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import zlib
-from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .. import _rukun, errors, values

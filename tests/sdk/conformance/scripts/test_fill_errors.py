@@ -100,7 +100,7 @@ def test_invalid_options_send_no_request(sdk, options):
 
 def test_with_stale_if_error_a_key_leaves_space_for_the_retry_key(sdk):
     script = CachedFunction(sdk, given="unread", key="k" * 486, stale_if_error_ms=LONG_MS)
-    if sdk.has("memoize_copies"):  # The key is hashed.
+    if sdk.has("hashed_keys"):  # The key is hashed.
         assert len(script.expect("read key").fields["key"]) <= 485
     else:
         assert script.call.error().code in ("invalid", "out_of_bounds")

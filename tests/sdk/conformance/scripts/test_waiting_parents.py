@@ -39,7 +39,7 @@ def test_the_job_snoozes_for_a_quarter_of_the_age_of_the_set(sdk, age_ms, least_
     script.stops()
 
 
-@pytest.mark.parametrize("code", ["not_found", "unsupported", "forbidden"])
+@pytest.mark.parametrize("code", ["not_found", "forbidden"])
 def test_the_job_snoozes_although_the_set_cannot_be_retained(sdk, code):
     script, _, _, retain = waiting(sdk, 0)
     retain.reject(code)

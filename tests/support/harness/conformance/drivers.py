@@ -27,7 +27,7 @@ PATIENCE = float(os.environ.get("RUKUN_TEST_PATIENCE", 40))
 
 #: The capabilities of few SDKs. A driver lacks each one that is not in its `OFFERS`.
 EXTENSIONS = frozenset("""
-    memoize memoize_copies runtime main_thread shutdown_timeout declarations cancel_with_job
+    memoize hashed_keys runtime main_thread shutdown_timeout declarations cancel_with_job
     bad_options thread_pools panics thread_exceptions handler_tasks timed_polls
 """.split())
 CAPABILITIES = EXTENSIONS | frozenset("""

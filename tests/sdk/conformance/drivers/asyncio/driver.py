@@ -10,7 +10,7 @@ LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError",
          "failing_run": "queue.run repeats a poll after any error",
          "empty_fill": "None is a value",
          "run_on_error": "a worker reports to the logger"}
-OFFERS = {"memoize", "memoize_copies", "runtime", "main_thread", "cancel_with_job",
+OFFERS = {"memoize", "hashed_keys", "runtime", "main_thread", "cancel_with_job",
           "handler_tasks"}
 
 

@@ -11,7 +11,7 @@ LACKS = {"failing_run": "queue.run repeats a poll after any error",
          "empty_fill": "None is a value",
          "run_cancel": "a thread cannot be cancelled",
          "run_on_error": "a worker reports to the logger"}
-OFFERS = {"memoize", "memoize_copies", "runtime", "main_thread", "thread_exceptions"}
+OFFERS = {"memoize", "hashed_keys", "runtime", "main_thread", "thread_exceptions"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

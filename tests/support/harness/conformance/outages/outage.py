@@ -155,7 +155,7 @@ class Outage(Deployment):
         lost, restarted, _ = self.nodes
         self.kill(lost)
         rebuilt = self._cleanup.enter_context(
-            Cluster(1, ["--groups", "3", "--tokens", "optional"], start=False))
+            Cluster(1, ["--groups", "3", "--auth-mode", "optional"], start=False))
         (empty,) = rebuilt.nodes
         empty.rpc, empty.http, empty.context = lost.rpc, lost.http, lost.context
         if self.is_secure:

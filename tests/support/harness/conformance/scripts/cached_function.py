@@ -8,7 +8,7 @@ from ..drivers import Fields, encode
 from ..sdk import LONG_MS, Sdk
 from .script import Script
 
-#: Python and Lua send this in place of a token, to recognize nodes of 0.1.0.
+#: Python and Lua send this if they have no token to release.
 _NO_TOKEN = "none"
 
 
