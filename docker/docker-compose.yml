@@ -28,7 +28,7 @@ x-environment: &environment
   RUKUND_CLUSTER: compose
   RUKUND_PEERS: n1=172.30.74.11:7600,n2=172.30.74.12:7600,n3=172.30.74.13:7600
   RUKUND_TLS_CA: /certs/ca.pem
-  RUKUND_ADMIN_TOKEN: /certs/admin.token
+  RUKUND_ADMIN_TOKEN_FILE: /certs/admin.token
   RUKUND_SQS: "[::]:7700"
   RUKUND_SQS_KEY_FILE: /certs/sqs.key
 
@@ -52,9 +52,9 @@ services:
       - |
         cd /authority
         for n in 1 2 3; do
-          [ -e n$$n.key ] || rukun certs node n$$n 172.30.74.1$$n --folder .
+          [ -e n$$n.key ] || rukun certs node n$$n 172.30.74.1$$n --dir .
         done
-        rukun certs renew --folder .
+        rukun certs renew --dir .
         [ -e admin.token ] || (umask 077 && echo "root.$$(head -c 32 /dev/urandom | od -An -vtx1 | tr -d ' \n')" >admin.token)
         cp ca.pem n?.pem n?.key admin.token /certs/
         [ -s /certs/sqs.key ] || (umask 077 && od -An -vtx1 -N32 /dev/urandom | tr -d ' \n' >/certs/sqs.key)

@@ -152,7 +152,7 @@ def common_segments(cluster):
 @pytest.mark.full
 def test_a_consumer_never_receives_a_corrupt_message(fresh):
     """Each node has a different corrupt segment, and no scrub finds it before the consumer."""
-    cluster = fresh(flags=[*SMALL, "--verify-seconds", "0"])
+    cluster = fresh(flags=[*SMALL, "--snapshot-verify-seconds", "0"])
     backlog = Backlog("jobs", size=10_000, batch=25)
     with leader(cluster).connect() as rpc:
         backlog.publish(rpc, 4000)
@@ -167,7 +167,7 @@ def test_a_consumer_never_receives_a_corrupt_message(fresh):
 
 @pytest.mark.slow
 def test_the_scrub_repairs_idle_segments(fresh):
-    cluster = fresh(flags=[*SMALL, "--verify-seconds", "2"])
+    cluster = fresh(flags=[*SMALL, "--snapshot-verify-seconds", "2"])
     backlog = Backlog("jobs", size=10_000, batch=25)
     first = leader(cluster)
     follower = next(node for node in cluster if node is not first)

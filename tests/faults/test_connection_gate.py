@@ -70,7 +70,8 @@ def peer_frame(payload):
 
 def greeting(sender, receiver, size=0):
     names = b"".join(bytes([len(one)]) + one.encode() for one in ("", sender, receiver, "embedded"))
-    return peer_frame((b"RKPL\1\0" + names).ljust(size, b"\0"))
+    cluster_and_process = struct.pack("<QQQ", 0, 0, 7)
+    return peer_frame((b"RKPL\1\0" + names + cluster_and_process).ljust(size, b"\0"))
 
 
 def post(path, fields, headers="Content-Type: application/json"):
@@ -213,5 +214,5 @@ def test_a_peer_speaks_only_under_the_name_in_its_certificate(authority, context
     with running_node("require", authority, contexts) as node:
         def response(sender):
             return attempt(node.peer, greeting(sender, "n1"), "node", "whole", contexts)
-        assert response("n2") == peer_frame(b"\0\0")
+        assert response("n2")[8:10] == b"\0\0", "accepted, without a text"
         assert b"does not contain the node name n3" in response("n3")

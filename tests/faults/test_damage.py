@@ -103,7 +103,7 @@ def snapshot(node):
 
 
 def force_snapshot(node):
-    """Writes more than --snapshot-bytes at once. The workload alone may take long to get there."""
+    """Writes more than --snapshot-threshold-bytes at once. The workload alone may take long to get there."""
     entry = {"cache": "filler", "key": "k", "value": "v" * 70000}
     wait_until(lambda: node.post("/cache/put", entry).status == 200, 20, "a large write")
     wait_until(lambda: list(node.data.glob("snap/*.snap")), 20, "a snapshot")
@@ -167,7 +167,7 @@ def test_flipped_byte_in_the_log(fresh, places):
 
 
 def test_flipped_byte_in_a_snapshot(fresh):
-    cluster = fresh(flags=["--snapshot-bytes", "65536"]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "65536"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         node = cluster["n3"]
         force_snapshot(node)
@@ -181,7 +181,7 @@ def test_flipped_byte_in_a_snapshot(fresh):
 @pytest.mark.full
 def test_a_running_node_rewrites_corrupt_snapshots(fresh):
     """It keeps voting, and restarts from them."""
-    cluster = fresh(flags=["--snapshot-bytes", "65536", "--verify-seconds", "2"]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "65536", "--snapshot-verify-seconds", "2"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         node = run.leader()
         force_snapshot(node)

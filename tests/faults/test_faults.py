@@ -79,7 +79,7 @@ def test_long(fresh, way):
 @pytest.mark.embedded("the snapshots hold no data")
 def test_long_small_snapshots(fresh):
     """Snapshots all the time, so that restarts and slow peers go through them."""
-    cluster = fresh(flags=["--snapshot-bytes", "65536", *SPREAD]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "65536", *SPREAD]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         run.repeat(LONG, faults.kill_one, faults.pause_one, faults.kill_all, faults.hand_over,
                    faults.pause_leader, faults.kill_twice, at_least=8).finish(faults=8)

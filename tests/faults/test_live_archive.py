@@ -8,7 +8,7 @@ from harness.rukun_cluster import RUKUND, wait_until
 
 pytestmark = pytest.mark.embedded("Redis holds the cache entries itself")
 
-FLAGS = ["--groups", "1", "--snapshot-bytes", "65536"]
+FLAGS = ["--groups", "1", "--snapshot-threshold-bytes", "65536"]
 
 
 def snapshots(node):

@@ -319,7 +319,7 @@ static bool refresh_who(struct rk_access *access, struct rk_who *who)
 static bool is_exposed(const struct rk_config *config)
 {
     const char *const doors[] = {config->http, config->rpc, config->sqs};
-    if (config->insecure || strcmp(config->tls_clients, "named") == 0) return false;
+    if (config->insecure || strcmp(config->tls_clients, "required") == 0) return false;
     for (size_t i = 0; i < sizeof(doors) / sizeof(doors[0]); i++) {
         struct rk_address address;
         if (rk_address_parse(&address, doors[i]) == RK_OK &&

@@ -27,7 +27,7 @@ struct rk_access {
     struct rk_arena filtered;   /* of the last reply that was filtered */
     struct rk_who anyone;       /* without a token */
     struct rk_who nobody;       /* whose login ended */
-    struct rk_who of_file;      /* the token of the setting admin-token */
+    struct rk_who of_file;      /* the token of the setting admin-token-file */
     uint64_t version;           /* of the rights that were last looked at */
     uint64_t refresh_count;
     struct rk_permissions_status confirmation; /* by the leader */

@@ -49,7 +49,7 @@ static enum rk_status unknown_setting(struct loading *loading, const char *name)
 /* The name under which the setting was last given. */
 static const char *name_of(const struct loading *loading, const struct rk_setting *row)
 {
-    return rk_setting_name(row, loading->config->origins[row - rk_settings].is_standard);
+    return rk_setting_name(row, loading->config->origins[row - rk_settings].is_deprecated);
 }
 
 static bool parse_switch(bool *out, const char *text)
@@ -144,12 +144,12 @@ static enum rk_status set_text(struct loading *loading, const struct rk_setting 
     return RK_OK;
 }
 
-/* Stores the word of the released name, whichever name was given. */
+/* Stores the word of the current name, whichever name was given. */
 static enum rk_status set_choice(struct loading *loading, const struct rk_setting *row,
                                  char **field, const char *text)
 {
     const char *words =
-        rk_setting_words(row, loading->config->origins[row - rk_settings].is_standard);
+        rk_setting_words(row, loading->config->origins[row - rk_settings].is_deprecated);
     struct rk_slice word = rk_setting_translate(text, words, row->words);
     char stored[RK_SETTING_NAME_SIZE];
     if (word.size == 0)
@@ -218,12 +218,13 @@ static enum rk_status take_name(struct loading *loading, const struct rk_setting
                                 const char *name)
 {
     struct rk_config_origin *origin = &loading->config->origins[row - rk_settings];
-    bool is_standard = !rk_setting_is_name(row->name, name);
-    if (origin->is_standard != is_standard && strcmp(origin->source, loading->source) == 0)
+    bool is_deprecated = !rk_setting_is_name(row->name, name);
+    if (origin->is_deprecated != is_deprecated &&
+        strcmp(origin->source, loading->source) == 0)
         return fail(loading, RK_EINVAL,
-                    "%s and %s are the same setting; remove one of them (%s)",
-                    rk_setting_name(row, true), row->name, loading->source);
-    origin->is_standard = is_standard;
+                    "%s and %s are the same setting; remove one of them (%s)", row->name,
+                    rk_setting_name(row, true), loading->source);
+    origin->is_deprecated = is_deprecated;
     return RK_OK;
 }
 

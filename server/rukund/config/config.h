@@ -32,7 +32,7 @@ struct rk_config_peer {
 /* Where the value of a setting came from. */
 struct rk_config_origin {
     const char *source; /* "default", "file", "environment" or "flag" */
-    bool is_standard;   /* given under the standard name of RK_ALIAS */
+    bool is_deprecated; /* given under the name of RK_DEPRECATED */
 };
 
 struct rk_config {
@@ -61,6 +61,8 @@ void rk_config_fini(struct rk_config *config);
 /* Prints a line for each RUKUND_ variable that names no setting. Such a variable does not
  * stop the node, because orchestrators and scripts set their own. */
 void rk_config_warn_unknown(char *const *environment, FILE *out);
+/* Prints a line for each setting that was given under its deprecated name. */
+void rk_config_warn_deprecated(const struct rk_config *config, FILE *out);
 
 enum rk_placement_setting rk_config_placement(const struct rk_config *config);
 

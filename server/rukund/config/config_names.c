@@ -61,17 +61,15 @@ const char *rk_setting_nearest(const char *name)
     const char *nearest = NULL, *related = NULL;
     unsigned best = DISTANCE_MAX + 1;
     for (size_t i = 0; i < rk_setting_count; i++) {
-        for (int is_standard = 0; is_standard <= 1; is_standard++) {
-            const char *candidate = rk_setting_name(&rk_settings[i], is_standard);
-            unsigned distance = edit_distance(name, candidate);
-            if (distance < best) {
-                best = distance;
-                nearest = candidate;
-            }
-            if (related == NULL &&
-                (has_one_more_word(name, candidate) || has_one_more_word(candidate, name)))
-                related = candidate;
+        const char *candidate = rk_settings[i].name;
+        unsigned distance = edit_distance(name, candidate);
+        if (distance < best) {
+            best = distance;
+            nearest = candidate;
         }
+        if (related == NULL &&
+            (has_one_more_word(name, candidate) || has_one_more_word(candidate, name)))
+            related = candidate;
     }
     return nearest != NULL ? nearest : related;
 }
@@ -101,6 +99,19 @@ void rk_config_warn_unknown(char *const *environment, FILE *out)
         const char *nearest = rk_setting_nearest(name);
         (void)fprintf(out, "rukund: ignoring %s%.*s: unknown setting", prefix, size, typed);
         if (nearest != NULL) (void)fprintf(out, "; did you mean \"%s\"?", nearest);
+        (void)fputc('\n', out);
+    }
+}
+
+void rk_config_warn_deprecated(const struct rk_config *config, FILE *out)
+{
+    for (size_t i = 0; i < rk_setting_count; i++) {
+        const struct rk_setting *row = &rk_settings[i];
+        if (!config->origins[i].is_deprecated) continue;
+        (void)fprintf(out, "rukund: the setting %s is deprecated (%s); use %s",
+                      rk_setting_name(row, true), config->origins[i].source, row->name);
+        if (rk_setting_words(row, true) != row->words)
+            (void)fprintf(out, ", with %s for %s", row->words, rk_setting_words(row, true));
         (void)fputc('\n', out);
     }
 }

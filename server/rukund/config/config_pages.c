@@ -79,7 +79,7 @@ static void print_roff_setting(struct rk_buf *out, const struct rk_setting *row)
     const char *topic = rk_setting_topic(row);
     if (topic != NULL) rk_buf_printf(out, ".SS %s\n", topic);
     rk_buf_append_string(out, ".TP\n\\fB\\-\\-");
-    print_roff(out, rk_setting_name(row, true));
+    print_roff(out, row->name);
     rk_buf_append_string(out, "\\fR \\fI");
     print_roff(out, rk_setting_argument(row));
     rk_buf_append_string(out, "\\fR\n");
@@ -87,12 +87,6 @@ static void print_roff_setting(struct rk_buf *out, const struct rk_setting *row)
     if (rk_setting_has_default(row)) {
         rk_buf_append_string(out, "\n.br\nDefault: ");
         rk_setting_print_default(out, row);
-    }
-    if (rk_setting_has_alias(row)) {
-        rk_buf_append_string(out, "\n.br\nAlias: \\-\\-");
-        print_roff(out, row->name);
-        if (rk_setting_words(row, true) != row->words)
-            rk_buf_printf(out, " %s", row->words);
     }
     rk_buf_append_string(out, "\n");
 }
@@ -120,13 +114,7 @@ void rk_config_print_file(struct rk_buf *out)
         rk_setting_print_help(out, row, "# ");
         if (row->kind == RK_SETTING_CHOICE)
             rk_buf_printf(out, "# Values: %s\n", rk_setting_argument(row));
-        if (rk_setting_has_alias(row)) {
-            rk_buf_append_string(out, "# ");
-            rk_setting_print_alias(out, row, "");
-            rk_buf_append_string(out, "\n");
-        }
-        rk_buf_printf(out, ";%s =%s", rk_setting_name(row, true),
-                      rk_setting_has_default(row) ? " " : "");
+        rk_buf_printf(out, ";%s =%s", row->name, rk_setting_has_default(row) ? " " : "");
         rk_setting_print_default(out, row);
         rk_buf_append_string(out, "\n");
     }

@@ -41,8 +41,7 @@ void rk_config_print_help(struct rk_buf *out)
         const struct rk_setting *row = &rk_settings[i];
         const char *topic = rk_setting_topic(row);
         if (topic != NULL) rk_buf_printf(out, "\n%s:\n", topic);
-        rk_buf_printf(out, "  --%s %s", rk_setting_name(row, true),
-                      rk_setting_argument(row));
+        rk_buf_printf(out, "  --%s %s", row->name, rk_setting_argument(row));
         if (rk_setting_has_default(row)) {
             rk_buf_append_string(out, " (default: ");
             rk_setting_print_default(out, row);
@@ -50,10 +49,6 @@ void rk_config_print_help(struct rk_buf *out)
         }
         rk_buf_append_string(out, "\n");
         rk_setting_print_help(out, row, indent);
-        if (!rk_setting_has_alias(row)) continue;
-        rk_buf_append_string(out, indent);
-        rk_setting_print_alias(out, row, "--");
-        rk_buf_append_string(out, "\n");
     }
 }
 
@@ -85,7 +80,8 @@ void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool ha
         const void *field = base + rk_settings[i].offset;
         bool is_hidden = false;
         const struct rk_config_origin *origin = &config->origins[i];
-        rk_buf_printf(out, "%s = ", rk_setting_name(&rk_settings[i], origin->is_standard));
+        rk_buf_printf(out,
+                      "%s = ", rk_setting_name(&rk_settings[i], origin->is_deprecated));
         if (rk_settings[i].kind == RK_SETTING_UINT)
             rk_buf_printf(out, "%llu", (unsigned long long)*(const uint64_t *)field);
         else if (rk_settings[i].kind == RK_SETTING_SWITCH)
@@ -94,7 +90,7 @@ void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool ha
             rk_buf_append_slice(
                 out, rk_setting_translate(
                          *(char *const *)field, rk_settings[i].words,
-                         rk_setting_words(&rk_settings[i], origin->is_standard)));
+                         rk_setting_words(&rk_settings[i], origin->is_deprecated)));
         else if (has_secrets)
             print_text(out, *(char *const *)field);
         else

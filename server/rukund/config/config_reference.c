@@ -63,17 +63,7 @@ static const char file_format[] =
     "\n"
     "A password in `redis-url` is masked in a terminal, a pipe or a log. It is written "
     "only if\n"
-    "the output is an empty file, which `rukund` then makes readable by its owner only.\n"
-    "\n"
-    "## Aliases\n"
-    "\n"
-    "These settings have a second name, which works as a flag, variable and key. Giving "
-    "both\n"
-    "names in the same source is an error. Across sources, the usual precedence applies.\n"
-    "`--check-config` prints the name that you gave, and the alias for a default value.\n"
-    "\n"
-    "| Setting | Alias |\n"
-    "|---|---|\n";
+    "the output is an empty file, which `rukund` then makes readable by its owner only.\n";
 
 /* "a|b" as "`a`, `b`": a bar would end the table cell. */
 static void print_words(struct rk_buf *out, const char *words)
@@ -86,7 +76,7 @@ static void print_words(struct rk_buf *out, const char *words)
 
 static void print_row(struct rk_buf *out, const struct rk_setting *row)
 {
-    const char *name = rk_setting_name(row, true);
+    const char *name = row->name;
     rk_buf_printf(out, "| `--%s`<br>`RUKUND_", name);
     for (; *name != '\0'; name++)
         rk_buf_u8(out, (uint8_t)(*name == '-' ? '_' : *name - 'a' + 'A'));
@@ -108,15 +98,6 @@ static void print_row(struct rk_buf *out, const struct rk_setting *row)
     rk_buf_printf(out, " | %s |\n", row->help);
 }
 
-static void print_name(struct rk_buf *out, const struct rk_setting *row, bool is_standard)
-{
-    rk_buf_printf(out, "| `%s` ", rk_setting_name(row, is_standard));
-    if (rk_setting_words(row, true) == row->words) return;
-    rk_buf_append_string(out, "(");
-    print_words(out, rk_setting_words(row, is_standard));
-    rk_buf_append_string(out, ") ");
-}
-
 void rk_config_print_reference(struct rk_buf *out)
 {
     rk_buf_append_string(out, introduction);
@@ -130,10 +111,4 @@ void rk_config_print_reference(struct rk_buf *out)
         print_row(out, &rk_settings[i]);
     }
     rk_buf_append_string(out, file_format);
-    for (size_t i = 0; i < rk_setting_count; i++) {
-        if (!rk_setting_has_alias(&rk_settings[i])) continue;
-        print_name(out, &rk_settings[i], true);
-        print_name(out, &rk_settings[i], false);
-        rk_buf_append_string(out, "|\n");
-    }
 }

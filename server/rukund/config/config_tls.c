@@ -19,7 +19,7 @@ const char *rk_config_open_needs(const struct rk_config *config)
                "not use --tls off or prefer";
     /* Until there is a first token whoever comes may make it. */
     if (config->admin_token[0] == '\0' && strcmp(config->tokens, "required") != 0 &&
-        strcmp(config->tls_clients, "named") != 0)
+        strcmp(config->tls_clients, "required") != 0)
         return "--admin-token-file, --auth-mode required or --tls-client-auth required";
     return NULL;
 }
@@ -30,14 +30,14 @@ enum rk_status rk_config_check_tls(const struct rk_config *config,
     const char *problem = NULL;
     bool has_ca = config->tls_ca[0] != '\0', has_peer_ca = config->tls_peer_ca[0] != '\0';
     bool has_peer_files = has_peer_ca || config->tls_peer_cert[0] != '\0';
-    bool is_named = strcmp(config->tls_clients, "named") == 0;
+    bool is_named = strcmp(config->tls_clients, "required") == 0;
     bool has_others = strchr(config->peers, '=') != strrchr(config->peers, '=');
     if (rk_config_tls(config) == RK_CONFIG_TLS_OFF) {
         if (config->tls_cert[0] == '\0' &&
             (has_ca || has_peer_files || config->tls_key[0] != '\0'))
             problem = "tls-cert: required when other TLS files are set";
         else if (is_named)
-            problem = "tls-client-auth (tls-clients): client certificates require TLS; set "
+            problem = "tls-client-auth: client certificates require TLS; set "
                       "tls-cert and do not set tls to off";
     } else if (config->tls_cert[0] == '\0') {
         problem =

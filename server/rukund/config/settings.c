@@ -29,7 +29,7 @@ struct alias {
 };
 
 static const struct alias aliases[] = {
-#define RK_ALIAS(field, name, words) {AT(field), name, words},
+#define RK_DEPRECATED(field, name, words) {AT(field), name, words},
 #define RK_TEXT(...)
 #define RK_UINT(...)
 #define RK_SWITCH(...)
@@ -48,20 +48,15 @@ static const struct alias *alias_of(const struct rk_setting *row)
     return NULL;
 }
 
-bool rk_setting_has_alias(const struct rk_setting *row)
+const char *rk_setting_name(const struct rk_setting *row, bool is_deprecated)
 {
-    return alias_of(row) != NULL;
-}
-
-const char *rk_setting_name(const struct rk_setting *row, bool is_standard)
-{
-    const struct alias *alias = is_standard ? alias_of(row) : NULL;
+    const struct alias *alias = is_deprecated ? alias_of(row) : NULL;
     return alias != NULL ? alias->name : row->name;
 }
 
-const char *rk_setting_words(const struct rk_setting *row, bool is_standard)
+const char *rk_setting_words(const struct rk_setting *row, bool is_deprecated)
 {
-    const struct alias *alias = is_standard ? alias_of(row) : NULL;
+    const struct alias *alias = is_deprecated ? alias_of(row) : NULL;
     return alias != NULL && alias->words != NULL ? alias->words : row->words;
 }
 

@@ -33,11 +33,9 @@ extern const uint32_t rk_setting_count;
 
 enum { RK_SETTING_NAME_SIZE = 64 };
 
-/* A setting with an alias has a standard name besides the released one in its row, and may
- * have other words under that name. */
-bool rk_setting_has_alias(const struct rk_setting *row);
-const char *rk_setting_name(const struct rk_setting *row, bool is_standard);
-const char *rk_setting_words(const struct rk_setting *row, bool is_standard);
+/* With is_deprecated, the former name and words, if the setting has any. */
+const char *rk_setting_name(const struct rk_setting *row, bool is_deprecated);
+const char *rk_setting_words(const struct rk_setting *row, bool is_deprecated);
 /* The word of the list `to` at the position of `word` in the list `from`; empty if absent.
  */
 struct rk_slice rk_setting_translate(const char *word, const char *from, const char *to);
@@ -56,9 +54,6 @@ void rk_setting_print_number(struct rk_buf *out, const struct rk_setting *row,
 /* Wrapped to 80 columns, with the prefix on each line. */
 void rk_setting_print_help(struct rk_buf *out, const struct rk_setting *row,
                            const char *prefix);
-/* The released name, after the prefix. */
-void rk_setting_print_alias(struct rk_buf *out, const struct rk_setting *row,
-                            const char *prefix);
 
 /* config_names.c. A typed name may be spelt as in a file, a flag or a variable. */
 bool rk_setting_is_name(const char *name, const char *typed);

@@ -25,7 +25,7 @@ const char *rk_setting_topic(const struct rk_setting *row)
 
 const char *rk_setting_argument(const struct rk_setting *row)
 {
-    if (row->kind == RK_SETTING_CHOICE) return rk_setting_words(row, true);
+    if (row->kind == RK_SETTING_CHOICE) return row->words;
     if (strcmp(row->arg, "BYTES") == 0) return "SIZE";
     if (strcmp(row->arg, "MS") == 0 || strcmp(row->arg, "S") == 0) return "DURATION";
     return row->arg;
@@ -67,9 +67,6 @@ void rk_setting_print_default(struct rk_buf *out, const struct rk_setting *row)
 {
     if (row->kind == RK_SETTING_UINT)
         rk_setting_print_number(out, row, row->fallback_number);
-    else if (row->kind == RK_SETTING_CHOICE)
-        rk_buf_append_slice(out, rk_setting_translate(row->fallback, row->words,
-                                                      rk_setting_words(row, true)));
     else
         rk_buf_append_string(out, row->fallback);
 }
@@ -91,11 +88,4 @@ void rk_setting_print_help(struct rk_buf *out, const struct rk_setting *row,
         at += size;
     }
     rk_buf_append_string(out, "\n");
-}
-
-void rk_setting_print_alias(struct rk_buf *out, const struct rk_setting *row,
-                            const char *prefix)
-{
-    rk_buf_printf(out, "Alias: %s%s", prefix, row->name);
-    if (rk_setting_words(row, true) != row->words) rk_buf_printf(out, " %s", row->words);
 }

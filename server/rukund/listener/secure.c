@@ -106,7 +106,7 @@ bool rk_secure_open(struct rk_listeners *listeners)
                   [RK_TLS_PEER_CERT] = config->tls_peer_cert,
                   [RK_TLS_PEER_KEY] = config->tls_peer_key,
                   [RK_TLS_PEER_CA] = config->tls_peer_ca},
-        .is_client_named = strcmp(config->tls_clients, "named") == 0,
+        .is_client_named = strcmp(config->tls_clients, "required") == 0,
     };
     secure->timer =
         event_new(listeners->services->reactor->base, -1, 0, on_timer, listeners);

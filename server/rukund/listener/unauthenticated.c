@@ -40,11 +40,12 @@ static void report_rejection(struct rk_listeners *listeners, int fd)
     if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
         (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), NULL, 0,
                           NI_NUMERICHOST);
-    rk_log_event(services->log, RK_LOG_WARN,
-                 "rejecting connections: too many unauthenticated connections from one "
-                 "address (--max-unauthenticated-connections)",
-                 RK_LOG_TEXT("address", host),
-                 RK_LOG_NUMBER("max-strangers", services->config->max_strangers));
+    rk_log_event(
+        services->log, RK_LOG_WARN,
+        "rejecting connections: too many unauthenticated connections from one "
+        "address (--max-unauthenticated-connections)",
+        RK_LOG_TEXT("address", host),
+        RK_LOG_NUMBER("max-unauthenticated-connections", services->config->max_strangers));
 }
 
 bool rk_unauthenticated_admit(struct rk_connection *connection, int fd)

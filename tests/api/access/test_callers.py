@@ -58,7 +58,7 @@ def test_processes_of_one_program_are_one(cluster):
 
 def test_the_busiest_by_name(fresh):
     """Each call counts in one series, and none goes back, whoever is named now."""
-    node = fresh(size=1, flags=["--metrics-clients", "2"]).wait_ready()["n1"]
+    node = fresh(size=1, flags=["--metrics-max-clients", "2"]).wait_ready()["n1"]
     seen, calls = {}, 0
     for name, count in ("a", 9), ("b", 5), ("c", 3), ("c", 10), ("d", 1), ("a", 5), ("b", 20):
         with client(node, name) as rpc:

@@ -264,7 +264,7 @@ def test_a_reused_name_revives_nothing(cluster):
 @pytest.mark.slow
 def test_a_snapshot_revokes_too(fresh):
     """The node never applies the revocation: it receives the state after it."""
-    flags = [*FLAGS, "--groups", "1", "--snapshot-bytes", "65536"]
+    flags = [*FLAGS, "--groups", "1", "--snapshot-threshold-bytes", "65536"]
     cluster = guard(fresh(flags=flags).wait_ready())
     leader = admin(cluster, "cluster.info")["groups"][0]["leader"]
     slow = next(node for node in cluster if node.name not in (leader, "n1"))

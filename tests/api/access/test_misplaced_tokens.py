@@ -93,7 +93,7 @@ def test_on_a_command_line(cluster, tmp_path):
                 [RUKUN, "token", "create", "x", "--role", "app", "--expires", token],
                 [RUKUN, "snapshot", "verify", token], [RUKUN, "call", token, "{}"],
                 [RUKUND, "--" + token], [RUKUND, "--groups", token], [RUKUND, "verify", token],
-                [RUKUND, "--data", tmp_path, "--admin-token", token, "--check-config"]]
+                [RUKUND, "--data", tmp_path, "--admin-token-file", token, "--check-config"]]
     for command in commands:
         done = subprocess.run(command, env=environment if command[0] == RUKUN else {},
                               cwd=tmp_path, capture_output=True, text=True, timeout=60)

@@ -523,7 +523,7 @@ def test_what_names_nothing(guarded):
 
 def test_the_first_token_of_a_cluster(fresh):
     """Made at its birth, and left with the node that led then."""
-    cluster = fresh(flags=[*FLAGS, "--tokens", "required"]).wait_ready()
+    cluster = fresh(flags=[*FLAGS, "--auth-mode", "required"]).wait_ready()
 
     def find():
         found = [node.data / "admin-token" for node in cluster]
@@ -611,7 +611,7 @@ def test_a_running_cluster_gets_there(fresh):
     is_moved = threading.Event()
     threads = [threading.Thread(target=work, args=(None,))]
     threads[0].start()
-    restart("--tokens", "optional")
+    restart("--auth-mode", "optional")
     guard(cluster)
     threads.append(threading.Thread(target=work, args=(make_token(cluster, "app", "app"),)))
     threads[1].start()

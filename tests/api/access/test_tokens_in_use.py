@@ -17,7 +17,7 @@ from api.access.test_rights import FLAGS, NAMED, admin, bearer, guard, make_toke
 @pytest.fixture(scope="module")
 def cluster():
     with Cluster(flags=[*FLAGS, "--log-format", "json"], start=False) as nodes:
-        nodes["n1"].extra = ["--open-metrics", "on"]
+        nodes["n1"].extra = ["--public-metrics", "on"]
         nodes.start()
         yield guard(nodes.wait_ready())
 

@@ -82,18 +82,21 @@ def blob(text):
     return bytes([len(text)]) + text.encode()
 
 
-def greet(node, version):
+def greet(node, version, has_process=True):
     """Says hello as node n2; the code and text of the answer."""
     host, port = node.peer.rsplit(":", 1)
     with socket.create_connection((host, int(port)), timeout=10 * SLOW) as sock:
         hello = struct.pack("<IBB", 0x4c504b52, version, 0)
-        sock.sendall(frame(hello + blob("") + blob("n2") + blob("n1")))
+        hello += blob("") + blob("n2") + blob("n1")
+        if has_process:
+            hello += blob(node.get("/cluster")["engine"]) + struct.pack("<QQQ", 0, 0, 7)
+        sock.sendall(frame(hello))
         data = b""
         while len(data) < 8 or len(data) < 8 + struct.unpack("<I", data[:4])[0]:
             more = sock.recv(4096)
             assert more, "closed without an answer"
             data += more
-        return data[8], data[10:].decode()
+        return data[8], data[10:10 + data[9]].decode()
 
 
 def test_another_version_of_the_peer_protocol_is_refused(fresh):
@@ -109,3 +112,5 @@ def test_another_version_of_the_peer_protocol_is_refused(fresh):
     line = next(line for line in node.log_text().splitlines() if "peer connection rejected" in line)
     assert f'peer=n2 reason="{text}"' in line
     assert greet(node, 1)[0] == 0  # the version was the reason
+    assert greet(node, 1, has_process=False) == (
+        1, "node n2 runs a release before 0.7.0; stop all nodes, then upgrade them together")

@@ -4,7 +4,7 @@ import json
 
 
 def test_bench(shell):
-    done = shell.run("rukun", "bench", "--for", "30ms", "--callers", "3", "-o", "json")
+    done = shell.run("rukun", "bench", "--duration", "30ms", "--concurrency", "3", "-o", "json")
     assert (done.returncode, done.stderr) == (0, "")
     found = json.loads(done.stdout)
     assert found["durability"].startswith("fsync")
@@ -17,10 +17,10 @@ def test_bench(shell):
 
 
 def test_the_shortest_run_has_figures(shell):
-    done = shell.run("rukun", "bench", "--for", "1ms", "--callers", "3", "-o", "json")
+    done = shell.run("rukun", "bench", "--duration", "1ms", "--concurrency", "3", "-o", "json")
     assert all(line["per_s"] > 0 for line in json.loads(done.stdout)["results"])
 
 
 def test_refusals(shell):
-    assert shell.run("rukun", "bench", "--callers", "0").returncode == 64
-    assert shell.run("rukun", "bench", "--callers", "1000").returncode == 64
+    assert shell.run("rukun", "bench", "--concurrency", "0").returncode == 64
+    assert shell.run("rukun", "bench", "--concurrency", "1000").returncode == 64

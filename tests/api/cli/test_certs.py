@@ -14,7 +14,7 @@ def certs(tmp_path):
     folder = tmp_path / "certs"
 
     def run(*words, code=0):
-        done = subprocess.run([TOOL, "certs", *words, "--folder", folder], capture_output=True,
+        done = subprocess.run([TOOL, "certs", *words, "--dir", folder], capture_output=True,
                               text=True, check=False)
         assert done.returncode == code, done
         return done.stdout + done.stderr

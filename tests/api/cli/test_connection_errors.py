@@ -31,8 +31,8 @@ def secured(tmp_path_factory):
     Authority(directory / "other", "other")
     (directory / "token").write_text(TOKEN)
     (directory / "token").chmod(0o600)
-    flags = [*authority.node("n1").flags, "--admin-token", str(directory / "token"),
-             "--tokens", "required"]
+    flags = [*authority.node("n1").flags, "--admin-token-file", str(directory / "token"),
+             "--auth-mode", "required"]
     with Cluster(size=1, flags=flags) as nodes:
         variables = {"RUKUN_CA": str(authority.ca), "RUKUN_TOKEN": TOKEN}
         shell = Shell(nodes["n1"].rpc)

@@ -64,9 +64,13 @@ def test_aliases(shell):
     key = shell.name()
     assert shell.say("rukun", "cache", "incr", key, "2") == "2"
     assert shell.say("rukun", "cluster", "status", "--output", "json").startswith("{")
-    for alias in "force-release", "transfer-leader", "--folder", "--callers", "--for", "--interval":
-        assert f"{alias}`." in run("rukun", "man", "--markdown")
-    assert "Alias: lock force-release." in run("rukun", "lock", "force-release", "--help")
+    manual = run("rukun", "man", "--markdown")
+    assert "Alias: `cache incr`." in manual
+    for deprecated in "force-release", "transfer-leader", "--folder", "--callers", "--interval":
+        assert deprecated not in manual
+        assert deprecated in pathlib.Path(ROOT, "CHANGELOG.md").read_text()
+    assert "rukun lock break" in run("rukun", "lock", "force-release", "--help")
+    assert shell.run("rukun", "bench", "--for", "1ms", "--callers", "1").returncode == 0
 
 
 def test_help_of_other_commands():

@@ -40,7 +40,7 @@ STEPS = [
     ("cache put k --raw word", "version"), ("cache get k", "value_base64"),
     ("cache delete k", "deleted"), ("cache add n 5", None), ("cache stats", "entries"),
     ("cache drop c", "ok count"),
-    ("top --once", "topics"), ("doctor", "findings"), ("bench --for 10ms --callers 1", ""),
+    ("top --once", "topics"), ("doctor", "findings"), ("bench --duration 10ms --concurrency 1", ""),
     ("snapshot save backup", "file bytes"), ("snapshot verify backup", ""),
     ("snapshot restore backup --data restored", ""),
     ("migrate backup --to REDIS", "dry_run topics fence_floor"),

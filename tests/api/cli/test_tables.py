@@ -75,7 +75,7 @@ STEPS = [
     ("bench --duration 10ms --concurrency 2", "OPERATION +CALLERS"),
     ("call cluster.info {}", "memory_bound"),
     ("snapshot save backup", ""), ("snapshot verify backup", "SIZE +RECORDS.*is sound"),
-    ("snapshot restore backup --data-dir restored", ""),
+    ("snapshot restore backup --data restored", ""),
     ("certs node n1 db1.eu-west-1.example.org rukun-0.rukun.default.svc.cluster.local", ""),
     ("certs client ada", ""), ("certs list", "^NAME +TYPE +EXPIRES +HOSTS\n.*cluster.local"),
     ("certs renew n1", ""), ("certs revoke ada", ""), ("certs rotate", ""), ("certs retire", ""),

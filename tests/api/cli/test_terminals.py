@@ -98,7 +98,7 @@ def test_words_that_are_no_command(shell):
     assert done.returncode == 64 and done.stderr.startswith("usage: rukun token COMMAND")
     done = shell.run("rukun", "doctr")
     assert done.returncode == 64 and 'command "doctr"; did you mean doctor?' in done.stderr
-    assert "--duration" in shell.run("rukun", "bench", "--for", "0").stderr
+    assert "--duration" in shell.run("rukun", "bench", "--duration", "0").stderr
 
 
 def test_moments_are_local(shell, cluster):

@@ -57,7 +57,7 @@ def test_clients_of_the_compose_section(environment, fresh, tmp_path):
     (tmp_path / "admin.token").write_text(token)
     (tmp_path / "admin.token").chmod(0o600)
     authority = Authority(tmp_path / "ca")
-    flags = [*authority.node("n1").flags, "--admin-token", str(tmp_path / "admin.token")]
+    flags = [*authority.node("n1").flags, "--admin-token-file", str(tmp_path / "admin.token")]
     (node,) = fresh(size=1, flags=flags)  # not awaited: the page says that the CLI waits
     start, python = blocks("Run with Docker Compose", "sh", TRY_IT)
     clients = start.split("\n}\n")[1] + python.split("\n", 1)[1]

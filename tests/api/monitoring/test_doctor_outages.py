@@ -103,7 +103,7 @@ def test_tokens(fresh, tmp_path):
     token = f"root.{secrets.token_hex(32)}"
     (tmp_path / "token").write_text(token)
     (tmp_path / "token").chmod(0o600)
-    flags = ["--admin-token", str(tmp_path / "token"), "--tokens", "required"]
+    flags = ["--admin-token-file", str(tmp_path / "token"), "--auth-mode", "required"]
     cluster = fresh(size=2, flags=flags, start=False)
     n1, n2 = cluster
     n1.start()
@@ -186,7 +186,7 @@ def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     authority, other = Authority(tmp_path / "ca"), Authority(tmp_path / "other", "other")
     authority.list_revoked()
     shown, ada = authority.node("n1", end=20 * DAY), authority.client("ada", end=20 * DAY)
-    (node,) = fresh(size=1, flags=[*shown.flags, "--tls-clients", "named", "--tls-crl",
+    (node,) = fresh(size=1, flags=[*shown.flags, "--tls-client-auth", "required", "--tls-crl",
                                    str(authority.crl)])
 
     def check(code, *parts, words=("doctor",), client=ada, ca=authority.ca, scheme="tls", **more):

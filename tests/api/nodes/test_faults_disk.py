@@ -221,7 +221,7 @@ def test_power_loss(disks):
 @pytest.mark.parametrize("kind", ["ext4", "tmpfs"])
 def test_long(disks, kind):
     fault = {"ext4": mounts.power_loss, "tmpfs": mounts.full_disk}[kind]
-    cluster = disks(kind, flags=["--snapshot-bytes", "131072"])
+    cluster = disks(kind, flags=["--snapshot-threshold-bytes", "131072"])
     with faults.Run(cluster, SEED) as run:
         run.repeat(LONG, fault, faults.kill_one, at_least=8).finish(faults=8)
 

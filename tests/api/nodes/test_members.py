@@ -61,7 +61,7 @@ def remove(cluster, node):
 
 @pytest.mark.full
 def test_three_to_five_and_back(fresh):
-    cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "262144"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         run.sleep(1)
         for name in ("n4", "n5"):
@@ -84,7 +84,7 @@ def test_three_to_five_and_back(fresh):
 
 @pytest.mark.full
 def test_a_wiped_node_is_replaced(fresh):
-    cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "262144"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         run.sleep(1)
         for number, name in ((4, "n2"), (5, "n1")):
@@ -197,7 +197,7 @@ def test_leaders_spread_over_the_new_ones(fresh):
 @pytest.mark.slow
 def test_long(fresh):
     """Round after round: a node more, one less, one wiped, with kills in between."""
-    cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
+    cluster = fresh(flags=["--snapshot-threshold-bytes", "262144"]).wait_ready()
     end = time.monotonic() + soak_seconds(30) * SLOW
     number = 3
     with faults.Run(cluster, SEED) as run:

@@ -1,4 +1,4 @@
-"""Both names of a setting work in every source, and the generated texts are valid settings."""
+"""Deprecated names of settings work with a warning, and the generated texts are valid settings."""
 
 import re
 import subprocess
@@ -8,7 +8,7 @@ import pytest
 from harness.rukun_cluster import ROOT, RUKUND
 
 PAGE = (ROOT / "docs/reference/configuration.md").read_text()
-# (standard name, value, released name, value)
+# (standard name, value, deprecated name, value)
 ALIASES = [
     ("min-fencing-token", "7", "fence-floor", "7"),
     ("disk-reserve-bytes", "7", "reserve-bytes", "7"),
@@ -40,10 +40,13 @@ def check_config(directory, flag=(), environment=(), file=()):
                   variables=variables)
 
 
-def test_the_page_lists_every_alias():
-    section = PAGE.split("## Aliases")[1]
-    listed = re.findall(r"^\| `([a-z-]+)`[^|]*\| `([a-z-]+)`", section, re.M)
-    assert listed == [(row[0], row[2]) for row in ALIASES]
+def test_only_the_changelog_shows_the_deprecated_names():
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+    texts = PAGE + "".join(rukund(flag).stdout for flag in ("--help", "--print-config"))
+    for standard, _, deprecated, _ in ALIASES:
+        assert f"| `{deprecated}`" in changelog and f"| `{standard}`" in changelog
+        assert not re.search(rf"(--|`|^;){deprecated}(?![\w-])", texts, re.M)
+    assert "tokens =" not in rukund("--check-config").stdout
 
 
 @pytest.mark.parametrize("source", ["flag", "environment", "file"])
@@ -52,7 +55,9 @@ def test_either_name_works_and_both_are_an_error(tmp_path, source):
         standard, released = row[:2], row[2:]
         for name, value in standard, released:
             done = check_config(tmp_path, **{source: [(name, value)]})
-            assert (done.returncode, done.stderr) == (0, "")
+            assert done.returncode == 0
+            warning = f"rukund: the setting {name} is deprecated ({source}); use {row[0]}"
+            assert done.stderr.startswith(warning) if name == row[2] else done.stderr == ""
             assert f"{name} = {value} ; {source}" in done.stdout.splitlines()
         for both in [standard, released], [released, standard]:
             done = check_config(tmp_path, **{source: both})
@@ -91,8 +96,7 @@ def test_the_example_file_shows_the_real_defaults(tmp_path):
 
     path = tmp_path / "rukund.conf"
     path.write_text(re.sub(r"(?m)^;", "", rukund("--print-config").stdout))
-    assert values("--config", path) == [
-        ("optional" if value == "any" else value, "file") for value, _ in values()]
+    assert values("--config", path) == [(value, "file") for value, _ in values()]
 
 
 def test_the_example_of_the_page(tmp_path):

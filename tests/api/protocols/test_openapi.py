@@ -531,7 +531,7 @@ def lose_the_quorum(api):
 
 
 def use_tls(api, folder):
-    subprocess.run([BUILD / "clients/cli/rukun", "certs", "node", "n1", "--folder", folder],
+    subprocess.run([BUILD / "clients/cli/rukun", "certs", "node", "n1", "--dir", folder],
                    check=True, capture_output=True)
     with Cluster(size=1, flags=["--tls", "prefer", "--tls-ca", folder / "ca.pem", "--tls-cert",
                                 folder / "n1.pem", "--tls-key", folder / "n1.key"]) as nodes:

@@ -26,7 +26,7 @@ def ok(node, operation, token=ADMIN, **fields):
 def flags(tmp_path_factory):
     file = tmp_path_factory.mktemp("consumers") / "token"
     file.write_text(ADMIN)
-    return ["--admin-token", file]
+    return ["--admin-token-file", file]
 
 
 @pytest.fixture(scope="module")

@@ -122,7 +122,7 @@ def test_doctor_counts_outboxes():
 @pytest.mark.slow
 def test_a_token_sees_only_its_own_topics(fresh, tmp_path, monkeypatch):
     (tmp_path / "token").write_text(ADMIN)
-    nodes = fresh(size=1, flags=["--memory-bytes", "128MiB", "--admin-token", tmp_path / "token"])
+    nodes = fresh(size=1, flags=["--memory-bytes", "128MiB", "--admin-token-file", tmp_path / "token"])
     node = nodes.wait_ready()["n1"]
     ok(node, "/token/create", name="first", role="admin")
     ok(node, "/role/set", name="team", rules=["queue.* b/", "cluster.info"])
@@ -160,7 +160,7 @@ def test_the_web_ui(node):
 @embedded
 @pytest.mark.slow
 def test_doctor_reports_a_segment_that_no_node_has(fresh, monkeypatch):
-    node = fresh(size=1, flags=["--memory-bytes", "128MiB", "--snapshot-bytes", "1MiB"])
+    node = fresh(size=1, flags=["--memory-bytes", "128MiB", "--snapshot-threshold-bytes", "1MiB"])
     node = node.wait_ready()["n1"]
     fill(node)
     saved = {path: path.read_bytes() for path in (node.data / "backlog").rglob("*.seg")}

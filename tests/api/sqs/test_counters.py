@@ -55,7 +55,7 @@ def drain(node):
 
 
 def redis_flags(redis, prefix="m:"):
-    return ["--engine", "redis", "--redis-url", url_of(redis, prefix), "--redis-hold-ms", "0"]
+    return ["--engine", "redis", "--redis-url", url_of(redis, prefix), "--redis-lock-grace-ms", "0"]
 
 
 @pytest.fixture

@@ -194,7 +194,7 @@ def test_the_end_of_a_list_is_told(node, authority):
 
 def test_only_named_clients(authority, stranger):
     shown = authority.node("n1")
-    with Cluster(1, flags=[*shown.flags, "--tls-clients", "named"], start=False) as cluster:
+    with Cluster(1, flags=[*shown.flags, "--tls-client-auth", "required"], start=False) as cluster:
         cluster.start()
         node, ada = cluster["n1"], authority.client("ada")
         wait_until(lambda: call(node, authority, cert=ada.cert, key=ada.key) == "",

@@ -169,7 +169,7 @@ class Load:
 def test_the_authority_changes_under_load(tmp_path):
     """With the files of `rukun certs`, which nodes and clients read as they change."""
     def certs(*words):
-        subprocess.run([TOOL, "certs", *words, "--folder", tmp_path], check=True,
+        subprocess.run([TOOL, "certs", *words, "--dir", tmp_path], check=True,
                        capture_output=True)
 
     def wait_for_files(count):

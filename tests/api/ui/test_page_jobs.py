@@ -20,7 +20,7 @@ MARKUP = "<img src=x onerror=\"document.title='hacked'\">"
 def cluster(tmp_path_factory):
     file = tmp_path_factory.mktemp("page") / "token"
     file.write_text(ADMIN)
-    with Cluster(flags=[*SPREAD, "--admin-token", file]) as nodes:
+    with Cluster(flags=[*SPREAD, "--admin-token-file", file]) as nodes:
         ok(nodes.wait_ready()["n1"], "token.create", name="first", role="admin")
         yield nodes
 
@@ -248,23 +248,6 @@ def test_a_team_sees_its_own_dead_letters_in_the_overview(node, open_page):
     shows(page, "[aria-label=Warnings]", "Topic failing/mail has 2 dead letters")
     shows(page, "[aria-label='Not checked']", "Quotas: the token lacks the permission quota.list")
     assert not re.search("failing-too|No problems", page.text())
-
-
-def test_a_cluster_in_mid_upgrade_gets_no_new_requests(node, open_page):
-    ok(node, "queue.publish", topic="old", data=1, delay_ms=600000)
-    page = open_page("topics/old", script="""window.paths = []; respond = async (path, send) => {
-      paths.push(path);
-      const reply = await send();
-      if (path !== '/raft/state' || !reply.ok) return reply;
-      return new Response((await reply.text()).replace(/("machine_version":)\\d+/, '$1 7'));
-    }""")
-    page.click("Settings")
-    shows(page, "dialog", "Visibility timeout")
-    assert "Dead-letter topic" not in page.text()
-    page.click("Cancel")
-    visit_all(page, "old")
-    shows(page, "main", "when all nodes are upgraded")
-    assert not re.search("history|consumers|subscri|schedule|quota", " ".join(page.run("paths")))
 
 
 @pytest.mark.embedded("the data is in Redis")

@@ -39,7 +39,7 @@ def browser():
 @pytest.fixture
 def node(fresh, tmp_path):
     (tmp_path / "token").write_text(ADMIN)
-    made = fresh(size=1, flags=["--admin-token", tmp_path / "token"]).wait_ready()["n1"]
+    made = fresh(size=1, flags=["--admin-token-file", tmp_path / "token"]).wait_ready()["n1"]
     administer(made, "/token/create", name="first", role="admin")
     return made
 

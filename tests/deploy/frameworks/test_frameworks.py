@@ -27,7 +27,7 @@ def test_tls_and_tokens(folder, environment, tmp_path):
     """Both as the frameworks' own settings name them, and a wrong token is told so."""
     authority, token = Authority(tmp_path / "ca"), "root." + "s" * 40
     (tmp_path / "token").write_text(token)
-    flags = [*authority.node("n1").flags, "--admin-token", str(tmp_path / "token")]
+    flags = [*authority.node("n1").flags, "--admin-token-file", str(tmp_path / "token")]
     with Cluster(1, flags=flags, start=False) as secure:
         secure.start()
         run(folder, environment, "-c", f"""if True:

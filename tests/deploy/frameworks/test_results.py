@@ -48,7 +48,7 @@ def test_entry_points_tls_and_tokens(folder, environment, tmp_path):
         tmp_path / "installed", tmp_path / "source")
     authority, admin = Authority(tmp_path / "ca"), "root." + "s" * 40
     (tmp_path / "token").write_text(admin)
-    flags = [*authority.node("n1").flags, "--admin-token", str(tmp_path / "token")]
+    flags = [*authority.node("n1").flags, "--admin-token-file", str(tmp_path / "token")]
     paths = f"{tmp_path}/installed:{environment['PYTHONPATH']}"
     with Cluster(1, flags=flags, start=False) as secure:
         secure.start()

@@ -29,7 +29,7 @@ def production_values():
 
 
 def has_public_metrics(documents):
-    return {"name": "RUKUND_OPEN_METRICS", "value": "on"} in container(documents)["env"]
+    return {"name": "RUKUND_PUBLIC_METRICS", "value": "on"} in container(documents)["env"]
 
 
 def test_the_production_values_scrape_with_a_token(render, notes):

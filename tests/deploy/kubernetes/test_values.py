@@ -82,11 +82,11 @@ def test_the_documented_values(render):
 
 
 @pytest.mark.parametrize("name, typed, meant", [
-    ("fence-floor", "228114529517569", "228114529517569"),
+    ("min-fencing-token", "228114529517569", "228114529517569"),
     ("max-connections", "1000000", "1000000"),
     ("memory-bytes", "1073741824", "1073741824"),
     ("memory-bytes", "1.5 GiB", "1610612736"),
-    ("verify-seconds", "1h30m", "5400"),
+    ("snapshot-verify-seconds", "1h30m", "5400"),
     ("tls", "off", "off"),
     ("forward", "false", "off"),
     ("insecure", "yes", "on"),
@@ -103,7 +103,7 @@ def test_both_names_of_a_setting(render, template):
     for released, standard in (("max-strangers: 7", "max-unauthenticated-connections: 7"),
                                ("tls-clients: named", "tls-client-auth: required"),
                                ("open-metrics: true", "public_metrics: true")):
-        name = released.split(":")[0]
+        name = standard.split(":")[0].replace("_", "-")
         one, other = (settings_of(render(f"{{{SECURED}, settings: {{{line}}}}}"))
                       for line in (released, standard))
         assert one == other and one[name] != settings_of(render(f"{{{SECURED}}}"))[name]
@@ -114,7 +114,8 @@ def test_both_names_of_a_setting(render, template):
         assert cause in template(f"settings: {{{line}}}").stderr
 
 
-@pytest.mark.parametrize("name", ["reserve-bytes", "redis-hold-ms", "verify-seconds", "groups"])
+@pytest.mark.parametrize("name", ["disk-reserve-bytes", "redis-lock-grace-ms",
+                                  "snapshot-verify-seconds", "groups"])
 def test_the_chart_and_rukund_accept_the_same_numbers(template, name):
     for text in ("0", "5", "65", "-1", "1.5", "5x", "", "2Gi", "64 MB", "2TiB", "1500ms", "2 min",
                  "1h30m", "30m1h", "2d", "1w"):
@@ -146,9 +147,9 @@ def test_every_combination_of_security_values(template):
     accepted = 0
     for tls, token, mode, clients, insecure in itertools.product(
             ({}, {"secret": "own"}), ("", "admin"), ("auto", "off", "prefer", "require"),
-            ("any", "named"), ({}, {"insecure": True}, {"insecure": False})):
+            ("optional", "required"), ({}, {"insecure": True}, {"insecure": False})):
         values = {"tls": tls, "adminTokenSecret": token, "serviceMonitor": {"enabled": True},
-                  "settings": {"tls": mode, "tls-clients": clients, **insecure}}
+                  "settings": {"tls": mode, "tls-client-auth": clients, **insecure}}
         done = template(yaml.safe_dump(values))
         if done.returncode != 0:
             assert re.search(r"set (tls\.secret|adminTokenSecret)", done.stderr), values
@@ -160,7 +161,7 @@ def test_every_combination_of_security_values(template):
         probe = container(documents)["readinessProbe"]
         (scrape,) = of_kind(documents, "ServiceMonitor")["spec"]["endpoints"]
         assert (scrape.get("scheme") == "https") == is_tls, values
-        if is_tls and clients == "named":
+        if is_tls and clients == "required":
             assert "exec" in probe and "keySecret" in scrape["tlsConfig"], values
         else:
             assert (probe["httpGet"]["scheme"] == "HTTPS") == is_tls, values
@@ -188,8 +189,8 @@ def test_every_combination_of_security_values(template):
     ("settings: {redis-url: 'redis://r'}", "engine"),
     ("{settings: {engine: redis, redis-url: 'redis://r'}, backup: {enabled: true}}", "backup"),
     (f"{{{SECURED}, settings: {{tls-crl: /revoked.pem}}}}", "tls-crl"),
-    (f"{{{SECURED}, serviceMonitor: {{enabled: true}}, settings: {{open-metrics: false}}}}",
-     "open-metrics"),
+    (f"{{{SECURED}, serviceMonitor: {{enabled: true}}, settings: {{public-metrics: false}}}}",
+     "public-metrics"),
 ])
 def test_a_mistake_is_named(template, values, cause):
     done = template(values)

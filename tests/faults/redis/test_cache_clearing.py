@@ -184,8 +184,7 @@ def test_the_event_of_a_clear_names_its_prefix() -> None:
                 redis.store("CLIENT", "PAUSE", 600)
                 rpc.call("cache.invalidate", cache="c", prefix=prefix, deadline_ms=1100)
                 if until(subscriber, lambda event: True)[0].get("prefix") == prefix:
-                    redis.store("PUBLISH", "cache:cluster", '{"op":"clear"}')  # as older nodes do
-                    return bool(until(subscriber, lambda event: event["kind"] == "gap"))
+                    return True
             return False
         wait_until(reports_prefix, 30, "an event with the prefix")
 

@@ -22,7 +22,7 @@ def admin_flags(folder):
     path.touch(0o600)
     path.write_text(TOKEN)
     (folder / "sqs.key").write_text("0123456789abcdef" * 4)
-    return ["--admin-token", str(path), "--sqs-key-file", str(folder / "sqs.key")]
+    return ["--admin-token-file", str(path), "--sqs-key-file", str(folder / "sqs.key")]
 
 
 def inline(part, root):

@@ -292,8 +292,8 @@ class Cluster:
         self.folder = pathlib.Path(folder or tempfile.mkdtemp(prefix="rukun-test-", dir=DATA))
         self.folder.mkdir(parents=True, exist_ok=True)
         self.flags = list(flags)
-        if "--reserve-bytes" not in self.flags:
-            self.flags += ["--reserve-bytes", "1048576"]
+        if "--disk-reserve-bytes" not in self.flags:
+            self.flags += ["--disk-reserve-bytes", "1048576"]
         if gate.is_active and size > 1 and "--election-timeout-ms" not in self.flags:
             self.flags += ["--election-timeout-ms", str(gate.ELECTION_TIMEOUT_MS)]
         self.redis = None
@@ -344,6 +344,15 @@ class Cluster:
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.logs()}") from None
         return self
+
+    def wait_version(self):
+        """Until every running node accepts requests, even if its Redis keeps it unready."""
+        def check():
+            return all(group["machine_version"] > 1
+                       for node in self.running() for group in node.raft()["groups"])
+
+        self.leader()
+        wait_until(check, what="the state machine version")
 
     def leader(self, group=0, timeout=20.0):
         """The node that leads the group, as itself says."""

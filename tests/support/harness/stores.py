@@ -159,7 +159,7 @@ class Store:
             # What was answered outlives a failover, also while one replica comes back.
             query += "&wait=1&wait-ms=4000"
         # Another server and another leader within a second may mean lost grants.
-        self.flags[:0] = ["--redis-hold-ms", "3000"]
+        self.flags[:0] = ["--redis-lock-grace-ms", "3000"]
         self.flags.append(Store.shared.url(query=query))
 
     def make(self):

@@ -99,9 +99,10 @@ static void takes_sizes_and_times_with_units(void **state)
     (void)state;
     assert_int_equal(
         load(&config,
-             FLAGS("--memory-bytes", "1.5GiB", "--lru-bytes=64MB", "--reserve-bytes",
-                   "33554432", "--redis-hold-ms", "1m30s", "--election-timeout-ms=2s",
-                   "--heartbeat-ms", "50", "--verify-seconds", "2h"),
+             FLAGS("--memory-bytes", "1.5GiB", "--redis-local-cache-bytes=64MB",
+                   "--disk-reserve-bytes", "33554432", "--redis-lock-grace-ms", "1m30s",
+                   "--election-timeout-ms=2s", "--heartbeat-ms", "50",
+                   "--snapshot-verify-seconds", "2h"),
              (const char *const[]){"RUKUND_MAX_BODY_BYTES=16 MiB", NULL}),
         RK_OK);
     assert_int_equal(config.memory_bytes, 3 << 29);
@@ -117,7 +118,8 @@ static void takes_sizes_and_times_with_units(void **state)
     expect_error(FLAGS("--memory-bytes", "1h"), "must be a size");
     expect_error(FLAGS("--heartbeat-ms", "1h30"), "must be a duration");
     expect_error(FLAGS("--heartbeat-ms", "1h"), "must be between 5 and 10000");
-    expect_error(FLAGS("--verify-seconds", "1500ms"), "must be a whole number of seconds");
+    expect_error(FLAGS("--snapshot-verify-seconds", "1500ms"),
+                 "must be a whole number of seconds");
     expect_error(FLAGS("--max-connections", "10k"), "must be a number");
 }
 
@@ -172,9 +174,9 @@ static void names_what_is_wrong(void **state)
     expect_error(FLAGS("--http", "here"), "http:");
     expect_error(FLAGS("--http", "0.0.0.0:1"), "--insecure");
     expect_error(FLAGS("--http", "0.0.0.0:1", "--tls-cert", "c", "--tls-key", "k"),
-                 "--admin-token");
+                 "--admin-token-file");
     expect_error(FLAGS("--http", "0.0.0.0:1", "--tls-cert", "c", "--tls-key", "k", "--tls",
-                       "prefer", "--admin-token", "t"),
+                       "prefer", "--admin-token-file", "t"),
                  "--tls-cert");
     expect_error(FLAGS("--tls-cert", "c", "--tls-peer-key", "k"), "tls-peer-cert");
     expect_error(FLAGS("--tls-peer-cert", "c"), "tls-cert");

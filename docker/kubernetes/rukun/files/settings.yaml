@@ -18,20 +18,20 @@ heartbeat-ms: {"kind": "uint", "default": "100", "min": "5", "max": "10000", "un
 leader-placement: {"kind": "choice", "words": ["auto", "together", "spread"]}
 leader-spread-percent: {"kind": "uint", "default": "80", "min": "1", "max": "100", "unit": "N"}
 forward: {"kind": "switch"}
-fence-floor: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N", "alias": "min-fencing-token"}
+min-fencing-token: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N", "deprecated": "fence-floor"}
 memory-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES"}
-reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "disk-reserve-bytes"}
-snapshot-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "snapshot-threshold-bytes"}
-verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S", "alias": "snapshot-verify-seconds"}
+disk-reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "reserve-bytes"}
+snapshot-threshold-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "snapshot-bytes"}
+snapshot-verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S", "deprecated": "verify-seconds"}
 max-body-bytes: {"kind": "uint", "default": "8388608", "min": "65536", "max": "16777216", "unit": "BYTES"}
 max-value-bytes: {"kind": "uint", "default": "1048576", "min": "1024", "max": "3145728", "unit": "BYTES"}
 max-header-bytes: {"kind": "uint", "default": "16384", "min": "1024", "max": "1048576", "unit": "BYTES"}
 max-connections: {"kind": "uint", "default": "10000", "min": "10", "max": "1000000", "unit": "N"}
 max-in-flight: {"kind": "uint", "default": "1024", "min": "1", "max": "65536", "unit": "N"}
-tokens: {"kind": "choice", "words": ["auto", "optional", "required"], "alias": "auth-mode"}
-admin-token: {"kind": "text", "alias": "admin-token-file"}
+auth-mode: {"kind": "choice", "words": ["auto", "optional", "required"], "deprecated": "tokens"}
+admin-token-file: {"kind": "text", "deprecated": "admin-token"}
 sqs-key-file: {"kind": "text"}
-max-strangers: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N", "alias": "max-unauthenticated-connections"}
+max-unauthenticated-connections: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N", "deprecated": "max-strangers"}
 allowed-hosts: {"kind": "text"}
 insecure: {"kind": "switch"}
 tls: {"kind": "choice", "words": ["auto", "off", "prefer", "require"]}
@@ -39,16 +39,16 @@ tls-cert: {"kind": "text"}
 tls-key: {"kind": "text"}
 tls-ca: {"kind": "text"}
 tls-crl: {"kind": "text"}
-tls-clients: {"kind": "choice", "words": ["any", "named"], "alias": "tls-client-auth", "aliasWords": ["optional", "required"]}
+tls-client-auth: {"kind": "choice", "words": ["optional", "required"], "deprecated": "tls-clients", "deprecatedWords": ["any", "named"]}
 tls-peer-cert: {"kind": "text"}
 tls-peer-key: {"kind": "text"}
 tls-peer-ca: {"kind": "text"}
 engine: {"kind": "choice", "words": ["embedded", "redis"]}
 redis-url: {"kind": "text"}
-lru-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "redis-local-cache-bytes"}
-redis-hold-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS", "alias": "redis-lock-grace-ms"}
+redis-local-cache-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "lru-bytes"}
+redis-lock-grace-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS", "deprecated": "redis-hold-ms"}
 log-level: {"kind": "choice", "words": ["debug", "info", "warn", "error"]}
 log-format: {"kind": "choice", "words": ["text", "json"]}
-open-metrics: {"kind": "switch", "alias": "public-metrics"}
-metrics-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N", "alias": "metrics-max-names"}
-metrics-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N", "alias": "metrics-max-clients"}
+public-metrics: {"kind": "switch", "deprecated": "open-metrics"}
+metrics-max-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N", "deprecated": "metrics-names"}
+metrics-max-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N", "deprecated": "metrics-clients"}

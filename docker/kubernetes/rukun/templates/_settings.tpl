@@ -64,21 +64,21 @@ that follow from other values. A mistake fails here instead of in a pod that can
 {{- $text }}
 {{- end }}
 
-{{- /* .Values.settings as YAML, with checked names and values. A setting that has two names is
-stored under the released one, which every version of rukund accepts. */}}
+{{- /* .Values.settings as YAML, with checked names and values. A setting with a deprecated name
+is stored under its current one. */}}
 {{- define "rukun.givenSettings" -}}
 {{- $table := .Files.Get "files/settings.yaml" | fromYaml }}
-{{- $released := dict }}
-{{- range $name, $row := $table }}{{ if $row.alias }}{{ $_ := set $released $row.alias $name }}{{ end }}{{ end }}
+{{- $current := dict }}
+{{- range $name, $row := $table }}{{ if $row.deprecated }}{{ $_ := set $current $row.deprecated $name }}{{ end }}{{ end }}
 {{- $given := dict }}
 {{- $givenAs := dict }}
 {{- range $typed, $value := .Values.settings }}
   {{- $spelt := $typed | lower | replace "_" "-" }}
-  {{- $name := get $released $spelt | default $spelt }}
+  {{- $name := get $current $spelt | default $spelt }}
   {{- if not (hasKey $table $name) }}
     {{- fail (printf "settings.%s: unknown rukund setting; see docs/reference/configuration.md" $typed) }}
   {{- end }}
-  {{- if regexMatch "^(name|http|rpc|peers?|advertise-.*|admin-token|tls-(cert|key|ca))$" $name }}
+  {{- if regexMatch "^(name|http|rpc|peers?|advertise-.*|admin-token-file|tls-(cert|key|ca))$" $name }}
     {{- fail (printf "settings.%s: the chart sets this; remove it (certificates go in tls, the token in adminTokenSecret)" $typed) }}
   {{- end }}
   {{- if has $name (list "sqs" "sqs-key-file") }}
@@ -87,13 +87,13 @@ stored under the released one, which every version of rukund accepts. */}}
   {{- if not (kindIs "invalid" $value) }}
     {{- $row := get $table $name }}
     {{- if ne (get $givenAs $name | default $spelt) $spelt }}
-      {{- fail (printf "settings.%s and settings.%s are the same setting; remove one of them" $row.alias $name) }}
+      {{- fail (printf "settings.%s and settings.%s are the same setting; remove one of them" $name $row.deprecated) }}
     {{- end }}
     {{- $_ := set $givenAs $name $spelt }}
     {{- $text := include "rukun.text" $value }}
-    {{- if and (ne $spelt $name) $row.aliasWords }}
-      {{- $word := include "rukun.setting" (list $spelt (dict "kind" "choice" "words" $row.aliasWords) $text) }}
-      {{- range $i, $one := $row.aliasWords }}{{ if eq $one $word }}{{ $text = index $row.words $i }}{{ end }}{{ end }}
+    {{- if and (ne $spelt $name) $row.deprecatedWords }}
+      {{- $word := include "rukun.setting" (list $spelt (dict "kind" "choice" "words" $row.deprecatedWords) $text) }}
+      {{- range $i, $one := $row.deprecatedWords }}{{ if eq $one $word }}{{ $text = index $row.words $i }}{{ end }}{{ end }}
     {{- end }}
     {{- $_ := set $given $name (include "rukun.setting" (list $spelt $row $text)) }}
   {{- end }}
@@ -115,7 +115,7 @@ also reaches the pods that have no certificate yet. */}}
 
 {{- /* Not empty if clients must present a certificate. */}}
 {{- define "rukun.requiresClientCert" -}}
-{{ if eq (get (include "rukun.givenSettings" . | fromYaml) "tls-clients") "named" }}{{ include "rukun.requiresTls" . }}{{ end }}
+{{ if eq (get (include "rukun.givenSettings" . | fromYaml) "tls-client-auth") "required" }}{{ include "rukun.requiresTls" . }}{{ end }}
 {{- end }}
 
 {{- /* All settings of a pod as YAML. [::] listens on IPv4 too. */}}
@@ -126,14 +126,14 @@ also reaches the pods that have no certificate yet. */}}
   {{- $_ := merge $all (dict "tls-cert" "/etc/rukun/tls/tls.crt" "tls-key" "/etc/rukun/tls/tls.key" "tls-ca" "/etc/rukun/tls/ca.crt") }}
 {{- end }}
 {{- if not (include "rukun.requiresTls" .) }}{{ $_ := set $all "insecure" "on" }}{{ end }}
-{{- if .Values.adminTokenSecret }}{{ $_ := set $all "admin-token" "/etc/rukun/token/token" }}{{ end }}
+{{- if .Values.adminTokenSecret }}{{ $_ := set $all "admin-token-file" "/etc/rukun/token/token" }}{{ end }}
 {{- if include "rukun.hasSqs" . }}
   {{- $_ := set $all "sqs" "[::]:7700" }}
   {{- with .Values.sqs.url }}{{ $_ := set $all "advertise-sqs" . }}{{ end }}
 {{- end }}
 {{- if include "rukun.sqsKey" . }}{{ $_ := set $all "sqs-key-file" "/etc/rukun/sqs/key" }}{{ end }}
 {{- /* Released values have no token for the scrapes. NOTES.txt and rukun doctor warn of this. */}}
-{{- if and .Values.serviceMonitor.enabled (not .Values.serviceMonitor.tokenSecret) }}{{ $_ := set $all "open-metrics" "on" }}{{ end }}
+{{- if and .Values.serviceMonitor.enabled (not .Values.serviceMonitor.tokenSecret) }}{{ $_ := set $all "public-metrics" "on" }}{{ end }}
 {{- range $name, $text := include "rukun.givenSettings" . | fromYaml }}{{ $_ := set $all $name $text }}{{ end }}
 {{- toYaml $all }}
 {{- end }}

@@ -3,7 +3,7 @@
 {{- $table := .Files.Get "files/settings.yaml" | fromYaml }}
 {{- $mode := include "rukun.tlsMode" . }}
 {{- $hasCert := include "rukun.tls" . }}
-{{- $isNamed := eq (get $settings "tls-clients") "named" }}
+{{- $isNamed := eq (get $settings "tls-client-auth") "required" }}
 {{- $isInsecure := eq (get $settings "insecure") "on" }}
 {{- $isRedis := eq (get $settings "engine") "redis" }}
 
@@ -32,7 +32,7 @@
 {{- if not (or .Values.adminTokenSecret $isNamed $isInsecure) }}
   {{- fail "tls needs an admin token, or any client could create the first one: set adminTokenSecret (or settings.tls-client-auth: required, or settings.insecure: true)" }}
 {{- end }}
-{{- if and (eq (get $settings "tokens") "required") (not .Values.adminTokenSecret) }}
+{{- if and (eq (get $settings "auth-mode") "required") (not .Values.adminTokenSecret) }}
   {{- fail "settings.auth-mode: required needs adminTokenSecret, the token with which pods join and leave" }}
 {{- end }}
 {{- if and (include "rukun.hasSqs" .) .Values.adminTokenSecret (not (include "rukun.sqsKey" .)) (not $isNamed) }}
@@ -46,8 +46,8 @@
 {{- if and (get $settings "tls-peer-key") (not (get $settings "tls-peer-cert")) }}
   {{- fail "settings.tls-peer-key: needs settings.tls-peer-cert" }}
 {{- end }}
-{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (not .Values.serviceMonitor.tokenSecret) (eq (get $settings "open-metrics") "off") }}
-  {{- fail "settings.public-metrics (or open-metrics): off would reject the scrapes of serviceMonitor; set serviceMonitor.tokenSecret" }}
+{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (not .Values.serviceMonitor.tokenSecret) (eq (get $settings "public-metrics") "off") }}
+  {{- fail "settings.public-metrics: off would reject the scrapes of serviceMonitor; set serviceMonitor.tokenSecret" }}
 {{- end }}
 {{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.tokenSecret (not .Values.adminTokenSecret) }}
   {{- fail "serviceMonitor.tokenSecret: using tokens needs adminTokenSecret" }}
