@@ -216,7 +216,7 @@ def test_a_job_that_cannot_be_extended_is_given_back(node, queue, clock):
             with job:
                 clock.now += 0.2
     assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
-    assert [fields["id"] for fields in node.asked("queue.nack")] == ["d2"]
+    assert [fields["id"] for fields in node.asked("queue.return")] == ["d2"]
 
 
 def test_run_begins_nothing_once_it_is_stopped(node, queue):
