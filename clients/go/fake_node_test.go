@@ -138,6 +138,8 @@ func (f *fakeCluster) serve(node int, socket net.Conn) {
 			r.respond(f.document(node))
 		case r.method == "session.open":
 			r.respond(fields{"session": fmt.Sprint("s", r.fields["seq"]), "ttl_ms": r.fields["ttl_ms"]})
+		case r.method == "queue.watch":
+			// A worker sends it for any job that takes 100 ms. No job is cancelled here.
 		case r.method == "events":
 			r.respond(fields{"gap": r.fields["position"] == nil, "position": "a:0=1"})
 			select {

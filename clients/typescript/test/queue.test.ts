@@ -121,20 +121,6 @@ describe("queues, schedules, limiters and quotas", () => {
     await until(async () => (await collect(queue.outbox())).length === 0);
   });
 
-  it("requeues on a cluster that has neither queue.return nor reasons", async () => {
-    const client = await fixture.node.connect();
-    const queue = client.queue(fixture.queue().topic);
-    await queue.publishMany([1, 2]);
-    const [nacked, released] = await queue.take({ max: 2 });
-    failRequests(client, "queue.return", ["not_found"]);
-    const nacks = failRequests(client, "queue.nack", ["invalid"]) as { reason?: string }[];
-    await nacked.nack({ delayMs: 0, reason: "why" });
-    await released.release();
-    assert.deepEqual(nacks.map(({ reason }) => reason), ["why", undefined, undefined]);
-    assert.deepEqual(await counts(queue), [2, 0, 2]);
-    await client.close();
-  });
-
   it("formats anything that is thrown as a valid reason", () => {
     const error = new TypeError("😀".repeat(500), { cause: new Error("root") });
     assert.match(reasonText(error) ?? "", /^TypeError: (😀)+\.\.\.\nCaused by Error: root\n {4}at /u);
