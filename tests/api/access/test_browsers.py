@@ -99,7 +99,8 @@ def test_with_tokens_any_host_name_works(fresh, tmp_path):
     token = f"root.{uuid.uuid4().hex}{uuid.uuid4().hex}"
     (tmp_path / "token").write_text(token)
     (tmp_path / "token").chmod(0o600)
-    flags = ["--admin-token-file", str(tmp_path / "token"), "--auth-mode", "required", "--public-metrics"]
+    flags = ["--admin-token-file", str(tmp_path / "token"), "--auth-mode", "required",
+             "--public-metrics"]
     node = fresh(size=1, flags=flags).wait_ready()["n1"]
     page = {"Host": "other.test", "Origin": "http://other.test", **AGENT}
     assert get_key(node, page) == 401

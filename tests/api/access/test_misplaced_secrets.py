@@ -105,8 +105,8 @@ def test_the_log_of_a_node_that_gets_a_secret_as_a_file_name(flag, tmp_path):
     others = ["--tls-cert", cert] if flag == "--tls-key" else []
     for value in WORDS:
         http, rpc, peer = (f"127.0.0.1:{port}" for port in free_ports(3))
-        log = output_of(RUKUND, "--http", http, "--rpc", rpc, "--peer", peer, "--disk-reserve-bytes",
-                        "0", *others, flag, value, cwd=tmp_path)
+        log = output_of(RUKUND, "--http", http, "--rpc", rpc, "--peer", peer,
+                        "--disk-reserve-bytes", "0", *others, flag, value, cwd=tmp_path)
         assert "No such file" in log
         assert_hidden(value, log, flag)
 

@@ -69,7 +69,8 @@ def authority(tmp_path_factory):
 @pytest.fixture(params=["plain", "tls"])
 def node(request, space, authority, tmp_path):
     (tmp_path / "token").write_text(TOKEN)
-    flags = ["--insecure", "--admin-token-file", str(tmp_path / "token"), "--max-unauthenticated-connections", str(MOST)]
+    flags = ["--insecure", "--admin-token-file", str(tmp_path / "token"),
+             "--max-unauthenticated-connections", str(MOST)]
     if request.param == "tls":
         flags += authority.sign("n1", f"DNS:n1,IP:{NODE}").flags
     with space.inside(), Cluster(1, flags=flags, start=False) as cluster:

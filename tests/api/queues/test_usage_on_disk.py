@@ -122,7 +122,8 @@ def test_doctor_counts_outboxes():
 @pytest.mark.slow
 def test_a_token_sees_only_its_own_topics(fresh, tmp_path, monkeypatch):
     (tmp_path / "token").write_text(ADMIN)
-    nodes = fresh(size=1, flags=["--memory-bytes", "128MiB", "--admin-token-file", tmp_path / "token"])
+    nodes = fresh(size=1, flags=["--memory-bytes", "128MiB",
+                                 "--admin-token-file", tmp_path / "token"])
     node = nodes.wait_ready()["n1"]
     ok(node, "/token/create", name="first", role="admin")
     ok(node, "/role/set", name="team", rules=["queue.* b/", "cluster.info"])

@@ -332,8 +332,8 @@ def test_key_files_that_differ_and_key_rotation(fresh, tmp_path):
 def test_a_node_does_not_start_with(tmp_path, flags, text):
     write(tmp_path / "short", "secret\n")
     ports = [word for name in ("http", "rpc", "peer") for word in (f"--{name}", "127.0.0.1:0")]
-    done = subprocess.run([RUKUND, "--data", "data", "--disk-reserve-bytes", "1048576", *ports, *flags],
-                          cwd=tmp_path, text=True, capture_output=True, timeout=20)
+    done = subprocess.run([RUKUND, "--data", "data", "--disk-reserve-bytes", "1048576", *ports,
+                           *flags], cwd=tmp_path, text=True, capture_output=True, timeout=20)
     assert done.returncode != 0 and re.search(text, done.stderr), done.stderr
 
 

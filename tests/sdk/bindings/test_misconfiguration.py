@@ -34,7 +34,8 @@ def secure(authority, tmp_path_factory):
     token = tmp_path_factory.mktemp("token") / "token"
     token.write_text(TOKEN)
     token.chmod(0o600)
-    with tls_cluster(authority, "--admin-token-file", str(token), "--auth-mode", "required") as cluster:
+    with tls_cluster(authority, "--admin-token-file", str(token),
+                     "--auth-mode", "required") as cluster:
         cluster.start()
         cluster.wait_ready()
         yield cluster["n1"]
