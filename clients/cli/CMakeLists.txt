@@ -5,7 +5,7 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 # The commands are at the top level and in jobs. They use the other subdirectories, and never
 # the reverse.
 add_executable(rukun
-    bench.c cache.c certs.c cluster.c complete.c diagnosis.c reachability.c
+    bench.c cache.c certs.c check.c cluster.c complete.c diagnosis.c reachability.c
     doctor.c help.c lines.c lock.c main.c manual.c manual_markdown.c manual_roff.c mask.c once.c
     options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
     usage.c view_failures.c view_generic.c worker.c

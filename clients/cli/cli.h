@@ -25,8 +25,9 @@ enum { CLI_TOPICS_MAX = 64 }; /* of one consume */
 
 /* What stands on the command line after the command's words. */
 struct cli {
-    rukun_client *client; /* opened by cli_client on first use */
-    cli_option_set given; /* a bit for each option that was; see CLI_HAS */
+    rukun_client *client;           /* opened by cli_client on first use */
+    cli_option_set given;           /* a bit for each option that was; see CLI_HAS */
+    const char *typed[CLI_OPTIONS]; /* the word that gave it, which may end in =VALUE */
     bool is_help;
     const char *endpoints;
     const char *cluster;

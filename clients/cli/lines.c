@@ -27,6 +27,8 @@ struct lines {
     uint64_t number;      /* of the line */
     uint64_t all;         /* 0: nobody knows */
     uint64_t first;       /* line of the batch */
+    uint64_t object_line; /* the last line with a JSON object; 0: none */
+    uint64_t text_line;   /* the last line that is not JSON; 0: none */
     bool is_trial;        /* lines are only looked at */
     char end;             /* of a line */
     struct rk_buf input;  /* what is not yet a whole line */
@@ -73,12 +75,32 @@ static int send_batch(struct lines *lines)
     return EXIT_DONE;
 }
 
+/* Text among JSON objects is a title, a comment or a corrupt line, and not a message. */
+static int check_kind(struct lines *lines, struct rk_slice line, struct rk_slice value)
+{
+    if (lines->cli->is_text || lines->cli->is_raw) return EXIT_DONE;
+    if (!rk_slice_is_equal(line, value))
+        lines->text_line = lines->number;
+    else if (rk_slice_trim(line).data[0] == '{')
+        lines->object_line = lines->number;
+    if (lines->text_line == 0 || lines->object_line == 0) return EXIT_DONE;
+    progress_end();
+    fprintf(rk_stderr(),
+            "rukun: %s: line %llu is not JSON, but line %llu is a JSON object; correct or "
+            "remove the line, or use --text to send every line as a string\n",
+            lines->place, (unsigned long long)lines->text_line,
+            (unsigned long long)lines->object_line);
+    return EXIT_USAGE;
+}
+
 static int take_line(struct lines *lines, struct rk_slice line)
 {
     char place[300];
     lines->number++;
     if (!lines->cli->is_raw && line.size > 0 && line.data[line.size - 1] == '\r')
         line.size--;
+    /* Each of several concatenated files can start with a byte order mark. */
+    if (!lines->cli->is_raw) line = rk_encoding_skip_mark(line);
     if (cli_is_blank(line)) return EXIT_DONE;
     (void)snprintf(place, sizeof(place), "%.250s, line %llu", lines->place,
                    (unsigned long long)lines->number);
@@ -86,6 +108,8 @@ static int take_line(struct lines *lines, struct rk_slice line)
     size_t before = lines->values.size;
     rukun_encoding encoding = RUKUN_JSON;
     int code = cli_take(&lines->values, &encoding, lines->cli, line, place);
+    if (code == EXIT_DONE)
+        code = check_kind(lines, line, rk_slice_from(rk_buf_slice(&lines->values), before));
     if (code != EXIT_DONE || lines->is_trial) return code;
     if (lines->count == 0) lines->first = lines->number;
     lines->batch[lines->count++] =

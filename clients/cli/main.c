@@ -5,7 +5,6 @@
 #include <locale.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/commit.h"
 #include "base/text/near.h"
@@ -174,17 +173,6 @@ static int help(const struct cli *cli)
     return refuse_unknown(area, verb != NULL ? verb : "");
 }
 
-/* Scripts may carry options that mean nothing here; somebody who types is told. */
-static void tell_idle_options(const struct cli *cli, const struct cli_command *command)
-{
-    cli_option_set idle = cli->given & ~(command->options | CLI_COMMON);
-    for (int id = 0; id < CLI_OPTIONS && isatty(STDERR_FILENO); id++)
-        if (cli_has_option(idle, id))
-            fprintf(rk_stderr(), "rukun: warning: %s%s%s ignores %s\n", command->area,
-                    command->verb[0] != '\0' ? " " : "", command->verb,
-                    cli_options[id].name);
-}
-
 static int dispatch(struct cli *cli)
 {
     if (cli->is_help) return help(cli);
@@ -218,8 +206,8 @@ static int dispatch(struct cli *cli)
         cli_print_usage(rk_stderr(), command);
         return EXIT_USAGE;
     }
-    tell_idle_options(cli, command);
-    return command->run(cli);
+    int code = cli_check(cli, command);
+    return code == EXIT_DONE ? command->run(cli) : code;
 }
 
 /* What was printed is to be where it was sent, a file on a full disk, say. */

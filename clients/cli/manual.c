@@ -6,6 +6,8 @@
 const char *const manual_introduction[] = {
     "Options can appear anywhere before `--`. What follows `--` is the program to run, or "
     "arguments that start with a hyphen.",
+    "A command rejects an option that is neither global nor listed for it. Names and texts "
+    "must be UTF-8. Paths, values with `--raw` and the program to run can be any bytes.",
     "A TIME is a number with a unit, such as `250ms`, `30s`, `5m`, `1h30m` or `1d`. A "
     "number "
     "without a unit means seconds.",
@@ -87,7 +89,8 @@ static const struct manual_entry details[] = {
      "Prints one line per message: the delivery ID, a tab and the data. Pass "
      "the ID to `queue ack` or `queue nack`. With several topics, the topic and a tab "
      "precede the data."},
-    {"queue ack", "The message options apply to all messages of `--publish`."},
+    {"queue ack",
+     "The message options need `--publish`, and apply to all of its messages."},
     {"queue configure",
      "Settings that are not given keep their values. `queue info` shows them."},
     {"queue subscribe", "While TOPIC has subscriptions, it stores no new messages itself. "

@@ -85,9 +85,14 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word, cha
     const struct cli_option_info *option = &cli_options[id];
     void *field = (char *)cli + option->offset;
     cli->given |= (cli_option_set)1 << id;
+    cli->typed[id] = word;
     char *end = NULL;
+    if (option->kind != CLI_KIND_FLAG && option->kind != CLI_KIND_PATH &&
+        !rk_slice_is_utf8(rk_slice_of_string(value)))
+        return refuse(word, "UTF-8 text");
     switch (option->kind) {
     case CLI_KIND_FLAG: *(bool *)field = true; return EXIT_DONE;
+    case CLI_KIND_PATH:
     case CLI_KIND_TEXT: memcpy(field, &value, sizeof(value)); return EXIT_DONE;
     case CLI_KIND_SPAN: return take_span(field, word, value);
     case CLI_KIND_FORM:

@@ -37,12 +37,13 @@ __extension__ typedef unsigned __int128 cli_option_set;
 _Static_assert(CLI_OPTIONS <= 128, "cli_option_set has a bit for each option");
 
 #define CLI_BIT(option) ((cli_option_set)1 << CLI_##option)
-/* Those that every verb of an area has beside its own. */
+/* The global options, which every command accepts. */
 #define CLI_COMMON (CLI_BIT(ENDPOINTS) | CLI_BIT(CLUSTER) | CLI_BIT(OUTPUT) | CLI_BIT(HELP))
 
 enum cli_kind {
     CLI_KIND_FLAG,
     CLI_KIND_TEXT,
+    CLI_KIND_PATH, /* unlike a text, it need not be UTF-8 */
     CLI_KIND_SPAN,
     CLI_KIND_NUMBER,
     CLI_KIND_PRIORITY,
@@ -78,7 +79,7 @@ struct cli_command {
     const char *verb;      /* "": the area is the whole command */
     const char *arguments; /* as --help shows them */
     const char *summary;
-    cli_option_set options; /* CLI_BIT of those that mean something to it */
+    cli_option_set options; /* CLI_BIT of the options that it accepts */
     int argument_min;
     int argument_max;
     bool needs_command;
@@ -117,6 +118,13 @@ const char *cli_option_doc(const struct cli_command *command, int id);
 
 /* Sorts words into options, arguments and what follows "--". An exit code. */
 int cli_parse(struct cli *cli, int count, char **words);
+
+/* Rejects options that the command lacks, and arguments that are not UTF-8. An exit code.
+ */
+int cli_check(const struct cli *cli, const struct cli_command *command);
+/* Rejects each given option that is neither accepted nor global. The error says that
+ * `subject` has no such option. An exit code. */
+int cli_check_options(const struct cli *cli, cli_option_set accepted, const char *subject);
 
 /* "usage: rukun ..." */
 void cli_print_usage(FILE *out, const struct cli_command *command);

@@ -184,18 +184,20 @@ static int queue_settle(struct cli *cli, bool is_ack)
                                    CLI_HAS(cli, DELAY) ? cli->delay_ms : RUKUN_WAIT_FOREVER,
                                    &err);
         if (status != RUKUN_OK) code = cli_fail(&err);
-        /* Like an item of `results` in the API. An ID that is not UTF-8 is left out. */
-        cli_print_object(
-            cli, json_pack("{s:o*, s:b, s:s*}", "id", json_string(cli->arguments[i]),
-                           is_ack ? "ack" : "ok", status == RUKUN_OK, "code",
-                           status == RUKUN_OK ? NULL : rukun_status_name(status)));
+        /* Like an item of `results` in the API. */
+        cli_print_object(cli,
+                         json_pack("{s:s, s:b, s:s*}", "id", cli->arguments[i],
+                                   is_ack ? "ack" : "ok", status == RUKUN_OK, "code",
+                                   status == RUKUN_OK ? NULL : rukun_status_name(status)));
     }
     return code;
 }
 
 static int queue_ack(struct cli *cli)
 {
-    return CLI_HAS(cli, PUBLISH) ? cli_queue_ack_publish(cli) : queue_settle(cli, true);
+    if (CLI_HAS(cli, PUBLISH)) return cli_queue_ack_publish(cli);
+    int code = cli_check_options(cli, 0, "queue ack without --publish");
+    return code == EXIT_DONE ? queue_settle(cli, true) : code;
 }
 
 static int queue_nack(struct cli *cli)
@@ -410,7 +412,7 @@ static int queue_redrive(struct cli *cli)
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
-    if (done == 0 && !cli->is_quiet) cli_tell_dead_topic(cli);
+    if (done == 0) cli_tell_dead_topic(cli);
     cli_print_count(cli, "queue.redrive", done);
     return EXIT_DONE;
 }

@@ -194,7 +194,7 @@ static int change_all(const struct cli *cli, bool is_redrive, const struct found
         char *request = batch_request(cli, is_redrive, found, &from);
         rukun_error err;
         if (request == NULL)
-            code = cli_misuse("--to is not valid UTF-8");
+            code = out_of_memory();
         else if (!change_batch(&count, cli, is_redrive ? "queue.redrive" : "queue.delete",
                                request, &err))
             code = cli_fail(&err);

@@ -49,10 +49,10 @@ static int schedule_set(struct cli *cli)
                           "such as --every 5m");
     if (CLI_HAS(cli, EVERY) && cli->every_ms == 0)
         return cli_misuse("--every must be longer than 0, such as --every 5m");
-    /* --overlap is an alias of --keep, so it would be ignored without a word. */
-    if (CLI_HAS(cli, KEEP_MS))
-        return cli_misuse("schedule set has no --overlap or --keep; use --no-overlap");
-    if (cli->argument_count == 2 && cli->file == NULL) return save(cli, NULL);
+    bool has_value = cli->argument_count > 2 || cli->file != NULL;
+    if (!has_value && (cli->is_text || cli->is_raw))
+        return cli_misuse("--text and --raw need a VALUE or --file");
+    if (!has_value) return save(cli, NULL);
     struct rk_buf data;
     rukun_encoding encoding = RUKUN_JSON;
     rk_buf_init(&data);

@@ -39,7 +39,7 @@ int cli_queue_configure(struct cli *cli)
     return cli_report(cli, "queue.configure", status, &err);
 }
 
-/* A name that is repeated matches any of its values. NULL: a text is not UTF-8. */
+/* A name that is repeated matches any of its values. NULL: out of memory. */
 static char *filter_of(const struct cli_pairs *headers)
 {
     json_t *filter = json_object();
@@ -86,7 +86,7 @@ int cli_queue_subscribe(struct cli *cli)
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
     char *filter = has_headers ? filter_of(&cli->headers) : NULL;
-    if (has_headers && filter == NULL) return cli_misuse("--header is not valid UTF-8");
+    if (has_headers && filter == NULL) return EXIT_ERROR;
     rukun_error err;
     rukun_error_init(&err);
     bool cuts_off = feeds_consumers(cli, &err);
@@ -115,10 +115,9 @@ static int ack(struct cli *cli, const rukun_follow_up *follow_ups)
         rukun_queue_ack_publish(cli->client, cli->arguments[0], NULL, follow_ups,
                                 (size_t)cli->follow_ups.count, &err);
     if (status != RUKUN_OK) code = cli_fail(&err);
-    cli_print_object(cli,
-                     json_pack("{s:o*, s:b, s:s*}", "id", json_string(cli->arguments[0]),
-                               "ack", status == RUKUN_OK, "code",
-                               status == RUKUN_OK ? NULL : rukun_status_name(status)));
+    cli_print_object(cli, json_pack("{s:s, s:b, s:s*}", "id", cli->arguments[0], "ack",
+                                    status == RUKUN_OK, "code",
+                                    status == RUKUN_OK ? NULL : rukun_status_name(status)));
     return code;
 }
 

@@ -42,5 +42,5 @@ def test_never_two_clusters_at_once(tmp_path):
 
 
 def test_an_error_mentions_an_empty_variable(tmp_path):
-    ask = "rukun --timeout 200ms cluster info 2>&1 | grep -c 'RUKUN_ENDPOINTS is empty' || true"
+    ask = "rukun cluster info 2>&1 | grep -c 'RUKUN_ENDPOINTS is empty' || true"
     assert run(tmp_path, f"{ask}; export RUKUN_ENDPOINTS=; {ask}") == ["0", "1"]

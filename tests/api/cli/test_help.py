@@ -108,14 +108,6 @@ def test_flags_are_true_or_false(shell):
     assert done.returncode == 64 and "--shared: expected true or false" in done.stderr
 
 
-def test_who_types_hears_of_options_without_a_meaning(shell):
-    words = ["rukun", "lock", "list", "--delay", "5s"]
-    assert shell.run(*words).stderr == ""
-    terminal = Terminal(shell, *words)
-    terminal.wait("lock list ignores --delay")
-    assert terminal.close() == 0
-
-
 # --- the manual page
 
 

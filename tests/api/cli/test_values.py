@@ -179,9 +179,9 @@ def take_all(shell, topic):
     return [line.split("\t")[1] for line in lines]
 
 
-LINES = '{"n":1.10}\r\n\r\n"two"\r\nthree and a half\r\n[4]'
+LINES = '[1.10]\r\n\r\n"two"\r\nthree and a half\r\n[4]'
 # Not all of it is JSON, so the file is not called so.
-READ = ['{"n":1.10}', '"two"', '"three and a half"', "[4]"]
+READ = ["[1.10]", '"two"', '"three and a half"', "[4]"]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -191,6 +191,24 @@ def test_each_line_is_a_message(shell, tmp_path, encoding):
     ids = shell.say("rukun", "queue", "publish", topic, "--lines", "--file", path).split("\n")
     assert len(set(ids)) == 4
     assert take_all(shell, topic) == READ
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_concatenated_files_each_have_a_byte_order_mark(shell, tmp_path, encoding):
+    path, topic = tmp_path / "joined", shell.name()
+    path.write_bytes(b"".join(text.encode(encoding) for text in ('{"n":1}\n', "\n", '{"n":2}')))
+    shell.say("rukun", "queue", "publish", topic, "--lines", "--file", path)
+    assert take_all(shell, topic) == ['{"n":1}', '{"n":2}']
+
+
+@pytest.mark.parametrize("text, line", [('orders\n {"n":1}', 1), ('{"n":1}\n"a"\nn":2}', 3)])
+def test_text_among_objects_is_rejected(shell, text, line):
+    publish = ("rukun", "queue", "publish", topic := shell.name(), "--lines")
+    for done in shell.run(*publish, text), shell.run(*publish, text=text + "\n"):
+        assert (done.returncode, done.stdout) == (64, "")
+        assert f"line {line} is not JSON" in done.stderr
+    shell.say(*publish, "--text", text)
+    assert [json.loads(value) for value in take_all(shell, topic)] == text.split("\n")
 
 
 def test_lines_of_old_spreadsheets(shell, tmp_path):
