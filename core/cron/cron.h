@@ -23,6 +23,10 @@ struct rk_cron {
 /* RK_EINVAL: the expression is malformed or matches no date, and `error` says why. */
 RK_MUST_CHECK enum rk_status rk_cron_parse(struct rk_cron *out, struct rk_slice text,
                                            char error[RK_CRON_ERROR_SIZE]);
+/* Also accepts a step above the number of its field's values, which a stored schedule can
+ * have. Such a step selects the first value of its range. */
+RK_MUST_CHECK enum rk_status rk_cron_parse_stored(struct rk_cron *out, struct rk_slice text,
+                                                  char error[RK_CRON_ERROR_SIZE]);
 
 /* The first firing time after `after_ms`, in ms since 1970. Returns 0 if there is none
  * within 50 years or before the year 10000. */

@@ -37,6 +37,7 @@ struct parser {
     struct rk_slice term; /* the list item being parsed */
     uint64_t values[FIELD_COUNT];
     char *error;
+    bool is_new; /* the expression is not stored yet */
 };
 
 __attribute__((format(printf, 2, 3))) static bool fail(const struct parser *parser,
@@ -106,6 +107,12 @@ static bool parse_range(struct parser *parser, struct rk_slice text)
     bool has_step = split(&text, '/', &rest);
     int first = field->min, last = field->max, step = has_step ? number_of(rest) : 1;
     if (step < 1) return fail(parser, "the step after / must be a number above 0");
+    /* The values of a weekday are 0 to 7, but there are only seven days. */
+    int value_count = field->max - field->min + (parser->field != WEEKDAY);
+    if (parser->is_new && step > value_count)
+        return fail(parser,
+                    "the step can be at most %d; use every_ms for a longer interval",
+                    value_count);
     if (!is_word(text, "*", 1)) {
         bool has_last = split(&text, '-', &rest);
         if (!parse_value(&first, parser, text)) return false;
@@ -211,8 +218,8 @@ static enum rk_status reject(char *error, const char *text)
     return RK_EINVAL;
 }
 
-enum rk_status rk_cron_parse(struct rk_cron *out, struct rk_slice text,
-                             char error[RK_CRON_ERROR_SIZE])
+static enum rk_status parse(struct rk_cron *out, struct rk_slice text, bool is_new,
+                            char *error)
 {
     struct rk_slice words[FIELD_COUNT];
     size_t count = split_words(words, text);
@@ -233,10 +240,22 @@ enum rk_status rk_cron_parse(struct rk_cron *out, struct rk_slice text,
         return RK_EINVAL;
     }
     *out = (struct rk_cron){0};
-    struct parser parser = {.cron = out, .error = error};
+    struct parser parser = {.cron = out, .error = error, .is_new = is_new};
     if (!parse_fields(&parser, words, count)) return RK_EINVAL;
     if (rk_cron_next(out, NULL, 0) == 0)
         return reject(error, "the expression never fires: no date matches its "
                              "day-of-month, month and day-of-week");
     return RK_OK;
+}
+
+enum rk_status rk_cron_parse(struct rk_cron *out, struct rk_slice text,
+                             char error[RK_CRON_ERROR_SIZE])
+{
+    return parse(out, text, true, error);
+}
+
+enum rk_status rk_cron_parse_stored(struct rk_cron *out, struct rk_slice text,
+                                    char error[RK_CRON_ERROR_SIZE])
+{
+    return parse(out, text, false, error);
 }

@@ -18,7 +18,7 @@ enum rk_status rk_timetable_init(struct rk_timetable *out,
         out->phase_ms = timing->next_at % timing->every_ms;
         return RK_OK;
     }
-    enum rk_status status = rk_cron_parse(&out->cron, timing->cron, error);
+    enum rk_status status = rk_cron_parse_stored(&out->cron, timing->cron, error);
     if (status != RK_OK) return status;
     return rk_zones_find(&out->zone, zones, timing->timezone, now_ms, error);
 }

@@ -20,7 +20,7 @@ struct rk_timetable {
     uint64_t steps;                     /* how many times were computed */
 };
 
-/* Fails like rk_cron_parse and rk_zones_find. */
+/* Fails like rk_cron_parse_stored and rk_zones_find. */
 RK_MUST_CHECK enum rk_status rk_timetable_init(struct rk_timetable *out,
                                                const struct rk_schedule_timing *timing,
                                                struct rk_zones *zones, uint64_t now_ms,

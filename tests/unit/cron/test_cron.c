@@ -172,6 +172,12 @@ static void test_errors(void **state)
         {"CRON_TZ=Europe/Berlin 0 2 * * *", "pass the zone in timezone"},
         {"TZ=UTC @daily", "pass the zone in timezone"},
         {"*/0 * * * *", "the step"},
+        {"*/61 * * * * *", "at most 60"},
+        {"5-50/61 * * * *", "at most 60"},
+        {"0 */25 * * *", "at most 24"},
+        {"0 0 */32 * *", "at most 31"},
+        {"0 0 1 */13 *", "at most 12"},
+        {"0 0 * * */8", "at most 7"},
         {"0 0 * * 1#6", "must be 1-5"},
         {"0 0 30 2 *", "never fires"},
         {"0 0 */20 * 1#2", "never fires"},
@@ -183,6 +189,18 @@ static void test_errors(void **state)
                          RK_EINVAL);
         if (strstr(error, cases[i][1]) == NULL) fail_msg("%s: %s", cases[i][0], error);
     }
+}
+
+static void test_large_steps(void **state)
+{
+    (void)state;
+    char error[RK_CRON_ERROR_SIZE];
+    struct rk_cron cron;
+    struct rk_slice largest = RK_SLICE_LITERAL("*/60 */60 */24 */31 */12 */7");
+    assert_int_equal(rk_cron_parse(&cron, largest, error), RK_OK);
+    struct rk_slice stored = RK_SLICE_LITERAL("*/90 * * * *");
+    assert_int_equal(rk_cron_parse_stored(&cron, stored, error), RK_OK);
+    assert_int_equal(cron.minutes, 1);
 }
 
 static void test_zone_rules(void **state)
@@ -247,9 +265,10 @@ static void test_zone_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_dates),     cmocka_unit_test(test_firing_times),
-        cmocka_unit_test(test_errors),    cmocka_unit_test(test_zone_rules),
-        cmocka_unit_test(test_bad_zones), cmocka_unit_test(test_zone_names),
+        cmocka_unit_test(test_dates),      cmocka_unit_test(test_firing_times),
+        cmocka_unit_test(test_errors),     cmocka_unit_test(test_large_steps),
+        cmocka_unit_test(test_zone_rules), cmocka_unit_test(test_bad_zones),
+        cmocka_unit_test(test_zone_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
