@@ -333,9 +333,16 @@ enum rk_status rk_redis_url_parse(struct rk_redis_url *out, const char *text,
 
     rest = cut(rk_slice_of_string(text), '?', &query);
     parsing.may_be_password = query.size > 0 && memchr(query.data, '@', query.size) != NULL;
-    status = read_authority(&parsing, cut(rest, '/', &path));
+    struct rk_slice authority = cut(rest, '/', &path);
+    status = read_authority(&parsing, authority);
     if (status == RK_OK) status = read_path(&parsing, path);
     if (status == RK_OK) status = read_query(&parsing, query);
+    /* A / or ? in a password ends the authority early, and leaves its @ behind. */
+    if (status == RK_EINVAL && err != NULL && strchr(text + authority.size, '@') != NULL) {
+        struct rk_redis_error first = *err;
+        (void)refuse(&parsing, "%s; in a password, write / as %%2F and ? as %%3F",
+                     first.text);
+    }
     if (status != RK_OK) rk_redis_url_fini(out);
     return status;
 }
