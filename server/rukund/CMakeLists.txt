@@ -54,6 +54,7 @@ rukund_library(rk_rukund_config
     SOURCES config/config.c config/config_file.c config/config_names.c config/config_pages.c
         config/config_print.c config/config_reference.c config/config_tls.c config/settings.c
         config/settings_docs.c config/config_sqs.c config/config_standalone.c
+        config/config_bootstrap.c
     DEPENDS rk_rukund_sys rk_redis)
 rukund_library(rk_rukund_net
     SOURCES net/answers.c net/buffers.c net/gate.c net/reactor.c net/stream.c net/tls.c

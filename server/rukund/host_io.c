@@ -143,6 +143,19 @@ static void io_store_write(void *context, const struct rk_host_store_batch *batc
     worker->engine.ops->store_write(&worker->engine, batch);
 }
 
+/* A node gets its number when it bootstraps or joins a cluster. */
+static enum rk_status check_bootstrap(struct rk_worker *worker)
+{
+    struct rk_host_status status;
+    const char *error = rk_config_bootstrap_error(worker->config);
+    if (error == NULL) return RK_OK;
+    rk_host_status(worker->host, &status);
+    if (status.number != 0) return RK_OK;
+    rk_log_event(&worker->log, RK_LOG_ERROR, "cannot start without data",
+                 RK_LOG_TEXT("reason", error));
+    return RK_EINVAL;
+}
+
 enum rk_status rk_worker_open_host(struct rk_worker *worker)
 {
     const struct rk_config *config = worker->config;
@@ -213,7 +226,7 @@ enum rk_status rk_worker_open_host(struct rk_worker *worker)
     if (status == RK_ECORRUPT) rk_remedy_log(&worker->log, worker->config);
     if (status == RK_EDENIED) rk_remedy_log_owner(&worker->log, config->data);
     if (status == RK_EFULL) say_free_space(worker);
-    return status;
+    return status == RK_OK ? check_bootstrap(worker) : status;
 }
 
 enum rk_status rk_worker_open_disk(struct rk_worker *worker)

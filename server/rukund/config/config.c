@@ -212,18 +212,21 @@ static enum rk_status check_former_folder(struct loading *loading, const char *t
                 former, folder, loading->source);
 }
 
-/* Records which of its names a setting was given under. Both in one source are an error,
- * because the environment has no order that could decide between them. */
+/* Records which of its names a setting was given under. Only a flag can be repeated, so
+ * that a wrapper can override the flags before its own. */
 static enum rk_status take_name(struct loading *loading, const struct rk_setting *row,
-                                const char *name)
+                                const char *name, enum rk_value_place place)
 {
     struct rk_config_origin *origin = &loading->config->origins[row - rk_settings];
     bool is_deprecated = !rk_setting_is_name(row->name, name);
-    if (origin->is_deprecated != is_deprecated &&
-        strcmp(origin->source, loading->source) == 0)
+    bool is_repeated = strcmp(origin->source, loading->source) == 0;
+    if (is_repeated && origin->is_deprecated != is_deprecated)
         return fail(loading, RK_EINVAL,
                     "%s and %s are the same setting; remove one of them (%s)", row->name,
                     rk_setting_name(row, true), loading->source);
+    if (is_repeated && place != RK_VALUE_OF_FLAG)
+        return fail(loading, RK_EINVAL, "%s: is set twice; remove one of them (%s)",
+                    name_of(loading, row), loading->source);
     origin->is_deprecated = is_deprecated;
     return RK_OK;
 }
@@ -234,7 +237,7 @@ static enum rk_status take_typed(struct loading *loading, const struct rk_settin
                                  enum rk_value_place place)
 {
     char why[RK_CONFIG_WHY_MAX];
-    enum rk_status status = take_name(loading, row, name);
+    enum rk_status status = take_name(loading, row, name, place);
     if (status != RK_OK) return status;
     char *copy = rk_strdup(typed);
     if (copy == NULL) return fail(loading, RK_ENOMEM, "out of memory");
@@ -280,7 +283,12 @@ static enum rk_status load_file(struct loading *loading, const char *path)
     return fail(loading, status, "%.200s: line %u: %.280s", path, (unsigned)line, why);
 }
 
-/* Unknown variables are not an error: see rk_config_warn_unknown. */
+static bool has_text(const struct rk_config *config, const struct rk_setting *row)
+{
+    const void *field = (const char *)config + row->offset;
+    return row->kind == RK_SETTING_TEXT && (*(char *const *)field)[0] != '\0';
+}
+
 static enum rk_status load_environment(struct loading *loading, char *const *environment)
 {
     loading->source = "environment";
@@ -294,9 +302,19 @@ static enum rk_status load_environment(struct loading *loading, char *const *env
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - at), at);
         const struct rk_setting *row = rk_setting_find(name);
         if (row == NULL) continue;
+        bool is_in_file =
+            strcmp(loading->config->origins[row - rk_settings].source, "file") == 0 &&
+            has_text(loading->config, row);
         enum rk_status status =
             take_typed(loading, row, name, equals + 1, RK_VALUE_OF_VARIABLE);
         if (status != RK_OK) return status;
+        /* Compose and shells expand an unset variable to nothing. Only for `sqs` is that a
+         * documented value. */
+        if (is_in_file && !has_text(loading->config, row) && strcmp(row->name, "sqs") != 0)
+            return fail(loading, RK_EINVAL,
+                        "%s%s is empty and would hide the value of %s in the configuration "
+                        "file; unset the variable, or remove the line",
+                        prefix, name, row->name);
     }
     return RK_OK;
 }
@@ -365,6 +383,7 @@ static enum rk_status take_flag(struct loading *loading, int argc, char *const *
 static enum rk_status walk_flags(struct loading *loading, int argc, char *const *argv,
                                  const char **config_path)
 {
+    bool has_config = false;
     loading->source = "flag";
     for (int i = 1; i < argc; i++) {
         char name[RK_SETTING_NAME_SIZE];
@@ -373,6 +392,10 @@ static enum rk_status walk_flags(struct loading *loading, int argc, char *const 
         enum rk_status status = take_flag(loading, argc, argv, &i, name, &value);
         if (status != RK_OK) return status;
         if (strcmp(name, "config") == 0) {
+            if (has_config)
+                return fail(loading, RK_EINVAL,
+                            "--config is given twice; rukund reads only one file");
+            has_config = true;
             if (config_path != NULL) *config_path = value;
             continue;
         }
@@ -557,7 +580,8 @@ enum rk_status rk_config_load(struct rk_config *config, int argc, char *const *a
     status = walk_flags(&loading, argc, argv, &path);
     if (status != RK_OK) return status;
     if (config->action != RK_CONFIG_RUN && config->action != RK_CONFIG_CHECK) return RK_OK;
-    if (path != NULL) status = load_file(&loading, path);
+    status = rk_config_check_variables(environment, error);
+    if (status == RK_OK && path != NULL) status = load_file(&loading, path);
     if (status == RK_OK) status = load_environment(&loading, environment);
     if (status == RK_OK) status = walk_flags(&loading, argc, argv, NULL);
     if (status == RK_OK) status = check_all(&loading);

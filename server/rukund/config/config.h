@@ -58,9 +58,12 @@ RK_MUST_CHECK enum rk_status rk_config_load(struct rk_config *config, int argc,
                                             char error[RK_CONFIG_ERROR_MAX]);
 void rk_config_fini(struct rk_config *config);
 
-/* Prints a line for each RUKUND_ variable that names no setting. Such a variable does not
- * stop the node, because orchestrators and scripts set their own. */
-void rk_config_warn_unknown(char *const *environment, FILE *out);
+/* RK_EINVAL: a variable looks like a setting, but would be ignored. `error` names it. */
+RK_MUST_CHECK enum rk_status rk_config_check_variables(char *const *environment,
+                                                       char error[RK_CONFIG_ERROR_MAX]);
+/* Why a node without data must not start with these `peers`, or NULL. A node with data
+ * takes its members from there. */
+const char *rk_config_bootstrap_error(const struct rk_config *config);
 /* Prints a line for each setting that was given under its deprecated name. */
 void rk_config_warn_deprecated(const struct rk_config *config, FILE *out);
 

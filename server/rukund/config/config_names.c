@@ -3,6 +3,7 @@
 #include "rukund/config/settings.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -74,33 +75,58 @@ const char *rk_setting_nearest(const char *name)
     return nearest != NULL ? nearest : related;
 }
 
-/* Kubernetes and Docker set such variables for a service whose name starts with "rukund".
- */
-static bool is_service_link(const char *name)
+/* Kubernetes sets these for every service in the namespace, such as one named "rukund". */
+static bool is_service_variable(const char *variable)
 {
-    return strstr(name, "service-") != NULL || strncmp(name, "port", 4) == 0 ||
-           strstr(name, "-port") != NULL;
+    static const char *const patterns[] = {
+        "*_SERVICE_HOST=*", "*_SERVICE_PORT=*",    "*_SERVICE_PORT_*=*",
+        "*_PORT=*p://*",    "*_PORT_[0-9]*_*P*=*",
+    };
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+        if (fnmatch(patterns[i], variable, 0) == 0) return true;
+    return false;
 }
 
-void rk_config_warn_unknown(char *const *environment, FILE *out)
+/* Spells the rest of the variable's name as a setting. False: it lacks the prefix. */
+static bool name_after(char out[RK_SETTING_NAME_SIZE], const char *variable,
+                       const char *prefix)
 {
-    static const char prefix[] = "RUKUND_";
+    if (strncmp(variable, prefix, strlen(prefix)) != 0) return false;
+    const char *rest = variable + strlen(prefix);
+    (void)snprintf(out, RK_SETTING_NAME_SIZE, "%.*s", (int)strcspn(rest, "="), rest);
+    for (char *at = out; *at != '\0'; at++)
+        *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
+    return true;
+}
+
+enum rk_status rk_config_check_variables(char *const *environment,
+                                         char error[RK_CONFIG_ERROR_MAX])
+{
     for (; *environment != NULL; environment++) {
-        if (strncmp(*environment, prefix, sizeof(prefix) - 1) != 0) continue;
-        const char *typed = *environment + sizeof(prefix) - 1;
-        int size = (int)strcspn(typed, "=");
+        const char *variable = *environment;
+        int size = (int)strcspn(variable, "=");
         char name[RK_SETTING_NAME_SIZE];
-        (void)snprintf(name, sizeof(name), "%.*s", size, typed);
-        for (char *at = name; *at != '\0'; at++)
-            *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
-        if (rk_setting_find(name) != NULL || strcmp(name, "config") == 0 ||
-            is_service_link(name))
-            continue;
-        const char *nearest = rk_setting_nearest(name);
-        (void)fprintf(out, "rukund: ignoring %s%.*s: unknown setting", prefix, size, typed);
-        if (nearest != NULL) (void)fprintf(out, "; did you mean \"%s\"?", nearest);
-        (void)fputc('\n', out);
+        if (name_after(name, variable, "RUKUND_") && rk_setting_find(name) == NULL &&
+            strncmp(variable, "RUKUND_CONFIG=", 14) != 0 &&
+            !is_service_variable(variable)) {
+            const char *nearest = rk_setting_nearest(name);
+            (void)snprintf(error, RK_CONFIG_ERROR_MAX, "%.*s: unknown setting; %s%s%s",
+                           size, variable, nearest != NULL ? "did you mean \"" : "",
+                           nearest != NULL ? nearest : "unset the variable",
+                           nearest != NULL ? "\"?" : "");
+            return RK_EINVAL;
+        }
+        /* RUKUN_CLUSTER is also a variable of the clients. */
+        if (name_after(name, variable, "RUKUN_") && strcmp(name, "cluster") != 0 &&
+            (rk_setting_find(name) != NULL || strcmp(name, "config") == 0)) {
+            (void)snprintf(error, RK_CONFIG_ERROR_MAX,
+                           "%.*s: the variables of rukund start with RUKUND_; rename it to "
+                           "RUKUND%.*s, or unset it",
+                           size, variable, size - 5, variable + 5);
+            return RK_EINVAL;
+        }
     }
+    return RK_OK;
 }
 
 void rk_config_warn_deprecated(const struct rk_config *config, FILE *out)

@@ -248,21 +248,6 @@ static void survives_want_of_memory(void **state)
     fail();
 }
 
-static void names_unknown_variables(void **state)
-{
-    (void)state;
-    char text[256] = "";
-    char typo[] = "RUKUND_MAX_CONECTIONS=20", known[] = "RUKUND_GROUPS=3";
-    char file[] = "RUKUND_CONFIG=f", host[] = "RUKUND_SERVICE_HOST=h";
-    char port[] = "RUKUND_NODES_PORT_7400_TCP=t", other[] = "HOME=/";
-    char *const environment[] = {known, file, typo, host, port, other, NULL};
-    FILE *out = fmemopen(text, sizeof(text), "w");
-    rk_config_warn_unknown(environment, out);
-    assert_int_equal(fclose(out), 0);
-    assert_string_equal(text, "rukund: ignoring RUKUND_MAX_CONECTIONS: unknown setting; "
-                              "did you mean \"max-connections\"?\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -274,7 +259,6 @@ int main(void)
         cmocka_unit_test(names_what_is_wrong),
         cmocka_unit_test(prints_what_is_in_force),
         cmocka_unit_test(reference_is_in_docs),
-        cmocka_unit_test(names_unknown_variables),
         cmocka_unit_test(survives_want_of_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
