@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { reasonText } from "../src/queue/reason";
-import { collect, counts, failRequests, until, useNode } from "./fixture";
+import { collect, counts, until, useNode } from "./fixture";
 
 describe("queues, schedules, limiters and quotas", () => {
   const fixture = useNode();
