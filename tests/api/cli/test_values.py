@@ -86,7 +86,7 @@ def test_numbers_beyond_64_bits_are_refused(shell):
         ["lock", "list", "--limit", "9" * 20],
     ):
         done = shell.run("rukun", *words)
-        assert done.returncode == 64 and words[-1] in done.stderr
+        assert done.returncode == 64 and "integer" in done.stderr
 
 
 def test_a_token_does_not_live_for_no_time(shell):
