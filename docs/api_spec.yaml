@@ -967,7 +967,7 @@ paths:
     post:
       operationId: "queue.consume"
       summary: "Receive messages"
-      description: "Delivers ready messages and hides them from other consumers for the visibility timeout. A message that is not acknowledged in that time is redelivered. If no message is ready, or the topic is paused or does not exist, the response is `{\"message\": null}`, or `{\"messages\": []}` with `max`.\n\nPermission: `queue.consume`. Built-in roles: `admin`, `app`."
+      description: "Delivers ready messages and hides them from other consumers for the visibility timeout. A message that is not acknowledged in that time is redelivered. If no message is ready, or the topic is paused or does not exist, the response is `{\"message\": null}`, or `{\"messages\": []}` with `max`. A JSON response omits a message that has no JSON form, and the node nacks that delivery with the reason.\n\nPermission: `queue.consume`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -8628,6 +8628,9 @@ components:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `message`. JSON only."
+              encoding:
+                type: "string"
+                description: "`msgpack` if `message_base64` holds a msgpack value that has no JSON form. JSON only."
               state:
                 type: "string"
                 description: "`ready`, `delayed`, `in_flight` or `dead`."
@@ -12054,6 +12057,9 @@ components:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `data`. JSON only."
+              encoding:
+                type: "string"
+                description: "`msgpack` if `data_base64` holds a msgpack value that has no JSON form. JSON only."
               headers:
                 type: "object"
                 additionalProperties:
@@ -14644,6 +14650,9 @@ components:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `result`. JSON only."
+              encoding:
+                type: "string"
+                description: "`msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only."
               reason:
                 type: "string"
                 description: "Why the last delivery of a dead job failed, if known."
@@ -15008,6 +15017,9 @@ components:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `result`. JSON only."
+              encoding:
+                type: "string"
+                description: "`msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only."
             required:
               - "id"
               - "state"

@@ -99,7 +99,8 @@ rukund_library(rk_rukund_http
         http/http_backup.c http/http_browser.c http/http_cache.c http/http_call.c
         http/http_connection.c http/http_events.c http/http_fields.c http/http_login.c
         http/http_message.c http/http_page.c http/http_raw.c http/http_read.c http/http_response.c
-        http/http_diagnosis.c http/http_trace.c http/http_value.c http/media.c http/parser.c
+        http/http_diagnosis.c http/http_trace.c http/http_unreadable.c
+        http/http_value.c http/media.c http/parser.c
     DEPENDS rk_rukund_listener rk_llhttp)
 add_subdirectory(sqs)
 rukund_library(rk_rukund_commands

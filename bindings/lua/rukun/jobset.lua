@@ -86,6 +86,9 @@ function JobSet:results(options)
         if row.result_base64 then
             row.result, row.result_base64 = core.decode_base64(row.result_base64), nil
         end
+        -- A result that Lua cannot decode stays as its bytes, and keeps `encoding`.
+        local decoded = row.encoding and values.decode(row.result, core.MSGPACK)
+        if decoded ~= nil then row.result, row.encoding = decoded, nil end
     end
     return rows
 end

@@ -212,7 +212,7 @@ local function decode_string(text, at)
     end
 end
 
-local function decode_number(text, at)
+local function decode_number(text, at, on_inexact)
     local stop = select(2, text:find("^-?%d+", at))
     if not stop or text:find("^-?0%d", at) then fail("at %d: invalid value", at) end
     local is_integer = true
@@ -224,7 +224,10 @@ local function decode_number(text, at)
     local number = tonumber(digits)
     if not is_integer then return number * 1.0, stop + 1 end
     -- Beyond 64 bits with sign there are floats: those that lose nothing.
-    if versions.type_of(number) == "float" and string.format("%.0f", number) ~= digits then
+    local may_be_rounded = versions.type_of(number) == "float" or
+        not math.type and math.abs(number) == 2 ^ 53
+    if may_be_rounded and string.format("%.0f", number) ~= digits then
+        if on_inexact then return on_inexact(digits), stop + 1 end
         fail("at %d: the integer %s does not fit a Lua number", at, digits)
     end
     return number, stop + 1
@@ -232,12 +235,12 @@ end
 
 local decode_value
 
-local function decode_array(text, at, depth)
+local function decode_array(text, at, depth, on_inexact)
     local items = json.array({})
     at = skip(text, at + 1)
     if text:sub(at, at) == "]" then return items, at + 1 end
     while true do
-        items[#items + 1], at = decode_value(text, at, depth)
+        items[#items + 1], at = decode_value(text, at, depth, on_inexact)
         at = skip(text, at)
         local char = text:sub(at, at)
         if char == "]" then return items, at + 1 end
@@ -246,7 +249,7 @@ local function decode_array(text, at, depth)
     end
 end
 
-local function decode_object(text, at, depth)
+local function decode_object(text, at, depth, on_inexact)
     local members = {}
     at = skip(text, at + 1)
     if text:sub(at, at) == "}" then return members, at + 1 end
@@ -257,7 +260,7 @@ local function decode_object(text, at, depth)
         key, at = decode_string(text, at)
         at = skip(text, at)
         if text:sub(at, at) ~= ":" then fail("at %d: expected :", at) end
-        members[key], at = decode_value(text, at + 1, depth)
+        members[key], at = decode_value(text, at + 1, depth, on_inexact)
         at = skip(text, at)
         local char = text:sub(at, at)
         if char == "}" then return members, at + 1 end
@@ -268,24 +271,24 @@ end
 
 local words = { t = { "true", true }, f = { "false", false }, n = { "null", json.null } }
 
-function decode_value(text, at, depth)
+function decode_value(text, at, depth, on_inexact)
     at = skip(text, at)
     local char = text:sub(at, at)
     if char == '"' then return decode_string(text, at) end
     if char == "{" or char == "[" then
         if depth == DEPTH_MAX then fail("at %d: nested deeper than %d", at, DEPTH_MAX) end
         local decode = char == "{" and decode_object or decode_array
-        return decode(text, at, depth + 1)
+        return decode(text, at, depth + 1, on_inexact)
     end
     local word = words[char]
     if word and text:sub(at, at + #word[1] - 1) == word[1] then
         return word[2], at + #word[1]
     end
-    return decode_number(text, at)
+    return decode_number(text, at, on_inexact)
 end
 
-function json.decode(text)
-    local ok, result, after = pcall(decode_value, text, 1, 0)
+local function decode(text, on_inexact)
+    local ok, result, after = pcall(decode_value, text, 1, 0, on_inexact)
     if not ok then
         if type(result) == "table" and result.json then return nil, "json: " .. result.json end
         error(result, 0)
@@ -294,5 +297,10 @@ function json.decode(text)
     if after <= #text then return nil, string.format("json: at %d: trailing data", after) end
     return result
 end
+
+function json.decode(text) return decode(text) end
+
+--- Like decode, but on_inexact(digits) gives the value of an integer that does not fit a number.
+json.decode_inexact = decode
 
 return json

@@ -2,6 +2,7 @@
 -- again at another node, under the same number, where an answer was lost.
 
 local decode = require "rukun.resty_json"
+local deliveries = require "rukun.resty_deliveries"
 local encode = require "rukun.resty_encode"
 local http = require "rukun.resty_http"
 local json = require "rukun.json"
@@ -182,8 +183,9 @@ end
 
 -- A route has the start of a request, and a function that turns the response into a table.
 local function json_route(operation)
+    local read = operation == "queue.consume" and deliveries.decode or decode
     return { start = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n" .. HEAD,
-             read = function(_, _, text) return decode(text) end }
+             read = function(_, _, text) return read(text) end }
 end
 
 -- The response of a /raw route as that of cache.get. Asking for JSON by name would also mark
@@ -302,6 +304,7 @@ local function requeue_unreceived(self, request)
     for _, delivery in ipairs(answer and (answer.messages or { answer }) or {}) do
         ids[#ids + 1] = delivery.id
     end
+    for id in pairs(answer and answer.unreadable or {}) do ids[#ids + 1] = id end
     return is_decided and (#ids == 0 or insist(self, "queue.return", { ids = ids }))
 end
 
@@ -373,6 +376,12 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
         recover_later(self, identity, 0)
     else
         settle(identity, seq)
+    end
+    if operation == "queue.consume" and answer and answer.unreadable then
+        for id, reason in pairs(answer.unreadable) do
+            insist(self, "queue.nack", { id = id, reason = reason })
+        end
+        answer.unreadable = nil
     end
     if waits and is_broken_wait(operation, code) then
         if change then leases.resolve(change) end

@@ -1,7 +1,4 @@
-/* peek.c - rukun queue peek.
- *
- * A msgpack message with nested binary data has no JSON form, so a page that contains one
- * cannot be converted as a whole. That page is read again and converted line by line. */
+/* peek.c - rukun queue peek. */
 #include "cli/cli.h"
 
 #include <jansson.h>
@@ -11,7 +8,6 @@
 
 #include "base/secrets/stderr.h"
 #include "cli/jobs/matches.h"
-#include "cli/terminal/progress.h"
 
 enum { LIMIT_DEFAULT = 100 };
 
@@ -125,25 +121,6 @@ void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli)
         if (strcmp(cli->state, states[i]) == 0) opts->state = (rukun_message_state)i;
 }
 
-static int peek_by_line(const struct cli *cli)
-{
-    rukun_peek_opts opts;
-    cli_peek_opts(&opts, cli);
-    rukun_error err;
-    rukun_error_init(&err);
-    rukun_list *list = NULL;
-    if (rukun_queue_peek(&list, cli->client, cli->arguments[0], &opts, &err) != RUKUN_OK)
-        return cli_fail(&err);
-    struct page page;
-    page_init(&page, cli);
-    for (size_t i = 0; i < rukun_list_count(list); i++)
-        (void)page_add(&page, rukun_list_peeked(list, i));
-    int code = page_print(&page, cli, rukun_list_after(list));
-    rk_buf_fini(&page.text);
-    rukun_list_free(list);
-    return code;
-}
-
 static int peek_matches(struct cli *cli)
 {
     struct page page;
@@ -164,19 +141,5 @@ int cli_queue_peek(struct cli *cli)
                                  {"after", cli->after, 0, false},
                                  {"dead", NULL, 0, cli->is_dead},
                                  {"state", cli->state, 0, false}};
-    int code = EXIT_DONE;
-    if (cli_client(cli, &code) == NULL) return code;
-    char *request = cli_object(fields, 5);
-    rukun_error err;
-    rukun_error_init(&err);
-    rukun_text *text = NULL;
-    progress_begin("queue.peek");
-    rukun_status status = rukun_call(&text, cli->client, "queue.peek", request, &err);
-    progress_end();
-    free(request);
-    if (status == RUKUN_ECONVERT) return peek_by_line(cli);
-    if (status != RUKUN_OK) return cli_fail(&err);
-    cli_print(cli, "queue.peek", rukun_text_data(text), rukun_text_size(text));
-    rukun_text_free(text);
-    return EXIT_DONE;
+    return cli_call_with(cli, "queue.peek", fields, 5);
 }

@@ -1274,6 +1274,8 @@ type JobsetResult struct {
 	State string `msgpack:"state"`
 	// The `value` from `queue.ack`, if any.
 	Result Value `msgpack:"result,omitempty"`
+	// `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only.
+	Encoding string `msgpack:"encoding,omitempty"`
 	// Why the last delivery of a dead job failed, if known.
 	Reason string `msgpack:"reason,omitempty"`
 }
@@ -1980,6 +1982,8 @@ type QueueConfigureResponse struct {
 // Delivers ready messages and hides them from other consumers for the visibility timeout. A message
 // that is not acknowledged in that time is redelivered. If no message is ready, or the topic is
 // paused or does not exist, the response is `{"message": null}`, or `{"messages": []}` with `max`.
+// A JSON response omits a message that has no JSON form, and the node nacks that delivery with the
+// reason.
 //
 // Permission: `queue.consume`. Built-in roles: `admin`, `app`.
 //
@@ -2393,6 +2397,8 @@ type QueueFinishedJob struct {
 	EndedAt int64 `msgpack:"ended_at"`
 	// The `value` from `queue.ack`, if it has at most 1 KiB. `queue.job` returns larger ones.
 	Result Value `msgpack:"result,omitempty"`
+	// `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only.
+	Encoding string `msgpack:"encoding,omitempty"`
 }
 
 // QueueHistoryRequest is the request of `queue.history`.
@@ -2777,6 +2783,8 @@ type QueuePeekMessage struct {
 	MessageID string `msgpack:"message_id"`
 	// Message body.
 	Message Value `msgpack:"message"`
+	// `msgpack` if `message_base64` holds a msgpack value that has no JSON form. JSON only.
+	Encoding string `msgpack:"encoding,omitempty"`
 	// `ready`, `delayed`, `in_flight` or `dead`.
 	State string `msgpack:"state"`
 	// Number of deliveries so far.
@@ -3672,6 +3680,8 @@ type Schedule struct {
 	Topic string `msgpack:"topic"`
 	// Message body.
 	Data Value `msgpack:"data"`
+	// `msgpack` if `data_base64` holds a msgpack value that has no JSON form. JSON only.
+	Encoding string `msgpack:"encoding,omitempty"`
 	// Message headers, without the two that the scheduler adds.
 	Headers map[string]string `msgpack:"headers,omitempty"`
 	// Priority of the messages. Absent if 0.

@@ -1,4 +1,5 @@
 /* The OpenAPI document: its frame, and the operations from their table. */
+#include "api/encoding/reply_parts.h"
 #include "api/docs/schema.h"
 
 #include "api/http_limits.h"
@@ -152,6 +153,15 @@ static void add_base64(json_t *properties, const char *name)
                                   "`. JSON only."));
 }
 
+static void add_encoding(json_t *properties, const char *name)
+{
+    json_object_set_new(properties, "encoding",
+                        json_pack("{s:s, s:s++}", "type", "string", "description",
+                                  "`msgpack` if `", name,
+                                  "_base64` holds a msgpack value that has no JSON form. "
+                                  "JSON only."));
+}
+
 /* In msgpack a value may be given as JSON text, which keeps all digits of its numbers. */
 static void add_json_text(json_t *properties, const char *name)
 {
@@ -288,6 +298,8 @@ static void add_parts(json_t *schema, const struct rk_shape *shape, enum rk_op o
                             json_string(rk_doc_of_response_field(op, path)->text));
         json_object_set_new(properties, part->name, member);
         if (part->kind == RK_PART_VALUE) add_base64(properties, part->name);
+        if (part->kind == RK_PART_VALUE && rk_op_lists_msgpack(op))
+            add_encoding(properties, part->name);
         if (!is_present || part->when != RK_WHEN_ALWAYS) continue;
         if (part->kind == RK_PART_VALUE)
             append_to(schema, "allOf",

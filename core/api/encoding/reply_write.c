@@ -50,6 +50,25 @@ static void write_parts(struct rk_out *out, struct rk_out_map *map,
                         const struct rk_shape *shape, const struct rk_reply *reply,
                         const void *base);
 
+static void write_value(struct rk_out *out, struct rk_out_map *map,
+                        const struct rk_part *part, const struct rk_reply *reply,
+                        struct rk_value value)
+{
+    const struct rk_out_map before = *map;
+    size_t start = out->buf->size;
+    bool has_fallback = out->status == RK_OK && value.encoding == RK_ENCODING_MSGPACK &&
+                        rk_op_lists_msgpack(reply->op);
+    rk_out_value(out, map, part->name, part->name_size, value);
+    if (out->status != RK_ECONVERT || !has_fallback) return;
+    out->status = RK_OK;
+    out->buf->size = start;
+    *map = before;
+    rk_out_value(out, map, part->name, part->name_size,
+                 (struct rk_value){value.bytes, RK_ENCODING_RAW});
+    rk_out_key(out, map, "encoding", 8);
+    rk_out_text(out, RK_SLICE_LITERAL("msgpack"));
+}
+
 /* A conversion that fails in a line names the line. */
 static void name_line(struct rk_out *out, const char *list, uint32_t index)
 {
@@ -110,8 +129,8 @@ static void write_parts(struct rk_out *out, struct rk_out_map *map,
                 map->count++;
                 break;
             }
-            rk_out_value(out, map, part->name, part->name_size,
-                         *(const struct rk_value *)rk_part_member(part, base));
+            write_value(out, map, part, reply,
+                        *(const struct rk_value *)rk_part_member(part, base));
             break;
         case RK_PART_LIST:
             rk_out_key(out, map, part->name, part->name_size);

@@ -33,8 +33,11 @@ static void on_piece(struct rk_answers *answers)
 static void refuse(struct http_answer *answer, enum rk_status status, struct rk_slice body)
 {
     struct http_request *in = answer->in;
-    answer_free(in);
-    rk_http_send(in, rk_status_info(status)->http, in->answer.problem, body);
+    in->cancel = in->drained = NULL;
+    if (status != RK_ECONVERT || !rk_http_omit_unreadable(in, &answer->answer->reply))
+        rk_http_send(in, rk_status_info(status)->http, in->answer.problem, body);
+    rk_answers_fini(&answer->answers);
+    rk_free(answer);
 }
 
 /* The first piece follows when the headers have been written. */

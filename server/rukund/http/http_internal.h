@@ -155,6 +155,12 @@ void rk_http_send(struct http_request *in, int code, const char *type,
                   struct rk_slice body);
 /* Sends a reply's document or problem in the encoding of in->answer. */
 void rk_http_reply(struct http_request *in, const struct rk_reply *reply);
+/* The same after rk_http_reply_headers. */
+void rk_http_reply_body(struct http_request *in, const struct rk_reply *reply);
+/* For a reply that has failed to convert to JSON. Responds to a consume without the
+ * messages that cannot be converted, and fails their deliveries. False: nothing was sent,
+ * because it is another operation or memory is short. */
+bool rk_http_omit_unreadable(struct http_request *in, const struct rk_reply *reply);
 /* See rk_protocol.reject. */
 enum rk_status rk_http_reject(struct rk_listener *listener, struct rk_buf *out,
                               const struct rk_reply *problem);

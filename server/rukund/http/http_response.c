@@ -173,7 +173,7 @@ void rk_http_reply_headers(struct http_request *in, const struct rk_reply *reply
     }
 }
 
-void rk_http_reply(struct http_request *in, const struct rk_reply *reply)
+void rk_http_reply_body(struct http_request *in, const struct rk_reply *reply)
 {
     struct rk_buf *body = in->http->services->reply_buf;
     struct rk_arena *arena = in->http->services->reply_arena;
@@ -181,17 +181,23 @@ void rk_http_reply(struct http_request *in, const struct rk_reply *reply)
     bool is_large =
         (reply->is_bulk && rk_answers_size(reply) > RK_ANSWERS_PIECE) ||
         rk_answers_is_costly(reply, is_msgpack ? RK_REPLY_MSGPACK : RK_REPLY_JSON);
-    rk_http_reply_headers(in, reply);
     if (is_large && rk_http_answer_start(in, reply)) return;
     rk_buf_reset(body);
     rk_arena_reset(arena);
     enum rk_status encoded = is_msgpack ? rk_reply_to_msgpack(body, reply, arena)
                                         : rk_reply_to_json(body, reply, arena);
+    if (encoded == RK_ECONVERT && rk_http_omit_unreadable(in, reply)) return;
     enum rk_status status = encoded == RK_OK ? reply->status : encoded;
     if (encoded != RK_OK && encoded != RK_ECONVERT) rk_buf_reset(body);
     rk_http_send(in, status == RK_OK ? 200 : rk_status_info(status)->http,
                  status == RK_OK ? in->answer.type : in->answer.problem,
                  rk_buf_slice(body));
+}
+
+void rk_http_reply(struct http_request *in, const struct rk_reply *reply)
+{
+    rk_http_reply_headers(in, reply);
+    rk_http_reply_body(in, reply);
 }
 
 enum rk_status rk_http_reject(struct rk_listener *listener, struct rk_buf *out,

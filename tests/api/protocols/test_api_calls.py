@@ -94,21 +94,6 @@ def test_not_convertible_names_the_place(cluster):
         assert rpc.call("cache.get", key=key)["value"] == {"a": [1, b"\xff\xfe"]}
 
 
-def test_a_consume_that_cannot_be_converted_does_not_claim_to_be_undone(cluster):
-    """The batch is in flight, and a retry as msgpack with the same request ID gets it."""
-    topic, values = unique("topic"), [[b"\xff"], "plain"]
-    for value in values:
-        assert cluster["n1"].post("/queue/publish", {"topic": topic, "data": value},
-                                  MSGPACK).status == 200
-    request = {"topic": topic, "max": 2, "client": unique("client"), "seq": 1}
-    answer = cluster["n2"].post("/queue/consume", request)
-    assert (answer.status, answer["outcome"]) == (406, "unknown")
-    assert "stay in flight" in answer["detail"]
-    again = cluster["n3"].post("/queue/consume", request, MSGPACK)
-    assert [(one["message"], one["attempt"]) for one in again["messages"]] == [
-        (value, 1) for value in values]
-
-
 def test_limits_are_reported_with_the_value(cluster):
     answer = cluster["n1"].post("/cluster/transfer", {"group": 60, "to": "n1"})
     assert answer["detail"].startswith("group: 60 is outside the allowed range of 0 to ")

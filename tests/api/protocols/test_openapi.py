@@ -357,7 +357,20 @@ def use_job_sets(api):
 def consume_without_json_form(api):
     topic = next(api.names)
     api.call("queue.publish", {"topic": topic, "data": [b"no JSON form"]}, MSGPACK)
-    assert api.call("queue.consume", {"topic": topic}).status == 406
+    assert api.call("queue.peek", {"topic": topic})["messages"][0]["encoding"] == "msgpack"
+    assert api.call("queue.consume", {"topic": topic}).data == {"message": None}
+    key = {"topic": next(api.names), "name": "a"}
+    api.do("queue.configure", topic=key["topic"], keep_ms=LONG_MS)
+    api.do("jobset.open", **key)
+    api.do("queue.publish", topic=key["topic"], jobset="a", data=1)
+    delivery = api.do("queue.consume", topic=key["topic"])["id"]
+    api.call("queue.ack", {"id": delivery, "value": [b""]}, MSGPACK)
+    api.do("jobset.results", **key)
+    api.do("queue.finished", topic=key["topic"])
+    api.call("schedule.set", {"name": topic, "topic": topic, "every_ms": LONG_MS, "data": [b""]},
+             MSGPACK)
+    api.do("schedule.list", prefix=topic)
+    api.do("schedule.delete", name=topic)
 
 
 def use_jobs(api):

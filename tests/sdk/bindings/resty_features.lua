@@ -31,6 +31,14 @@ function pages.with_lock(client)
     assert(not pcall(client.with_lock, client, "scoped", {}) and is_free())
 end
 
+function pages.unreadable(client)
+    local values = {}
+    for i, job in ipairs(assert(client:queue("unreadable"):take({ max = 10 }))) do
+        values[i] = job.data
+    end
+    same(values, { 1, 2, 3 })
+end
+
 function pages.election(client)
     local election = client:election("resty")
     local leadership = assert(election:campaign("a", { lease = 600 }))

@@ -63,3 +63,31 @@ def test_get_many_takes_any_number_of_keys(cluster: Cluster) -> None:
         for i = 1, 2001 do keys[i] = tostring(i) end
         for _, value in pairs(assert(cache:get_many(keys))) do sum = sum + value end
         print(sum)""") == str(sum(entries.values()))
+
+
+def test_a_lua_worker_fails_only_the_job_that_it_cannot_decode(cluster: Cluster) -> None:
+    node = cluster["n1"]
+    node.post("/queue/configure", {"topic": "numbers", "deliveries_max": 1})
+    node.post("/queue/publish", {"topic": "numbers",
+                                 "messages": [{"data": n} for n in (1, 2 ** 64 - 1, 2)]})
+    assert lua(cluster, """local client = require("rukun").connect({ endpoints = arg[1] })
+        assert(client:queue("numbers"):run(function(job)
+            print(job.data)
+            return job.data ~= 2
+        end))
+    """).split() == ["1", "2"]
+    letter, = node.post("/queue/peek", {"topic": "numbers", "dead": True})["messages"]
+    assert "cannot decode the job's data" in letter["headers"]["rukun-reason"]
+
+
+def test_the_results_of_a_job_set_can_have_extensions(cluster: Cluster) -> None:
+    node, key = cluster["n1"], {"topic": "dates", "name": "s"}
+    node.post("/jobset/open", key)
+    node.post("/queue/publish", {"topic": "dates", "jobset": "s", "data": 1})
+    delivery = node.post("/queue/consume", {"topic": "dates"})["id"]
+    node.post("/queue/ack", {"id": delivery, "value": msgpack.Timestamp(86_400)}, MSGPACK)
+    with rukun.Client(node.rpc) as client:
+        row, = client.queue("dates").jobset("s").results()
+        assert row.result == datetime.datetime(1970, 1, 2, tzinfo=UTC)
+    assert lua(cluster, """local client = require("rukun").connect({ endpoints = arg[1] })
+        print(assert(client:queue("dates"):jobset("s"):results())[1].result)""") == "86400"

@@ -32,6 +32,17 @@ def test_large_values(nginx, cluster):  # noqa: F811
     run(nginx, f"large_values?nodes={cluster['n1'].http}")
 
 
+def test_a_batch_with_unreadable_messages(nginx, cluster):  # noqa: F811
+    node, topic = cluster["n1"], {"topic": "unreadable"}
+    node.post("/queue/configure", topic | {"deliveries_max": 1})
+    values = [1, {"id": [2**53 + 1]}, 2, [b"\xff"], 3]
+    node.post("/queue/publish", topic | {"messages": [{"data": v} for v in values]}, MSGPACK)
+    run(nginx, "unreadable")
+    wait_until(lambda: node.post("/queue/info", topic)["dead"] == 2)
+    letters = node.post("/queue/peek", topic | {"dead": True})
+    assert b"9007199254740993 does not fit a Lua number" in letters.body
+
+
 def test_hits(nginx, cluster):  # noqa: F811
     packed = msgpack.packb({"cache": "hits", "key": "no JSON form", "value": {1: b"\xff"}})
     assert cluster["n1"].request("POST", "/cache/put", packed,

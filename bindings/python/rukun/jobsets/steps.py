@@ -56,7 +56,8 @@ def results(codec: Codec, key: Fields, state: str | None,
 
 def _result(codec: Codec, row: Fields) -> Any:
     if "result_base64" in row:
-        return base64.b64decode(row["result_base64"])
+        encoding = _rukun.MSGPACK if "encoding" in row else _rukun.RAW
+        return codec.decode(base64.b64decode(row["result_base64"]), encoding)
     return codec.from_json(row["result"]) if "result" in row else None
 
 

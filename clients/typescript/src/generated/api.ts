@@ -1375,6 +1375,8 @@ export interface JobsetResult {
   state: string;
   /** The `value` from `queue.ack`, if any. */
   result?: unknown;
+  /** `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only. */
+  encoding?: string;
   /** Why the last delivery of a dead job failed, if known. */
   reason?: string;
 }
@@ -2171,6 +2173,8 @@ export interface QueueConfigureResponse {
  * Delivers ready messages and hides them from other consumers for the visibility timeout. A message
  * that is not acknowledged in that time is redelivered. If no message is ready, or the topic is
  * paused or does not exist, the response is `{"message": null}`, or `{"messages": []}` with `max`.
+ * A JSON response omits a message that has no JSON form, and the node nacks that delivery with the
+ * reason.
  *
  * Permission: `queue.consume`. Built-in roles: `admin`, `app`.
  *
@@ -2602,6 +2606,8 @@ export interface QueueFinishedJob {
   ended_at: number;
   /** The `value` from `queue.ack`, if it has at most 1 KiB. `queue.job` returns larger ones. */
   result?: unknown;
+  /** `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only. */
+  encoding?: string;
 }
 
 /**
@@ -3006,6 +3012,8 @@ export interface QueuePeekMessage {
   message_id: string;
   /** Message body. */
   message: unknown;
+  /** `msgpack` if `message_base64` holds a msgpack value that has no JSON form. JSON only. */
+  encoding?: string;
   /** `ready`, `delayed`, `in_flight` or `dead`. */
   state: string;
   /** Number of deliveries so far. */
@@ -3959,6 +3967,8 @@ export interface Schedule {
   topic: string;
   /** Message body. */
   data: unknown;
+  /** `msgpack` if `data_base64` holds a msgpack value that has no JSON form. JSON only. */
+  encoding?: string;
   /** Message headers, without the two that the scheduler adds. */
   headers?: Record<string, string>;
   /** Priority of the messages. Absent if 0. */
