@@ -8,7 +8,7 @@ const PREVIEW_MAX = 90;
 function preview(message) {
   const task = taskOf(message);
   const text = task ? taskTitle(task) : "message_base64" in message
-    ? counted(bytesOf(message.message_base64).length, "byte") : printJson(message.message, 0);
+    ? counted(bytesOf(message.message_base64).length, "byte") + (message.encoding ? " of msgpack" : "") : printJson(message.message, 0);
   return short(text, PREVIEW_MAX);
 }
 
@@ -27,17 +27,29 @@ const taskDetails = task => [
 
 const stateTag = state => el("span", { class: "tag " + state }, state.replace("_", " "));
 
-/* The same message anew, with other data or elsewhere; then the old one goes. A second try of the
- * same finds the publish id. */
-async function resend(message, topic, text) {
+/* msgpack for texts, small integers and Maps of them. A Uint8Array is msgpack already. */
+function packed(value) {
+  const head = (code, size) => Uint8Array.of(code, size >>> 24, size >>> 16, size >>> 8, size);
+  if (value instanceof Uint8Array) return [value];
+  if (value instanceof Map) return [head(0xdf, value.size), ...[...value].flat().flatMap(packed)];
+  if (typeof value !== "string") return [head(0xce, Number(value))];
+  const bytes = new TextEncoder().encode(value);
+  return [head(0xdb, bytes.length), bytes];
+}
+
+/* Publishes a copy in the same encoding, and deletes the original. The publish ID makes a second
+ * attempt safe. */
+async function resend(message, topic) {
   const fields = [["topic", topic], ["publish_id", "again:" + message.message_id], ["priority", message.priority], ["group", message.group], ["tenant", message.tenant]]
-    .filter(([, value]) => value !== undefined).map(([key, value]) => JSON.stringify(key) + ":" + JSON.stringify(value));
+    .filter(([, value]) => value !== undefined);
   const headers = Object.entries(message.headers ?? {}).filter(([key]) => !key.startsWith("rukun-"));
-  if (headers.length) fields.push(`"headers":${JSON.stringify(Object.fromEntries(headers))}`);
-  if (text !== undefined) fields.push(`"data":${text}`);
-  else if ("message_base64" in message) fields.push(`"data_base64":${JSON.stringify(message.message_base64)}`);
-  else fields.push(`"data":${printJson(message.message, 0)}`);
-  await post("/queue/publish", `{${fields.join(",")}}`);
+  if (message.encoding === "msgpack") {
+    const body = new Blob(packed(new Map([...fields, ["headers", new Map(headers)], ["data", bytesOf(message.message_base64)]])));
+    await fetchText("/queue/publish", { method: "POST", headers: { "Content-Type": "application/vnd.msgpack", Accept: "application/json" }, body });
+  } else {
+    const data = "message_base64" in message ? `"data_base64":${JSON.stringify(message.message_base64)}` : `"data":${printJson(message.message, 0)}`;
+    await post("/queue/publish", `${JSON.stringify({ ...Object.fromEntries(fields), headers: Object.fromEntries(headers) }).slice(0, -1)},${data}}`);
+  }
   await call("/queue/delete", { id: message.message_id });
   updateSearch([message.message_id]);
 }
@@ -63,18 +75,16 @@ async function repair(message, topic, text) {
 
 const leavesSet = messages => messages.some(message => message.jobset) ? " A copy does not count in the job set of the original." : "";
 
-const awaitsRetry = message => message.state === "delayed" || message.state === "ready" && message.failures > 0;
+/* Raw bytes cannot be typed as JSON, and a consumer already has the payload of a job in flight. */
+const canEdit = message => (canGoBack(message) || message.state === "ready" && message.failures > 0) && (!("message_base64" in message) || Boolean(message.encoding));
 
-/* A member of a job set is repaired in place, because a copy would leave the set. */
 async function edit(message, topic) {
-  const isRepair = Boolean(message.jobset) && (isDeadLetter(message) || awaitsRetry(message));
-  const answer = await ask({ title: "Edit and republish", verb: "Republish",
-    text: isRepair ? "This requeues the job with the edited payload. It keeps its ID and its job set."
-      : "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original." + leavesSet([message]),
-    fields: [!isRepair && { name: "topic", label: "Topic", value: sourceOf(message) ?? baseOf(topic), required: true, max: 512 },
-      { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: checkJson, isFirst: true }] });
-  const send = () => isRepair ? repair(message, topic, answer.data) : resend(message, answer.topic, answer.data);
-  if (answer && await act("republish the message", send, "Message republished.")) closeMessage();
+  const answer = await ask({ title: "Edit payload", verb: "Save",
+    text: (message.encoding ? "The msgpack payload has no JSON form, so enter its replacement. " : "")
+      + (isDeadLetter(message) ? "This redrives the job with the new payload. It keeps its ID and its job set."
+        : "The job keeps its ID, its job set and its place in its group." + (message.state === "delayed" ? " It becomes ready now." : "")),
+    fields: [{ name: "data", label: "Payload (JSON)", rows: 14, value: message.encoding ? "" : dataText(message), check: checkJson, isFirst: true }] });
+  if (answer && await act("edit the message", () => repair(message, topic, answer.data), "Message edited.")) closeMessage();
 }
 
 const baseOf = topic => isDeadName(topic) ? topic.slice(0, -DEAD.length) : topic;
@@ -105,7 +115,7 @@ const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, {
   job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(firstLine(one.reason), { title: visibleLines(one.reason) }) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
 
 function messageDetails(message, topic, job, canClose) {
-  const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason"), isText = !("message_base64" in message);
+  const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason");
   const task = taskOf(message), payload = textBlock("Payload", dataText(message));
   return el("section", { class: "message", "aria-label": "Message" },
     el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), canClose && button("Close", closeMessage)),
@@ -123,7 +133,7 @@ function messageDetails(message, topic, job, canClose) {
     headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
     task ? el("details", null, el("summary", null, "Raw payload"),
       task.summary !== undefined && task.args?.length > 0 && textBlock("Raw arguments", task.args.join(",\n")), payload) : [el("h3", null, "Payload"), payload],
-    el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, topic)),
+    el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), canEdit(message) && button("Edit payload …", () => edit(message, topic)),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }
 

@@ -156,9 +156,9 @@ class TestIncident:
         page.click('{"file":"notes.txt"}', "button.row")
         page.wait("document.body.innerText.includes('Failed: not an <b>image</b>')")
         page.wait("document.querySelector('pre').textContent.endsWith('\\n  in resize')")
-        page.click("Edit and republish")
+        page.click("Edit payload")
         page.type('{"file": "notes.png", "size": 18446744073709551615.10}', into="Payload (JSON)")
-        page.click("Republish")
+        page.click("Save")
         page.click("Dead letters (30)")
         page.click('{"file":"29.png","size":1.5}', "button.row")
         page.click("Redrive")
@@ -170,7 +170,7 @@ class TestIncident:
         attempts = [
             line["attempt"] for line in node.post("/queue/peek", {"topic": topic})["messages"]
         ]
-        assert sorted(attempts) == [0] + [1] * 30
+        assert sorted(attempts) == [1] * 31
         body = node.post("/queue/peek", {"topic": topic}).body
         assert b'{"file": "notes.png", "size": 18446744073709551615.10}' in body
         assert page.troubles() == []

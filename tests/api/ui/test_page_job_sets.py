@@ -91,10 +91,10 @@ def test_an_edited_job_stays_in_its_set(node, open_page, dead_topic):
         page.click('"month 13"')
     shows(page, ".message", "month 13")
     assert fact(page, "Job set") == "orders"
-    page.click("Edit and republish")
-    shows(page, "dialog", "keeps its ID and its job set")
+    page.click("Edit payload")
+    shows(page, "dialog", "keeps its ID")
     page.run("""document.querySelector('dialog textarea').value = '"month 12"'""")
-    page.click("Republish")
+    page.click("Save")
     wait_until(lambda: ok(node, "jobset.info", **key)["pending"] == 2)
     [job] = ok(node, "queue.peek", topic=key["topic"], id=bad)["messages"]
     assert (job["message"], job["jobset"]) == ("month 12", "orders")
@@ -108,10 +108,10 @@ def test_an_edited_retry_stays_in_its_set(node, open_page):
     ok(node, "queue.nack", id=ok(node, "queue.consume", topic=key["topic"])["id"], delay_ms=600_000)
     page = open_page(f"jobsets/{key['topic']}/orders")
     page.click(bad)
-    page.click("Edit and republish")
-    shows(page, "dialog", "keeps its ID and its job set")
+    page.click("Edit payload")
+    shows(page, "dialog", "keeps its ID")
     page.run("""document.querySelector('dialog textarea').value = '"month 12"'""")
-    page.click("Republish")
+    page.click("Save")
     job = ok(node, "queue.consume", topic=key["topic"], wait_ms=30_000)
     assert (job["message_id"], job["message"], job["jobset"]) == (bad, "month 12", "orders")
     assert ok(node, "jobset.info", **key)["state"] == "running"
