@@ -39,7 +39,7 @@ def test_a_queue_from_creation_to_deletion(cluster, sqs, name):
         "ApproximateNumberOfMessagesNotVisible": "0", "ApproximateNumberOfMessagesDelayed": "0",
         "VisibilityTimeout": "30", "MessageRetentionPeriod": "345600", "DelaySeconds": "0",
         "MaximumMessageSize": "1048576", "ReceiveMessageWaitTimeSeconds": "0",
-        "SqsManagedSseEnabled": "true"}
+        "SqsManagedSseEnabled": "false"}
     changes = {"VisibilityTimeout": "0", "DelaySeconds": "900"}
     second.SetQueueAttributes(QueueUrl=url, Attributes=changes)
     assert attributes_of(third, url, *changes) == changes
@@ -69,6 +69,16 @@ def test_creation_is_idempotent_for_equal_attributes(once, name):
     assert once.error("CreateQueue", QueueName=name, tags={"a": "b"}).code == "QueueAlreadyExists"
 
 
+def test_encryption_can_only_be_off(once, name):
+    off = {"KmsMasterKeyId": "", "SqsManagedSseEnabled": "false"}
+    url = create(once, name, **off)
+    for attributes in {"KmsMasterKeyId": "alias/aws/sqs"}, {"SqsManagedSseEnabled": "True"}:
+        for error in (once.error("SetQueueAttributes", QueueUrl=url, Attributes=attributes),
+                      once.error("CreateQueue", QueueName=name + "2", Attributes=attributes)):
+            assert error.code == "InvalidAttributeValue" and "does not encrypt" in error.message
+    assert attributes_of(once, url, *off) == {"SqsManagedSseEnabled": "false"}
+
+
 def test_invalid_requests_create_nothing(once, name):
     for queue in ("", "a b", "a/b", "a\0", "é", "x" * 81, "a.fifo", "a.b"):
         assert once.error("CreateQueue", QueueName=queue).code == "InvalidParameterValue"
@@ -76,8 +86,7 @@ def test_invalid_requests_create_nothing(once, name):
     for code, cases in {
         "InvalidAttributeName": [
             {"Color": "red"}, {"QueueArn": "x"}, {"FifoQueue": "false"},
-            {"DeduplicationScope": "queue"},
-            {"KmsMasterKeyId": "key", "SqsManagedSseEnabled": "true"}],
+            {"DeduplicationScope": "queue"}],
         "InvalidAttributeValue": [
             {"DelaySeconds": "901"}, {"DelaySeconds": "-1"}, {"DelaySeconds": "1\0"},
             {"VisibilityTimeout": ""}, {"VisibilityTimeout": "9" * 30},

@@ -389,6 +389,7 @@ def test_invalid_and_unsupported_requests(aws, name):
         (error_of(aws.topic, name="a/b"), "Topic Name"),
         (error_of(aws.topic, name=name + ".fifo"), "Topic Name"),
         (error_of(aws.topic, name=name + "2", Policy=deny), "must be Allow"),
+        (error_of(aws.topic, name=name + "2", KmsMasterKeyId="key"), "does not encrypt"),
         (publish(TopicArn="a:b"), "at least 6 elements, not 2"),
         (publish(Message=""), "Empty message"),
         (publish(Message="x" * 262140, MessageAttributes={"a": text("b")}), "Message too long"),

@@ -14,6 +14,8 @@
 #include <jansson.h>
 
 #define RK_SQS_ACCOUNT "000000000000"
+#define RK_SQS_NO_ENCRYPTION                                                               \
+    "Rukun does not encrypt stored messages. Encrypt the disks instead."
 
 struct rk_sqs_node; /* the adapter's state on this node */
 

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <strings.h>
 
-enum { DEDUP_WINDOW_MS = 300000, POLICY_SIZE_MAX = 8192, KEY_ID_SIZE_MAX = 2048 };
+enum { DEDUP_WINDOW_MS = 300000, POLICY_SIZE_MAX = 8192 };
 
 enum kind { READ_ONLY, NUMBER, BOOLEAN, CHOICE, CUSTOM };
 
@@ -76,9 +76,9 @@ static bool normalize_policy(json_t **out, struct rk_sqs_exchange *exchange,
 static bool normalize_key_id(json_t **out, struct rk_sqs_exchange *exchange,
                              struct rk_slice text)
 {
-    if (text.size > KEY_ID_SIZE_MAX || !rk_slice_is_utf8(text))
-        return reject_value(exchange, "KmsMasterKeyId", "");
-    *out = json_stringn((const char *)text.data, text.size);
+    if (text.size != 0)
+        return reject_value(exchange, "KmsMasterKeyId", RK_SQS_NO_ENCRYPTION);
+    *out = json_string("");
     return true;
 }
 
@@ -99,11 +99,11 @@ static const struct attribute attributes[] = {
     {"FifoQueue", BOOLEAN, FIFO_ONLY, .fallback = "true"},
     {"ContentBasedDeduplication", BOOLEAN, FIFO_ONLY, .fallback = "false"},
     {"DeduplicationScope", CHOICE, FIFO_ONLY, "queue", .alternative = "messageGroup"},
-    /* The rest are stored and reported, but have no effect. */
+    /* The rest have no effect. Encryption can only be turned off. */
     {"FifoThroughputLimit", CHOICE, FIFO_ONLY, "perQueue",
      .alternative = "perMessageGroupId"},
     {"Policy", CUSTOM, .normalize = normalize_policy},
-    {"SqsManagedSseEnabled", BOOLEAN, .fallback = "true"},
+    {"SqsManagedSseEnabled", BOOLEAN, .fallback = "false"},
     {"KmsMasterKeyId", CUSTOM, .normalize = normalize_key_id},
     {"KmsDataKeyReusePeriodSeconds", NUMBER, 0, "300", .min = 60, .max = 86400},
 };
@@ -200,27 +200,13 @@ json_t *rk_sqs_settings_parse(struct rk_sqs_exchange *exchange, struct rk_slice 
             !rk_sqs_member_set(exchange, changes, key, normal))
             return NULL;
     }
-    if (!rk_sqs_member_is(changes, "FifoQueue", "false")) return changes;
-    (void)reject_value(exchange, "FifoQueue", "Modifying queue type is not supported.");
+    if (rk_sqs_member_is(changes, "FifoQueue", "false"))
+        (void)reject_value(exchange, "FifoQueue", "Modifying queue type is not supported.");
+    else if (rk_sqs_member_is(changes, "SqsManagedSseEnabled", "true"))
+        (void)reject_value(exchange, "SqsManagedSseEnabled", RK_SQS_NO_ENCRYPTION);
+    else
+        return changes;
     return NULL;
-}
-
-/* Enabling one type of encryption disables the other. */
-static bool merge_encryption(struct rk_sqs_exchange *exchange, json_t *stored,
-                             const json_t *changes)
-{
-    bool is_managed = rk_sqs_member_is(changes, "SqsManagedSseEnabled", "true");
-    if (rk_sqs_member_text(changes, "KmsMasterKeyId").size == 0) {
-        if (is_managed) (void)json_object_del(stored, "KmsMasterKeyId");
-        return true;
-    }
-    if (!is_managed)
-        return rk_sqs_member_set(exchange, stored, "SqsManagedSseEnabled",
-                                 json_string("false"));
-    rk_sqs_fail(exchange, RK_SQS_E_INVALID_ATTRIBUTE_NAME,
-                "You can use one type of server-side encryption (SSE) at one time. You can "
-                "either enable KMS SSE or SQS SSE.");
-    return false;
 }
 
 /* A queue may be its own dead-letter queue, but a topic may not. The effect is that of no
@@ -256,8 +242,7 @@ bool rk_sqs_settings_merge(struct rk_sqs_exchange *exchange, struct rk_sqs_recor
         return reject_value(exchange, "FifoThroughputLimit",
                             "perMessageGroupId requires the DeduplicationScope "
                             "messageGroup.");
-    return merge_encryption(exchange, stored, changes) &&
-           merge_redrive(exchange, queue->name, stored,
+    return merge_redrive(exchange, queue->name, stored,
                          json_object_get(changes, "RedrivePolicy")) &&
            rk_sqs_member_set(exchange, queue->value, "modified_at",
                              json_integer(rk_sqs_cluster_time(exchange->node)));

@@ -124,6 +124,8 @@ static bool set_attribute(json_t *out, struct rk_sqs_exchange *exchange,
     }
     if (text.size > ATTRIBUTE_SIZE_MAX || !rk_sqs_is_text(text))
         return RK_SNS_INVALID(exchange, "%s", attribute->name);
+    if (strcmp(attribute->name, "KmsMasterKeyId") == 0 && text.size != 0)
+        return RK_SNS_INVALID(exchange, "KmsMasterKeyId Reason: " RK_SQS_NO_ENCRYPTION);
     if (strcmp(attribute->name, "Policy") == 0 && text.size != 0 &&
         !check_policy(exchange, text))
         return false;
