@@ -111,8 +111,8 @@ RK_MUST_CHECK enum rk_status rk_value_check(struct rk_value value,
                                             struct rk_api_error *error);
 
 /* Bounds before any unpacking: headers against the bytes left, depth, total. The size of
- * the first object goes to *size. RK_EINVAL malformed, deeper than RK_DEPTH_MAX and
- * RK_FRAME_DEPTH together or larger than RK_ANSWER_MAX, RK_EBUSY: not complete yet. */
+ * the first object goes to *size. RK_EINVAL: malformed or larger than RK_ANSWER_MAX.
+ * RK_ERANGE: deeper than RK_DEPTH_MAX + RK_FRAME_DEPTH. RK_EBUSY: not complete yet. */
 RK_MUST_CHECK enum rk_status rk_msgpack_measure(struct rk_slice bytes, size_t *size);
 /* How far the first object of an input was looked at. Zeroed before each object. */
 struct rk_msgpack_scan {

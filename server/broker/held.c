@@ -73,15 +73,19 @@ struct rk_held *rk_held_find(const struct rk_held_set *set, uint64_t number)
     return node != NULL ? RK_CONTAINER(node, struct rk_held, node) : NULL;
 }
 
+static uint64_t rest_of(const struct rk_held *held, uint64_t deadline_ms)
+{
+    uint64_t elapsed_ms = rk_broker_now(held->set->broker) - held->started_ms;
+    if (deadline_ms == 0) return 0; /* the default */
+    return deadline_ms > elapsed_ms ? deadline_ms - elapsed_ms : 1;
+}
+
 void rk_held_send(struct rk_held *held, const struct rk_request *request,
                   rk_broker_done done)
 {
     struct rk_request step = *request;
     struct rk_reply error;
-    uint64_t elapsed_ms = rk_broker_now(held->set->broker) - held->started_ms;
-    if (step.deadline_ms != 0)
-        step.deadline_ms =
-            step.deadline_ms > elapsed_ms ? step.deadline_ms - elapsed_ms : 1;
+    step.deadline_ms = rest_of(held, step.deadline_ms);
     held->sent_id = rk_broker_send(held->set->broker, &step, done, held);
     if (held->sent_id != 0) return;
     no_memory(&error, request->op);
@@ -98,6 +102,13 @@ void rk_held_respond(struct rk_held *held, const struct rk_reply *reply)
 {
     leave(held);
     rk_broker_respond(held->set->broker, held->number, reply);
+    rk_held_free(held);
+}
+
+void rk_held_continue(struct rk_held *held, const struct rk_broker_module *module)
+{
+    held->request.deadline_ms = rest_of(held, held->request.deadline_ms);
+    rk_broker_continue(held->set->broker, module, held->number, &held->request);
     rk_held_free(held);
 }
 

@@ -44,6 +44,8 @@ void rk_held_send(struct rk_held *held, const struct rk_request *request,
 
 /* Each of these frees `held`. The reply may borrow from it. */
 void rk_held_respond(struct rk_held *held, const struct rk_reply *reply);
+/* Passes held->request, with the rest of its deadline, to the modules after `module`. */
+void rk_held_continue(struct rk_held *held, const struct rk_broker_module *module);
 void rk_held_fail(struct rk_held *held); /* responds that there is no memory */
 void rk_held_free(struct rk_held *held); /* does not respond */
 #endif

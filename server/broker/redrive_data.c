@@ -23,9 +23,7 @@ static void proceed(struct lookup *lookup)
 {
     struct rk_held *held = &lookup->held;
     held->request.destination = rk_slice_of(lookup->destination, lookup->destination_size);
-    rk_broker_continue(held->set->broker, &rk_redrive_data_module, held->number,
-                       &held->request);
-    rk_held_free(held);
+    rk_held_continue(held, &rk_redrive_data_module);
 }
 
 static void ask(struct lookup *lookup, enum rk_op op, struct rk_slice topic,

@@ -132,12 +132,17 @@ enum rk_status rk_in_open_msgpack(struct rk_in *out, struct rk_slice bytes,
         note(error, RK_EINVAL, "invalid msgpack: extra bytes follow the first object");
         return RK_EINVAL;
     }
+    if (status == RK_ERANGE) {
+        char text[64];
+        snprintf(text, sizeof(text), "msgpack is nested deeper than the limit of %d levels",
+                 RK_DEPTH_MAX);
+        note(error, RK_EINVAL, text);
+        return RK_EINVAL;
+    }
     if (status != RK_OK) {
-        note(
-            error, RK_EINVAL,
-            status == RK_EBUSY
-                ? "invalid msgpack: the body is truncated"
-                : "invalid msgpack: the body is malformed, too deeply nested or too large");
+        note(error, RK_EINVAL,
+             status == RK_EBUSY ? "invalid msgpack: the body is truncated"
+                                : "invalid msgpack: the body is malformed or too large");
         return RK_EINVAL;
     }
     status = rk_in_head(out, bytes.data, bytes.size);

@@ -55,6 +55,23 @@ static bool is_whole(const struct rk_in *in, int64_t *out)
     return (double)*out == in->real;
 }
 
+/* Encoders that print few digits, such as lua-cjson, round a large number. A rounded token
+ * can equal that of another holder. */
+static bool may_be_rounded(const struct rk_field_rule *rule, const struct rk_in *in)
+{
+    enum { FLOAT32_SIZE = 5, FLOAT32_EXACT_MAX = 1 << 24 };
+    if (rule->field != RK_FIELD_FENCE && rule->field != RK_FIELD_IF_VERSION) return false;
+    if (in->json == NULL)
+        return in->raw.size == FLOAT32_SIZE && in->real >= FLOAT32_EXACT_MAX;
+    size_t digit_count = 0; /* significant ones, before the exponent */
+    for (size_t i = 0; i < in->raw.size && (in->raw.data[i] | 0x20) != 'e'; i++)
+        digit_count += in->raw.data[i] >= (digit_count == 0 ? '1' : '0');
+    double limit = 1;
+    while (digit_count-- > 0 && limit <= in->real)
+        limit *= 10;
+    return in->real >= limit;
+}
+
 static enum rk_status read_number(struct read *read, const struct rk_field_rule *rule,
                                   const struct rk_in *in, void *base)
 {
@@ -63,6 +80,9 @@ static enum rk_status read_number(struct read *read, const struct rk_field_rule 
     bool is_negative = in->type == RK_IN_NEGATIVE;
     int64_t whole;
     if (is_whole(in, &whole)) {
+        if (may_be_rounded(rule, in))
+            return rk_fault(&read->place, RK_EINVAL, info->name,
+                            "may have been rounded; send an integer with all its digits");
         number = (uint64_t)whole;
         is_negative = whole < 0;
     } else if (in->type != RK_IN_UINT && !is_negative) {

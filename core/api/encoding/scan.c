@@ -120,7 +120,7 @@ static enum rk_status measure(struct rk_slice bytes, size_t *size, uint32_t *dee
         if (!item.is_container) continue;
         while (depth > 0 && items <= ends[depth - 1])
             depth--;
-        if (depth == RK_DEPTH_MAX + RK_FRAME_DEPTH) return RK_EINVAL;
+        if (depth == RK_DEPTH_MAX + RK_FRAME_DEPTH) return RK_ERANGE;
         ends[depth++] = items - 1;
         if (depth > *deepest) *deepest = depth;
         items += item.child_count;

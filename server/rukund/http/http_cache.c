@@ -154,6 +154,7 @@ static bool take_conditions(struct http_raw *raw)
     struct rk_request *request = raw->request;
     const char *match = rk_http_header(in, "If-Match");
     const char *none = rk_http_header(in, "If-None-Match");
+    in->has_conditions = true;
     if (raw->is_refused || !check_tags(in, "If-Match") || !check_tags(in, "If-None-Match"))
         return false;
     bool is_new = request->op == RK_OP_CACHE_PUT && none != NULL && strcmp(none, "*") == 0;

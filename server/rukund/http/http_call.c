@@ -137,6 +137,23 @@ static bool check_cluster(struct http_request *in, const char *expected)
     return false;
 }
 
+/* A write that ignored a precondition would overwrite what its caller wants to protect. */
+static bool check_conditions(struct http_request *in, enum rk_op op)
+{
+    static const char *const names[] = {"If-Unmodified-Since", "If-Match", "If-None-Match"};
+    if (rk_op_info(op)->effect == RK_EFFECT_READ) return true;
+    size_t count = in->has_conditions ? 1 : sizeof(names) / sizeof(names[0]);
+    for (size_t i = 0; i < count; i++) {
+        if (rk_http_header(in, names[i]) == NULL) continue;
+        rk_http_problem(in, RK_EINVAL, names[i],
+                        "%s: not supported here; to write a cache entry conditionally, use "
+                        "the field if_version, or If-Match on /raw/cache",
+                        names[i]);
+        return false;
+    }
+    return true;
+}
+
 /* What headers say about the call; answers and returns false when one is wrong. */
 static bool take_headers(struct http_request *in, struct rk_request *request)
 {
@@ -199,7 +216,9 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
             (int)RK_HTTP_WAIT_MAX_MS);
         return;
     }
-    if (!take_headers(in, request) || !rk_http_fields_check(in)) return;
+    if (!check_conditions(in, request->op) || !take_headers(in, request) ||
+        !rk_http_fields_check(in))
+        return;
     struct rk_call *call = &in->call;
     *call = (struct rk_call){.done = on_done,
                              .login = &in->login,

@@ -44,6 +44,7 @@ struct http_request {
     uint32_t asked_count;
     bool has_message_headers; /* Rukun-Header-<name> may stand there, too */
     bool has_lists;           /* parameters may come several times */
+    bool has_conditions;      /* the write honors If-Match and If-None-Match */
     bool has_body_fields;     /* the call's fields are in its body */
 
     /* A write under conditions that apply does not know: how often it was begun, and the

@@ -390,8 +390,6 @@ static size_t take_message(struct rk_connection *base, struct rk_slice in)
         rk_rpc_read_aside(connection, rk_slice_of(in.data, scan.at)))
         return scan.at;
     size_t size = scan.at;
-    /* Few items cannot be nested too deep. */
-    if (status == RK_OK && scan.seen > RK_DEPTH_MAX) status = rk_msgpack_measure(in, &size);
     if (status == RK_OK)
         status = rk_rpc_message_parse(&message, rk_slice_of(in.data, size));
     if (status != RK_OK) {

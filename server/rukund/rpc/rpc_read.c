@@ -17,11 +17,8 @@ struct rpc_reading {
 static void run(struct rk_conversion *conversion)
 {
     struct rpc_reading *reading = RK_CONTAINER(conversion, struct rpc_reading, conversion);
-    size_t size;
-    reading->status = rk_msgpack_measure(rk_buf_slice(&reading->bytes), &size);
-    if (reading->status == RK_OK)
-        reading->status =
-            rk_rpc_message_parse(&reading->message, rk_buf_slice(&reading->bytes));
+    reading->status =
+        rk_rpc_message_parse(&reading->message, rk_buf_slice(&reading->bytes));
     if (reading->status == RK_OK)
         rk_rpc_read_request(&reading->request, &reading->message, &reading->arena);
 }

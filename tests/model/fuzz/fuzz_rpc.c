@@ -53,7 +53,7 @@ static void compare_measures(struct rk_slice in, enum rk_status status, size_t s
         RK_ASSERT(status == RK_OK && size == measured);
     if (other == RK_EBUSY) RK_ASSERT(status == RK_EBUSY || status == RK_ESIZE);
     if (status != RK_OK) return;
-    RK_ASSERT(other == RK_OK || other == RK_EINVAL); /* too deep */
+    RK_ASSERT(other == RK_OK || other == RK_ERANGE); /* too deep */
     if (other != RK_OK) return;
     RK_ASSERT(rk_msgpack_measure(rk_slice_of(in.data, size), &measured) == RK_OK);
     RK_ASSERT(rk_msgpack_measure(rk_slice_of(in.data, size - 1), &measured) == RK_EBUSY);

@@ -101,7 +101,7 @@ static void test_measure_bounds_depth(void **state)
     nested[MOST] = 0x91;
     nested[MOST + 1] = 0xc0;
     assert_int_equal(rk_msgpack_measure(rk_slice_of(nested, sizeof(nested)), &size),
-                     RK_EINVAL);
+                     RK_ERANGE);
 }
 
 static void test_measure_bounds_size(void **state)

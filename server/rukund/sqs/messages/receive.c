@@ -114,12 +114,10 @@ static void on_extended(struct rk_sqs_exchange *exchange, const struct rk_reply 
 static void call_on_deliveries(struct rk_sqs_exchange *exchange, struct rk_request *request,
                                const struct rk_reply *consumed, rk_sqs_done done)
 {
-    const struct receive *receive = exchange->state;
     struct rk_slice ids[RK_SQS_BATCH_MAX];
     uint32_t count = 0;
     for (; count < consumed->message_count && count < RK_SQS_BATCH_MAX; count++)
         ids[count] = consumed->messages[count].id;
-    request->topic = receive->queue->name;
     request->ids = (struct rk_strings){ids, count};
     request->is_bulk = true;
     rk_sqs_call_internal(exchange, request, done);

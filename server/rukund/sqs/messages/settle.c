@@ -92,7 +92,6 @@ static void send_pending(struct rk_sqs_exchange *exchange, uint32_t first)
     struct rk_slice ids[RK_SQS_BATCH_MAX];
     struct rk_request request;
     rk_request_init(&request, settle->is_delete ? RK_OP_QUEUE_ACK : RK_OP_QUEUE_EXTEND);
-    request.topic = settle->queue->name;
     request.ids.items = ids;
     request.is_bulk = true;
     request.if_in_flight = settle->queue->is_fifo;
@@ -114,10 +113,8 @@ static void send_pending(struct rk_sqs_exchange *exchange, uint32_t first)
  * and the peek has shown that this is one of them. */
 static void delete_found(struct rk_sqs_exchange *exchange, struct target *target)
 {
-    const struct settle *settle = exchange->state;
     struct rk_request request;
     rk_request_init(&request, RK_OP_QUEUE_DELETE);
-    request.topic = settle->queue->name;
     request.ids = (struct rk_strings){&target->id, 1};
     request.is_bulk = true;
     target->stage = STAGE_SENT;

@@ -124,7 +124,6 @@ static void return_message(struct rk_sqs_exchange *exchange)
     const struct round *round = exchange->state;
     struct rk_request request;
     rk_request_init(&request, RK_OP_QUEUE_RETURN);
-    request.topic = round->record.name;
     request.id = rk_slice_of_string(round->delivery_id);
     rk_sqs_call_internal(exchange, &request, on_returned);
 }
@@ -216,7 +215,6 @@ static void forward(struct rk_sqs_exchange *exchange,
     }
     struct rk_request request;
     rk_request_init(&request, RK_OP_QUEUE_ACK);
-    request.topic = round->record.name;
     request.id = delivery->id;
     request.messages = &message;
     request.message_count = 1;

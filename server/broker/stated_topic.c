@@ -1,0 +1,86 @@
+/* Rejects a write by message ID whose `topic` is not that of the messages.
+ *
+ * The engines find a message by its ID alone. An ID has the slot of its topic, but several
+ * topics share a slot, so each message is looked up first. Requests without `topic`, which
+ * are all that the SDKs send, pay nothing. */
+#include "broker/held.h"
+
+#include "api/delivery_id.h"
+#include "base/slot.h"
+
+struct check {
+    struct rk_held held; /* first */
+    uint32_t at;         /* the index of the ID that is being looked up */
+};
+
+static void reject(struct check *check)
+{
+    const struct rk_request *request = &check->held.request;
+    struct rk_slice id = request->ids.items[check->at];
+    struct rk_reply error;
+    rk_broker_error(&error, request->op, RK_EINVAL, "topic",
+                    "topic: message %.*s belongs to another topic", (int)id.size,
+                    (const char *)id.data);
+    rk_held_respond(&check->held, &error);
+}
+
+static void on_job(void *context, const struct rk_reply *reply);
+
+static void check_next(struct check *check)
+{
+    const struct rk_request *asked = &check->held.request;
+    struct rk_delivery_id id;
+    /* The engine reports an invalid ID. */
+    while (check->at < asked->ids.count &&
+           rk_delivery_id_parse(&id, asked->ids.items[check->at]) != RK_OK)
+        check->at++;
+    if (check->at == asked->ids.count) {
+        rk_held_continue(&check->held, &rk_stated_topic_module);
+    } else if (id.slot != rk_slot_of_topic(asked->topic)) {
+        reject(check);
+    } else {
+        struct rk_request request;
+        rk_request_init(&request, RK_OP_QUEUE_JOB);
+        request.id = asked->ids.items[check->at];
+        request.consistency = RK_CONSISTENCY_LINEARIZABLE;
+        request.deadline_ms = asked->deadline_ms;
+        RK_SET(&request, ID);
+        rk_held_send(&check->held, &request, on_job);
+    }
+}
+
+static void on_job(void *context, const struct rk_reply *reply)
+{
+    struct check *check = context;
+    const struct rk_request *asked = &check->held.request;
+    if (reply->status != RK_OK && reply->status != RK_ENOENT) {
+        struct rk_reply error = *reply;
+        error.op = asked->op;
+        rk_held_respond(&check->held, &error);
+    } else if (reply->status == RK_OK &&
+               !rk_slice_is_equal(rk_topic_base(reply->job->topic),
+                                  rk_topic_base(asked->topic))) {
+        reject(check);
+    } else {
+        check->at++;
+        check_next(check);
+    }
+}
+
+static bool intercept(void *state, uint64_t number, const struct rk_request *request)
+{
+    if (request->topic.size == 0) return false;
+    struct check *check = rk_held_new(state, number, request, sizeof(*check));
+    if (check != NULL) check_next(check);
+    return true;
+}
+
+const struct rk_broker_module rk_stated_topic_module = {
+    .open = rk_held_open,
+    .close = rk_held_close,
+    .operations =
+        RK_BROKER_OPERATIONS(RK_OP_QUEUE_ACK, RK_OP_QUEUE_NACK, RK_OP_QUEUE_RETURN,
+                             RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_PROGRESS, RK_OP_QUEUE_DELETE),
+    .intercept = intercept,
+    .dropped = rk_held_dropped,
+};
