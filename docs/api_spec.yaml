@@ -4710,7 +4710,7 @@ paths:
         -
           name: "Rukun-Delay-Ms"
           in: "header"
-          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+          description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -4828,7 +4828,7 @@ paths:
         -
           name: "Rukun-Delay-Ms"
           in: "header"
-          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+          description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -5025,7 +5025,7 @@ paths:
         -
           name: "topic"
           in: "path"
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
           required: true
           schema:
             type: "string"
@@ -5245,7 +5245,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -5368,7 +5368,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -6045,13 +6045,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6219,13 +6219,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6271,13 +6271,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6340,13 +6340,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6401,13 +6401,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6562,13 +6562,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6655,13 +6655,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6731,13 +6731,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6849,13 +6849,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -6899,13 +6899,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7036,13 +7036,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7141,13 +7141,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7185,13 +7185,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7256,13 +7256,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7352,13 +7352,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7391,13 +7391,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7430,13 +7430,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7487,13 +7487,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7590,7 +7590,7 @@ components:
                 format: "int64"
                 minimum: 0
                 maximum: 2592000000
-                description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+                description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
               deliver_at:
                 type: "integer"
                 format: "int64"
@@ -7675,7 +7675,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 2592000000
-          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+          description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
         deliver_at:
           type: "integer"
           format: "int64"
@@ -7726,7 +7726,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name under which fencing tokens are compared, usually the name of the lock. Default: one name for the topic."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. Requires `fence`. Default: one name for the topic."
         report_duplicates:
           type: "boolean"
           description: "Add `duplicate` or `results` to the response."
@@ -7741,19 +7741,19 @@ components:
           format: "int64"
           minimum: 0
           maximum: 10000000
-          description: "Position of the first message in the creator's list of jobs. It must equal the set's `added`, or the request fails with `version_mismatch`."
+          description: "Position of the first message in the creator's list of jobs. It must equal the set's `added`, or the request fails with `version_mismatch`. Requires `jobset`."
         jobset_checksum:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0."
+          description: "With `jobset_offset`: the creator's checksum of its list, including this batch. Requires `jobset`. Default: 0."
         jobset_incarnation:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fail with `not_found` unless the set has this `incarnation`."
+          description: "Fail with `not_found` unless the set has this `incarnation`. Requires `jobset`."
         jobset_keys:
           type: "array"
           minItems: 1
@@ -7762,7 +7762,7 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`."
+          description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`. Requires `jobset`."
         use_reserve:
           type: "boolean"
           description: "For a worker that continues an accepted job. The messages may use up to twice the limits of a quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis."
@@ -7771,13 +7771,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -7918,13 +7918,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8116,7 +8116,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         value:
           description: "Result of the job. `queue.job` returns it if the topic has `keep_ms` set. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
@@ -8184,7 +8184,7 @@ components:
                 format: "int64"
                 minimum: 0
                 maximum: 2592000000
-                description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+                description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
               deliver_at:
                 type: "integer"
                 format: "int64"
@@ -8240,7 +8240,7 @@ components:
                   -
                     required:
                       - "data_json"
-          description: "Follow-up messages, which are published if and only if the ack is accepted. Each item has `topic`, `data` and the options of `queue.publish`. Requires `id`."
+          description: "Follow-up messages, which are published if and only if the ack is accepted. Each item has `topic`, `data` and the options of `queue.publish`. Not allowed with `ids`."
         if_in_flight:
           type: "boolean"
           description: "Fail with `stale_delivery` if the visibility timeout has expired."
@@ -8253,18 +8253,18 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes."
+          description: "One result for each of `ids`, as JSON text of up to 256 bytes. Requires `ids`. Not allowed with `value`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8342,13 +8342,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         delay_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 2592000000
-          description: "Milliseconds before the message is redelivered. 0 makes it ready immediately. Default: the topic's backoff (`retry_ms`)."
+          description: "Milliseconds before the message is redelivered. 0 makes it ready immediately. Not allowed with `dead`. Default: the topic's backoff (`retry_ms`)."
         dead:
           type: "boolean"
           description: "Move the message to the dead-letter queue without further retries."
@@ -8362,13 +8362,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8446,7 +8446,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         visibility_ms:
           type: "integer"
           format: "int64"
@@ -8461,13 +8461,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8558,14 +8558,14 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Cursor: the `after` value of the previous response."
+          description: "Cursor: the `after` value of the previous response. Not allowed with `id`."
         state:
           type: "string"
           enum:
             - "ready"
             - "delayed"
             - "in_flight"
-          description: "Return only messages in this state."
+          description: "Return only messages in this state. Not allowed with `id`."
         search:
           type: "string"
           minLength: 1
@@ -8579,13 +8579,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8710,13 +8710,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8883,7 +8883,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         dead:
           type: "boolean"
           description: "Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this protects a job that was redriven meanwhile."
@@ -8892,13 +8892,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -8979,13 +8979,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9042,13 +9042,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9250,13 +9250,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9299,13 +9299,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9348,13 +9348,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9401,13 +9401,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9485,13 +9485,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9542,13 +9542,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9598,13 +9598,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9732,13 +9732,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9868,13 +9868,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -9999,7 +9999,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         value:
           description: "Any value that describes the progress. It replaces the previous one. At most 4096 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
@@ -10015,13 +10015,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10118,13 +10118,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10173,13 +10173,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10239,13 +10239,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10319,13 +10319,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10401,13 +10401,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10483,13 +10483,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10588,13 +10588,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10660,13 +10660,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10721,13 +10721,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10871,13 +10871,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -10947,35 +10947,35 @@ components:
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Default: 0."
+          description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Not allowed with `keys`. Default: 0."
         fill_token:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry. Each further release in a row gives tokens to twice as many waiters."
+          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry. Each further release in a row gives tokens to twice as many waiters. Not allowed with `keys`."
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`, and that is at least 10000, the request also waits for the next client that gets a token, but ends one second before its deadline. Default: 0."
+          description: "Milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`, and that is at least 10000, the request also waits for the next client that gets a token, but ends one second before its deadline. Requires `fill_ms`. Default: 0."
         takeover_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 600000
-          description: "With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds old, this request gets the next token without waiting."
+          description: "If the key is missing and its fill token is at least this many milliseconds old, this request gets the next token without waiting. Requires `fill_ms` or `fill_token`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11130,7 +11130,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
         use_reserve:
           type: "boolean"
           description: "For a worker that stores the outcome of an accepted job. The entry may use up to twice the limits of a quota."
@@ -11139,13 +11139,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11236,13 +11236,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11333,13 +11333,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11420,13 +11420,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11489,13 +11489,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11560,13 +11560,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11607,13 +11607,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11694,13 +11694,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11750,13 +11750,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -11924,13 +11924,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12000,13 +12000,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12144,13 +12144,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12193,13 +12193,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12242,13 +12242,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12294,13 +12294,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12342,13 +12342,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12400,13 +12400,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12450,13 +12450,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12499,13 +12499,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12566,13 +12566,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12621,13 +12621,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12691,13 +12691,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12760,13 +12760,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12855,13 +12855,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12911,13 +12911,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -12970,13 +12970,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13032,13 +13032,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13096,13 +13096,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13157,13 +13157,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13241,7 +13241,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic. The ID alone identifies the message."
+          description: "Fail with `invalid` unless every message belongs to this topic."
         delay_ms:
           type: "integer"
           format: "int64"
@@ -13256,13 +13256,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13331,13 +13331,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13421,13 +13421,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13477,13 +13477,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13538,13 +13538,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -13625,7 +13625,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 2592000000
-              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+              description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
             deliver_at:
               type: "integer"
               format: "int64"
@@ -13729,7 +13729,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 2592000000
-              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+              description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
             deliver_at:
               type: "integer"
               format: "int64"
@@ -13847,7 +13847,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 2592000000
-              description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+              description: "Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0."
             deliver_at:
               type: "integer"
               format: "int64"
@@ -13914,13 +13914,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14093,13 +14093,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14256,13 +14256,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14419,13 +14419,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14596,13 +14596,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14710,13 +14710,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14887,13 +14887,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"
@@ -14949,13 +14949,13 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
         first_unanswered:
           type: "integer"
           format: "int64"

@@ -37,7 +37,7 @@ type PublishOptions struct {
 	Priority int
 	// Tenant names messages that take turns with those of other tenants, within a priority.
 	Tenant string
-	// Delay postpones the delivery. It is ignored if DeliverAt is set.
+	// Delay postpones the delivery. It cannot be combined with DeliverAt.
 	Delay time.Duration
 	// DeliverAt is the earliest time of delivery.
 	DeliverAt time.Time

@@ -90,7 +90,14 @@ struct rk_field_rule {
     uint64_t fallback;        /* value when not given */
     const char *new_word;     /* if set, only this value needs `version` */
     const char *not_on_redis; /* why the Redis engine rejects any value but new_word */
+    /* Relations to the other fields of its object, as RK_PARTNER or 0. They apply when the
+     * field differs from its default, because ignoring it would then change the request. */
+    uint16_t needs[2]; /* one of these must be set */
+    uint16_t excludes;
+    bool is_zero_set; /* they also apply to an explicit 0, which is not the default */
 };
+
+#define RK_PARTNER(name) (RK_FIELD_##name + 1)
 
 /* NULL if there is no such field. */
 const struct rk_field_info *rk_field_info(enum rk_field field);

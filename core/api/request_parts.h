@@ -22,6 +22,14 @@ void rk_op_add_carried(uint64_t out[RK_FIELD_WORDS], const struct rk_request *re
  * absent. `base` is the object that has the list's fields. */
 uint64_t rk_op_rules_in_use(const struct rk_request *request);
 uint64_t rk_rules_in_use(struct rk_rules list, const void *base);
+/* The first rule whose `needs` or `excludes` is violated. `rule` is NULL if there is none.
+ */
+struct rk_conflict {
+    const struct rk_field_rule *rule;
+    bool is_excluded;
+};
+struct rk_conflict rk_request_conflict(const struct rk_request *request);
+struct rk_conflict rk_message_conflict(const struct rk_message_in *message);
 /* Checks a decoded set of fields against the operation's rules. RK_EUNSUPPORTED: one has no
  * rule, so a newer version wrote it. RK_EPROTO: a required field is missing, or both the
  * single and the plural form are. */

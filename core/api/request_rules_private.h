@@ -49,6 +49,10 @@ static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 #define RK_BOOL(name, flags, ...)           RK_UINT(name, flags, 0, 1, __VA_ARGS__)
 #define RK_WORD(name, flags, ...)           RK_UINT(name, flags, 0, UINT8_MAX, __VA_ARGS__)
 
+#define RK_NEEDS(name)                      .needs = {RK_PARTNER(name)}
+#define RK_NEEDS_EITHER(first, second)      .needs = {RK_PARTNER(first), RK_PARTNER(second)}
+#define RK_EXCLUDES(name)                   .excludes = RK_PARTNER(name)
+
 #define RULE_RANGE(min_, max_)              .min = (min_), .max = (max_)
 #define RULE_SINCE(setting, zero)                                                          \
     .version = (zero) > 1 ? (zero) : 0, .is_zero_new = (zero) != (setting)
@@ -58,7 +62,7 @@ static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 #define RK_MESSAGE_OPTIONS RK_MESSAGE_OPTIONS_WITH(RK_HEADERS_MAX)
 #define RK_MESSAGE_OPTIONS_WITH(headers_max)                                               \
     RK_NAME(PUBLISH_ID, 0), {.field = RK_FIELD_UNIQUE},                                    \
-        RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0),                                   \
+        RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0, RK_EXCLUDES(DELIVER_AT)),          \
         RK_UINT(DELIVER_AT, 0, 0, RK_EXACT_MAX, 0), RK_UINT(MESSAGE_PRIORITY, 0, 0, 9, 0), \
         RK_NAME(MESSAGE_GROUP, 0), RK_UINT(MESSAGE_TTL_MS, 0, 0, RK_YEAR_MS, 0),           \
         RK_LIST(HEADERS, 0, 0, headers_max), RK_NAME(TENANT, 0, .version = 8)
@@ -66,8 +70,9 @@ static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 static const struct rk_field_rule call_rules[] = {
-    RK_TEXT(CLIENT, 0, 1, RK_CLIENT_MAX),
-    RK_UINT(SEQ, 0, 1, RK_EXACT_MAX, 0),
+    /* A read has no idempotency record, so it may have either alone. */
+    RK_TEXT(CLIENT, 0, 1, RK_CLIENT_MAX, RK_NEEDS(SEQ)),
+    RK_UINT(SEQ, 0, 1, RK_EXACT_MAX, 0, RK_NEEDS(CLIENT)),
     RK_UINT(FIRST_UNANSWERED, 0, 0, RK_EXACT_MAX, 0),
     RK_UINT(DEADLINE_MS, 0, 0, RK_DEADLINE_MAX_MS, 0),
     RK_TEXT(POSITION, 0, 0, RK_POSITION_TEXT_MAX),

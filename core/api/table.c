@@ -210,6 +210,57 @@ uint64_t rk_rules_in_use(struct rk_rules list, const void *base)
     return (UINT64_C(1) << list.count) - 1;
 }
 
+/* A request also has the plural of its single ID, key or resource. */
+RK_TEMPLATE bool is_set(uint32_t field, const void *base)
+{
+    if (field == RK_FIELD_IDS || field == RK_FIELD_KEYS || field == RK_FIELD_RESOURCES)
+        return ((const struct rk_request *)base)->is_bulk;
+    return is_valued(&rk_field_infos[field], base);
+}
+
+RK_TEMPLATE struct rk_conflict find_conflict(const struct rk_field_rule *rules,
+                                             uint32_t count, enum rk_owner owner,
+                                             const void *base)
+{
+    const struct rk_request *request = base;
+    RK_UNROLLED
+    for (uint32_t i = 0; i < count; i++) {
+        const struct rk_field_rule *rule = &rules[i];
+        if ((rule->needs[0] == 0 && rule->excludes == 0) ||
+            rk_field_owner(rule->field) != owner)
+            continue;
+        if (!is_set(rule->field, base) &&
+            !(rule->is_zero_set && rk_fields_have(request->given, rule->field)))
+            continue;
+        if (rule->excludes != 0 && is_set(rule->excludes - 1u, base))
+            return (struct rk_conflict){rule, .is_excluded = true};
+        if (rule->needs[0] != 0 && !is_set(rule->needs[0] - 1u, base) &&
+            (rule->needs[1] == 0 || !is_set(rule->needs[1] - 1u, base)))
+            return (struct rk_conflict){.rule = rule};
+    }
+    return (struct rk_conflict){0};
+}
+
+struct rk_conflict rk_request_conflict(const struct rk_request *request)
+{
+    struct rk_conflict conflict =
+        find_conflict(call_rules, COUNT_OF(call_rules), RK_OWNER_REQUEST, request);
+    bool has_record = op_infos[request->op].is_write || request->op == RK_OP_LIMIT_TAKE;
+    if (conflict.rule != NULL && has_record) return conflict;
+    switch (request->op) {
+#define RK_OPERATION(id, ...)                                                              \
+    case RK_OP_##id:                                                                       \
+        return find_conflict(rules_##id, COUNT_OF(rules_##id), RK_OWNER_REQUEST, request);
+#include "api/operations.def"
+    default: return (struct rk_conflict){0};
+    }
+}
+
+struct rk_conflict rk_message_conflict(const struct rk_message_in *message)
+{
+    return find_conflict(message_rules, COUNT_OF(message_rules), RK_OWNER_MESSAGE, message);
+}
+
 RK_TEMPLATE enum rk_status check_fields(const struct rk_field_rule *rules, uint32_t count,
                                         const uint64_t fields[RK_FIELD_WORDS])
 {

@@ -249,17 +249,17 @@ type CacheGetRequest struct {
 	// `local`, `linearizable`.
 	Consistency string `msgpack:"consistency,omitempty"`
 	// Milliseconds that this client needs to compute the value. After that, the next waiter gets a
-	// fill token. 0 is a plain read. Default: 0.
+	// fill token. 0 is a plain read. Not allowed with `keys`. Default: 0.
 	FillMs int64 `msgpack:"fill_ms,omitempty"`
 	// Releases this fill token without storing a value, so that the next waiter can fill the entry.
-	// Each further release in a row gives tokens to twice as many waiters.
+	// Each further release in a row gives tokens to twice as many waiters. Not allowed with `keys`.
 	FillToken string `msgpack:"fill_token,omitempty"`
-	// With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at
-	// least `fill_ms`, and that is at least 10000, the request also waits for the next client that
-	// gets a token, but ends one second before its deadline. Default: 0.
+	// Milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`,
+	// and that is at least 10000, the request also waits for the next client that gets a token, but
+	// ends one second before its deadline. Requires `fill_ms`. Default: 0.
 	WaitMs int64 `msgpack:"wait_ms,omitempty"`
-	// With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds old,
-	// this request gets the next token without waiting.
+	// If the key is missing and its fill token is at least this many milliseconds old, this request
+	// gets the next token without waiting. Requires `fill_ms` or `fill_token`.
 	TakeoverMs int64 `msgpack:"takeover_ms,omitempty"`
 }
 
@@ -455,7 +455,7 @@ type CachePutRequest struct {
 	Fence int64 `msgpack:"fence,omitempty"`
 	// Name under which fencing tokens are compared, usually the name of the lock. It covers the keys
 	// of this cache in one data group. Keys with the same `{tag}` are always in the same group.
-	// Default: one name per key.
+	// Requires `fence`. Default: one name per key.
 	FenceName string `msgpack:"fence_name,omitempty"`
 	// For a worker that stores the outcome of an accepted job. The entry may use up to twice the
 	// limits of a quota.
@@ -1135,7 +1135,7 @@ type NextStep struct {
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
 	Unique *Unique `msgpack:"unique,omitempty"`
-	// Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+	// Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
 	DelayMs int64 `msgpack:"delay_ms,omitempty"`
 	// Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
 	// microseconds is rejected. Default: 0.
@@ -1837,17 +1837,18 @@ type QueueAckRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Result of the job. `queue.job` returns it if the topic has `keep_ms` set. At most 3145728 bytes,
 	// or the node's --max-value-bytes (1 MiB by default) if that is less.
 	Value any `msgpack:"value,omitempty"`
 	// Follow-up messages, which are published if and only if the ack is accepted. Each item has
-	// `topic`, `data` and the options of `queue.publish`. Requires `id`.
+	// `topic`, `data` and the options of `queue.publish`. Not allowed with `ids`.
 	Publish []FollowUp `msgpack:"publish,omitempty"`
 	// Fail with `stale_delivery` if the visibility timeout has expired.
 	IfInFlight bool `msgpack:"if_in_flight,omitempty"`
-	// Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes.
+	// One result for each of `ids`, as JSON text of up to 256 bytes. Requires `ids`. Not allowed with
+	// `value`.
 	JSONValues []string `msgpack:"json_values,omitempty"`
 }
 
@@ -1871,7 +1872,7 @@ type FollowUp struct {
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
 	Unique *Unique `msgpack:"unique,omitempty"`
-	// Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+	// Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
 	DelayMs int64 `msgpack:"delay_ms,omitempty"`
 	// Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
 	// microseconds is rejected. Default: 0.
@@ -2147,7 +2148,7 @@ type QueueDeleteRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Message or delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
 	// protects a job that was redriven meanwhile.
@@ -2242,7 +2243,7 @@ type QueueExtendRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// New timeout in milliseconds from now. It replaces the remaining time.
 	VisibilityMs int64 `msgpack:"visibility_ms"`
@@ -2643,10 +2644,10 @@ type QueueNackRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
-	// Milliseconds before the message is redelivered. 0 makes it ready immediately. Default: the
-	// topic's backoff (`retry_ms`).
+	// Milliseconds before the message is redelivered. 0 makes it ready immediately. Not allowed with
+	// `dead`. Default: the topic's backoff (`retry_ms`).
 	DelayMs *int64 `msgpack:"delay_ms,omitempty"`
 	// Move the message to the dead-letter queue without further retries.
 	Dead bool `msgpack:"dead,omitempty"`
@@ -2748,9 +2749,10 @@ type QueuePeekRequest struct {
 	Dead bool `msgpack:"dead,omitempty"`
 	// Maximum number of messages to return. Default: 100.
 	Limit int64 `msgpack:"limit,omitempty"`
-	// Cursor: the `after` value of the previous response.
+	// Cursor: the `after` value of the previous response. Not allowed with `id`.
 	After string `msgpack:"after,omitempty"`
-	// Return only messages in this state. Values: `ready`, `delayed`, `in_flight`.
+	// Return only messages in this state. Not allowed with `id`. Values: `ready`, `delayed`,
+	// `in_flight`.
 	State string `msgpack:"state,omitempty"`
 	// Return only messages whose payload or failure reason contains this text, ignoring the case of
 	// ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
@@ -2826,7 +2828,7 @@ type QueueProgressRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Any value that describes the progress. It replaces the previous one. At most 4096 bytes, or the
 	// node's --max-value-bytes (1 MiB by default) if that is less.
@@ -2871,7 +2873,7 @@ type QueuePublishRequest struct {
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
 	Unique *Unique `msgpack:"unique,omitempty"`
-	// Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+	// Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
 	DelayMs int64 `msgpack:"delay_ms,omitempty"`
 	// Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
 	// microseconds is rejected. Default: 0.
@@ -2892,22 +2894,23 @@ type QueuePublishRequest struct {
 	// Fencing token of a lock. The request fails with `stale_fence` if the topic has seen a higher
 	// token under the same `fence_name`.
 	Fence int64 `msgpack:"fence,omitempty"`
-	// Name under which fencing tokens are compared, usually the name of the lock. Default: one name
-	// for the topic.
+	// Name under which fencing tokens are compared, usually the name of the lock. Requires `fence`.
+	// Default: one name for the topic.
 	FenceName string `msgpack:"fence_name,omitempty"`
 	// Add `duplicate` or `results` to the response.
 	ReportDuplicates bool `msgpack:"report_duplicates,omitempty"`
 	// Name of an open job set of the topic. The messages join it, except for duplicates.
 	Jobset string `msgpack:"jobset,omitempty"`
 	// Position of the first message in the creator's list of jobs. It must equal the set's `added`, or
-	// the request fails with `version_mismatch`.
+	// the request fails with `version_mismatch`. Requires `jobset`.
 	JobsetOffset *int64 `msgpack:"jobset_offset,omitempty"`
-	// With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0.
+	// With `jobset_offset`: the creator's checksum of its list, including this batch. Requires
+	// `jobset`. Default: 0.
 	JobsetChecksum int64 `msgpack:"jobset_checksum,omitempty"`
-	// Fail with `not_found` unless the set has this `incarnation`.
+	// Fail with `not_found` unless the set has this `incarnation`. Requires `jobset`.
 	JobsetIncarnation int64 `msgpack:"jobset_incarnation,omitempty"`
 	// One key for each message. A message is a duplicate if the set has a job with its key. The set
-	// must be `keyed`, and its `added` may exceed `jobset_offset`.
+	// must be `keyed`, and its `added` may exceed `jobset_offset`. Requires `jobset`.
 	JobsetKeys []string `msgpack:"jobset_keys,omitempty"`
 	// For a worker that continues an accepted job. The messages may use up to twice the limits of a
 	// quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis.
@@ -2928,7 +2931,7 @@ type Message struct {
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
 	Unique *Unique `msgpack:"unique,omitempty"`
-	// Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+	// Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
 	DelayMs int64 `msgpack:"delay_ms,omitempty"`
 	// Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or
 	// microseconds is rejected. Default: 0.
@@ -3078,7 +3081,7 @@ type QueueReturnRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
-	// Name of the topic. The ID alone identifies the message.
+	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Milliseconds until the messages are ready again.
 	DelayMs *int64 `msgpack:"delay_ms,omitempty"`

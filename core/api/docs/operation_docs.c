@@ -1,6 +1,9 @@
 #include "api/docs/operation_docs.h"
 
 #include "api/rights.h"
+#include "api/table.h"
+
+#include <stdio.h>
 
 #define RK_DOC(op, summary_, text)                                                         \
     {RK_DOC_OPERATION, RK_OP_##op, text, {.summary = (summary_)}},
@@ -91,4 +94,21 @@ void rk_doc_print_permission(struct rk_buf *out, const struct rk_op_info *info)
     }
     rk_buf_append_string(out, ".");
     if (info->is_noted) rk_buf_append_string(out, " Recorded in the audit log.");
+}
+
+struct rk_doc_relations rk_doc_relations(const struct rk_field_rule *rule)
+{
+    struct rk_doc_relations out = {""};
+    int size = 0;
+    if (rule->needs[1] != 0)
+        size = snprintf(out.text, sizeof(out.text), " Requires `%s` or `%s`.",
+                        rk_field_infos[rule->needs[0] - 1].name,
+                        rk_field_infos[rule->needs[1] - 1].name);
+    else if (rule->needs[0] != 0)
+        size = snprintf(out.text, sizeof(out.text), " Requires `%s`.",
+                        rk_field_infos[rule->needs[0] - 1].name);
+    if (rule->excludes != 0)
+        (void)snprintf(out.text + size, sizeof(out.text) - (size_t)size,
+                       " Not allowed with `%s`.", rk_field_infos[rule->excludes - 1].name);
+    return out;
 }

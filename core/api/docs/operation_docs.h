@@ -49,4 +49,10 @@ const struct rk_doc *rk_doc_of_example(enum rk_op op, enum rk_doc_kind kind);
 
 /* Appends a sentence that names the rules and built-in roles that allow the operation. */
 void rk_doc_print_permission(struct rk_buf *out, const struct rk_op_info *info);
+
+/* Sentences about the rule's `needs` and `excludes`, each with a leading space. */
+struct rk_doc_relations {
+    char text[128];
+};
+struct rk_doc_relations rk_doc_relations(const struct rk_field_rule *rule);
 #endif

@@ -197,7 +197,8 @@ static void print_request_rows(struct rk_buf *out, enum rk_op op, struct rk_rule
         print_default(out, op, list, rule);
         rk_buf_append_string(out, " | ");
         print_limits(out, op, rule);
-        rk_buf_printf(out, " | %s |\n", rk_doc_of_request_field(op, rule->field)->text);
+        rk_buf_printf(out, " | %s%s |\n", rk_doc_of_request_field(op, rule->field)->text,
+                      rk_doc_relations(rule).text);
         if (info->kind == RK_KIND_UNIQUE)
             print_request_rows(out, op, rk_rules_unique, field, "unique.");
         if (info->kind == RK_KIND_RESOURCES)

@@ -115,9 +115,12 @@ static json_t *field_description(enum rk_op op, const struct rk_field_rule *rule
 {
     const struct rk_doc *doc = rk_doc_of_request_field(op, rule->field);
     if (doc->kind == RK_DOC_END) return NULL;
+    struct rk_doc_relations relations = rk_doc_relations(rule);
     if (doc->default_text != NULL)
-        return json_sprintf("%s Default: %s.", doc->text, doc->default_text);
-    if (rk_rule_info(rule)->kind != RK_KIND_VALUE) return json_string(doc->text);
+        return json_sprintf("%s%s Default: %s.", doc->text, relations.text,
+                            doc->default_text);
+    if (rk_rule_info(rule)->kind != RK_KIND_VALUE)
+        return json_sprintf("%s%s", doc->text, relations.text);
     return json_sprintf("%s At most %llu bytes, or the node's --max-value-bytes (1 MiB by "
                         "default) if that is less.",
                         doc->text, (unsigned long long)rule->max);

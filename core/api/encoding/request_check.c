@@ -161,11 +161,26 @@ static enum rk_status check_time(const struct rk_place *place, uint64_t time)
     return RK_OK;
 }
 
+static enum rk_status check_conflict(const struct rk_place *place,
+                                     struct rk_conflict conflict)
+{
+    const struct rk_field_rule *rule = conflict.rule;
+    if (rule == NULL) return RK_OK;
+    const char *name = rk_rule_info(rule)->name;
+    if (conflict.is_excluded)
+        return rk_fault(place, RK_EINVAL, name,
+                        "cannot be combined with %s; remove one of them",
+                        rk_field_infos[rule->excludes - 1].name);
+    return rk_fault(place, RK_EINVAL, rk_field_infos[rule->needs[0] - 1].name,
+                    "required when %s is set", name);
+}
+
 static enum rk_status check_message(const struct rk_place *place, struct rk_rules rules,
                                     struct rk_message_in *message)
 {
     enum rk_status status = check_rules(place, rules, message);
-    return status == RK_OK ? check_time(place, message->deliver_at) : status;
+    if (status == RK_OK) status = check_time(place, message->deliver_at);
+    return status == RK_OK ? check_conflict(place, rk_message_conflict(message)) : status;
 }
 
 static enum rk_status check_items(const struct rk_place *place, struct rk_request *request,
@@ -398,11 +413,8 @@ static enum rk_status check_results(const struct rk_place *place,
                                     const struct rk_request *request)
 {
     const char *name = rk_field_info(RK_FIELD_RESULTS)->name;
-    if (request->results.count != request->ids.count || !request->is_bulk ||
-        request->value.encoding != RK_ENCODING_NONE)
-        return rk_fault(
-            place, RK_EINVAL, name,
-            "needs one item for each of ids, and cannot be combined with value");
+    if (request->results.count != request->ids.count)
+        return rk_fault(place, RK_EINVAL, name, "needs one item for each of ids");
     for (uint32_t i = 0; i < request->results.count; i++) {
         struct rk_json json;
         const struct rk_slice text = request->results.items[i];
@@ -421,11 +433,6 @@ static enum rk_status check_jobs(const struct rk_place *place,
                                  const struct rk_request *request)
 {
     uint32_t key_count = request->jobset_keys.count;
-    if (request->op == RK_OP_QUEUE_PUBLISH && request->jobset.size == 0 &&
-        (RK_HAS(request, JOBSET_OFFSET) || request->checksum != 0 ||
-         RK_HAS(request, JOBSET_INCARNATION) || key_count != 0))
-        return rk_fault(place, RK_EINVAL, "jobset",
-                        "required field is missing; the other jobset fields need it");
     if (key_count != 0 && key_count != request->message_count)
         return rk_fault(place, RK_EINVAL, "jobset_keys",
                         "%u keys given for %u messages; pass one for each", key_count,
@@ -443,23 +450,13 @@ enum rk_status rk_check_together(const struct rk_place *place, struct rk_request
         return rk_fault(place, RK_ERANGE, "soft_ttl_ms",
                         "%" PRIu64 " must not be greater than ttl_ms (%" PRIu64 ")",
                         request->soft_ttl_ms, request->ttl_ms);
-    if (request->op == RK_OP_CACHE_DELETE && request->is_bulk &&
-        RK_HAS(request, IF_VERSION))
-        return rk_fault(place, RK_EINVAL, "if_version",
-                        "cannot be combined with keys; pass a single key");
-    if (request->op == RK_OP_LOCK_ACQUIRE && request->is_bulk && RK_HAS(request, MODE))
-        return rk_fault(
-            place, RK_EINVAL, "mode",
-            "cannot be combined with resources; set it in each item of resources");
     if (request->op == RK_OP_LOCK_ACQUIRE && request->max_hold_ms != 0 &&
         request->max_hold_ms < request->min_hold_ms)
         return rk_fault(place, RK_ERANGE, "max_hold_ms",
                         "%" PRIu64 " must not be less than min_hold_ms (%" PRIu64 ")",
                         request->max_hold_ms, request->min_hold_ms);
-    if (request->op == RK_OP_QUEUE_ACK && request->message_count > 0 && request->is_bulk)
-        return rk_fault(place, RK_EINVAL, "publish",
-                        "cannot be combined with ids; pass a single id");
-    enum rk_status status = check_jobs(place, request);
+    enum rk_status status = check_conflict(place, rk_request_conflict(request));
+    if (status == RK_OK) status = check_jobs(place, request);
     if (status != RK_OK) return status;
     if (request->op == RK_OP_SCHEDULE_SET)
         return request->message_count == 1

@@ -214,6 +214,8 @@ static enum rk_status query_list(struct rk_machine *machine,
     const struct rk_list *notes = &machine->tokens->notes;
     uint64_t limit = rk_list_limit(request);
     uint64_t below = number_of(request->after), last = 0;
+    if (request->after.size != 0 && below == UINT64_MAX)
+        return rk_refuse(reply, RK_ERROR(BAD_CURSOR));
     reply->notes = rk_arena_calloc(arena, limit, sizeof(*reply->notes));
     char *after = rk_arena_alloc(arena, AFTER_SIZE);
     if (reply->notes == NULL || after == NULL) return RK_ENOMEM;

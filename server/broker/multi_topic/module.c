@@ -62,12 +62,6 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     struct topics *topics = state;
     struct rk_reply error;
     if (request->topics.count == 0) return false;
-    if (request->client.size != 0 && request->seq == 0) {
-        rk_broker_error(&error, request->op, RK_EINVAL, "seq",
-                        "seq: required when client is set");
-        rk_broker_respond(topics->broker, number, &error);
-        return true;
-    }
     struct consume *consume = consume_new(topics, number, request);
     if (consume == NULL) {
         rk_broker_error(&error, request->op, RK_ENOMEM, NULL, "out of memory");

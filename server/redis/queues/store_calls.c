@@ -528,11 +528,6 @@ void rk_store_call(struct rk_store *store, uint64_t number,
                RK_STORE_CLIENT_SIZE);
         return;
     }
-    if (request->client.size != 0 && request->seq == 0 &&
-        rk_op_info(request->op)->is_write) {
-        refuse(store, number, request, RK_EINVAL, "seq: required when client is set");
-        return;
-    }
     struct rk_ask *call = ask_new(store, request, deadline_of(request));
     enum rk_status status = call != NULL ? RK_OK : RK_EBUSY;
     if (status == RK_OK) status = take_ids(call, request);

@@ -227,6 +227,8 @@ def test_the_limits_of_waits_and_call_headers(api):
                 request = Sample(api, operation).request(forms(schema)[0]) | {"wait_ms": value}
                 if operation in ("queue.job", "queue.watch"):
                     api.do("queue.ack", id=request["id"])
+                if operation == "cache.get":
+                    request["fill_ms"] = 1000
                 assert api.call(operation, request).status == (200 if is_in else 422), request
     for parameter in api.routes["raw.put"][2]["parameters"]:
         name, schema = parameter["name"], parameter["schema"]

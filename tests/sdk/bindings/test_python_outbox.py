@@ -139,6 +139,17 @@ def test_options_and_serializers(db, server, topic, data):
             queue.publish(1, fence=4, fence_name="f")
 
 
+@pytest.mark.parametrize("data", [b"raw", "text"], ids=["single requests", "batch"])
+def test_stored_options_without_an_effect_are_published(db, client, topic, data):
+    with db.connection:
+        for _ in range(2):
+            outbox.enqueue(db.connection, topic, data)
+        db.connection.cursor().execute("""UPDATE rukun_outbox SET options =
+            '{"delay_ms": 3600000, "deliver_at_ms": 1, "fence_name": "f"}'""")
+    assert outbox.relay(db.url, client, once=True) == 2
+    assert client.queue(topic).info()["ready"] == 2
+
+
 def nested(depth):
     return [nested(depth - 1)] if depth else 1
 
@@ -159,6 +170,7 @@ def test_enqueue_accepts_and_rejects_what_publish_does(client):
         "ttl": (365 * 86400, 365 * 86400 + 1), "fence": (0, 2**53), "unique_until": ("never",),
         "deliver_at": (1e6, datetime.datetime(2030, 1, 1)), "colour": ("red",)}.items()
         for value in values]
+    cases += [{"delay": delay, "deliver_at": 4e9} for delay in (0, 1)] + [{"fence_name": "f"}]
 
     def outcome(send, topic="limits", data=1, **options):
         try:

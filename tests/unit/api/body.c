@@ -15,8 +15,9 @@ static json_t *object_of(struct rk_rules list)
 {
     json_t *object = json_object();
     for (uint32_t i = 0; i < list.count; i++)
-        json_object_set_new(object, rk_field_info(list.rules[i].field)->name,
-                            body_sample(&list.rules[i]));
+        if (list.rules[i].excludes == 0)
+            json_object_set_new(object, rk_field_info(list.rules[i].field)->name,
+                                body_sample(&list.rules[i]));
     return object;
 }
 
@@ -83,6 +84,20 @@ static void reconcile(json_t *body, enum rk_op op, bool is_plural)
     json_object_del(body, is_plural ? "value" : "json_values");
 }
 
+/* The two forms keep different sides of an exclusion, so that every field is in one. */
+static void resolve_conflict(json_t *body, const struct rk_field_rule *rule, bool is_plural)
+{
+    const char *name = rk_rule_info(rule)->name;
+    if (json_object_get(body, name) == NULL) return;
+    if (rule->needs[0] != 0 &&
+        json_object_get(body, rk_field_infos[rule->needs[0] - 1].name) == NULL)
+        json_object_del(body, name);
+    if (rule->excludes == 0) return;
+    const char *other = rk_field_infos[rule->excludes - 1].name;
+    if (json_object_get(body, other) != NULL)
+        json_object_del(body, is_plural ? name : other);
+}
+
 json_t *body_full(const struct rk_op_info *info, bool is_plural)
 {
     json_t *body = json_object();
@@ -95,15 +110,14 @@ json_t *body_full(const struct rk_op_info *info, bool is_plural)
             if (is_second != is_plural) continue;
         }
         bool is_item = rk_field_owner(rule->field) != RK_OWNER_REQUEST;
-        bool is_single_only = rule->field == RK_FIELD_MODE ||
-                              rule->field == RK_FIELD_IF_VERSION ||
-                              rule->field == RK_FIELD_PUBLISH;
-        if (is_plural && (is_item || is_single_only)) continue;
+        if (is_plural && is_item) continue;
         set_in_bounds(body, rule);
     }
     for (uint32_t i = info->op == RK_OP_LOCK_CANCEL ? 2 : 0; i < rk_rules_call.count; i++)
         set_in_bounds(body, &rk_rules_call.rules[i]);
     reconcile(body, info->op, is_plural);
+    for (uint32_t i = 0; i < info->rule_count; i++)
+        resolve_conflict(body, &info->rules[i], is_plural);
     return body;
 }
 

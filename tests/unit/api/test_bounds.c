@@ -100,8 +100,12 @@ static json_t *body_with(const struct spot *spot, json_t *value)
             if ((spot->info->rules[i].flags & RK_RULE_ONE_OF) != 0)
                 json_object_del(body, rk_field_info(spot->info->rules[i].field)->name);
     }
-    if (strncmp(name, "jobset_", 7) == 0)
-        json_object_set_new(body, "jobset", json_string("s"));
+    if (spot->rule->needs[0] != 0) {
+        const struct rk_field_info *needed = &rk_field_infos[spot->rule->needs[0] - 1];
+        json_object_set_new(body, needed->name,
+                            needed->kind == RK_KIND_U64 ? json_integer(1)
+                                                        : json_string("s"));
+    }
     add_partner(body, spot->rule->field, json_array_size(value));
     json_object_set_new(target, name, value);
     return body;

@@ -62,7 +62,7 @@ static void test_golden_message(void **state)
 {
     static const char json[] = "{\"topic\":\"t\",\"messages\":[{\"data\":1,\"publish_id\":"
                                "\"p\",\"unique\":{\"key\":\"u\","
-                               "\"scope\":\"window\"},\"delay_ms\":1,\"deliver_at\":2,"
+                               "\"scope\":\"window\"},\"delay_ms\":1,"
                                "\"priority\":9,\"group\":\"g\","
                                "\"ttl_ms\":3,\"headers\":{\"h\":\"\"}}]}";
     struct rk_request request;
@@ -71,6 +71,7 @@ static void test_golden_message(void **state)
     assert_int_equal(rk_request_from_json(&request, RK_OP_QUEUE_PUBLISH,
                                           rk_slice_of_string(json), *state, NULL),
                      RK_OK);
+    request.messages[0].deliver_at = 2; /* a log can have both */
     rk_request_encode(&buf, &request);
     assert_string_equal(body_hex(rk_buf_slice(&buf), *state),
                         "011e018802017401ff0101310170017503010209016703010168"

@@ -32,6 +32,11 @@ def check_options(topic: str, options: dict[str, Any]) -> None:
     if 10**8 <= options.get("deliver_at_ms", 0) < 10**11:
         raise _out_of_bounds("deliver_at", f"{options['deliver_at_ms'] // 1000} is before 1974; "
                                            "pass a Unix time, or use delay for a duration")
+    if options.get("delay_ms") and options.get("deliver_at_ms"):
+        raise errors.make(_rukun.EINVAL, "delay: cannot be combined with deliver_at; remove one "
+                                         "of them", "delay")
+    if "fence_name" in options and not options.get("fence"):
+        raise errors.make(_rukun.EINVAL, "fence: required when fence_name is set", "fence")
     headers = options.get("headers", {})
     if len(headers) > _HEADERS_MAX:
         raise _out_of_bounds("headers", f"{len(headers)} given, but the limit is {_HEADERS_MAX}")

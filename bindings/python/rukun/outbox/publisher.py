@@ -50,7 +50,7 @@ class Lane:
                 return int(_rukun.call_start(handle, "queue.publish", request, completions))
             [row] = self.batch = self.batch or [self.rows.popleft()]
             return int(_rukun.queue_publish_start(handle, self.topic, (row.data, row.encoding),
-                                                  json.loads(row.options), completions))
+                                                  _options(row), completions))
 
     def succeed(self) -> None:
         self.batch_rows = min(self.batch_rows * 2, BATCH_ROWS)
@@ -70,12 +70,22 @@ def longer(backoff: float) -> float:
     return min(backoff * 2 or 0.1, _BACKOFF_SECONDS_MAX)
 
 
+def _options(row: Row) -> dict[str, Any]:
+    """A row of 0.7.0 can have options without an effect, which nodes reject."""
+    options = {**json.loads(row.options)}
+    if options.get("deliver_at_ms"):
+        options.pop("delay_ms", None)
+    if not options.get("fence"):
+        options.pop("fence_name", None)
+    return options
+
+
 def _batch_message(row: Row) -> dict[str, Any] | None:
     """Returns the row as an item of `messages`, or None if it needs a request of its own."""
     if row.encoding != _rukun.JSON:
         return None
     try:
-        message = {**json.loads(row.options), "data": json.loads(row.data)}
+        message = {**_options(row), "data": json.loads(row.data)}
     except (TypeError, ValueError):
         return None
     if "deliver_at_ms" in message:

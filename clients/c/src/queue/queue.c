@@ -93,9 +93,8 @@ static void request_opts_fill(struct rk_request *request, const rukun_publish_op
         request->jobset = rk_slice_of_string(opts->jobset);
         RK_SET(request, JOBSET);
     }
-    if (opts->fence == 0) return;
     request->fence = opts->fence;
-    RK_SET(request, FENCE);
+    if (opts->fence != 0) RK_SET(request, FENCE);
     if (opts->fence_name == NULL) return;
     request->fence_name = rk_slice_of_string(opts->fence_name);
     RK_SET(request, FENCE_NAME);

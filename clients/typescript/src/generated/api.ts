@@ -262,23 +262,23 @@ export interface CacheGetRequest {
   consistency?: "local" | "linearizable" | undefined;
   /**
    * Milliseconds that this client needs to compute the value. After that, the next waiter gets a
-   * fill token. 0 is a plain read. Default: 0.
+   * fill token. 0 is a plain read. Not allowed with `keys`. Default: 0.
    */
   fill_ms?: number | undefined;
   /**
    * Releases this fill token without storing a value, so that the next waiter can fill the entry.
-   * Each further release in a row gives tokens to twice as many waiters.
+   * Each further release in a row gives tokens to twice as many waiters. Not allowed with `keys`.
    */
   fill_token?: string | undefined;
   /**
-   * With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at
-   * least `fill_ms`, and that is at least 10000, the request also waits for the next client that
-   * gets a token, but ends one second before its deadline. Default: 0.
+   * Milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`,
+   * and that is at least 10000, the request also waits for the next client that gets a token, but
+   * ends one second before its deadline. Requires `fill_ms`. Default: 0.
    */
   wait_ms?: number | undefined;
   /**
-   * With `fill_ms`: if the key is missing and its fill token is at least this many milliseconds
-   * old, this request gets the next token without waiting.
+   * If the key is missing and its fill token is at least this many milliseconds old, this request
+   * gets the next token without waiting. Requires `fill_ms` or `fill_token`.
    */
   takeover_ms?: number | undefined;
 }
@@ -486,7 +486,7 @@ export interface CachePutRequest {
   /**
    * Name under which fencing tokens are compared, usually the name of the lock. It covers the keys
    * of this cache in one data group. Keys with the same `{tag}` are always in the same group.
-   * Default: one name per key.
+   * Requires `fence`. Default: one name per key.
    */
   fence_name?: string | undefined;
   /**
@@ -1217,7 +1217,7 @@ export interface NextStep {
    */
   unique?: Unique | undefined;
   /**
-   * Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+   * Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
    */
   delay_ms?: number | undefined;
   /**
@@ -1979,7 +1979,7 @@ export interface QueueAckRequest {
   id?: string | undefined;
   /** Delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
    * Result of the job. `queue.job` returns it if the topic has `keep_ms` set. At most 3145728
@@ -1988,12 +1988,15 @@ export interface QueueAckRequest {
   value?: unknown;
   /**
    * Follow-up messages, which are published if and only if the ack is accepted. Each item has
-   * `topic`, `data` and the options of `queue.publish`. Requires `id`.
+   * `topic`, `data` and the options of `queue.publish`. Not allowed with `ids`.
    */
   publish?: readonly FollowUp[] | undefined;
   /** Fail with `stale_delivery` if the visibility timeout has expired. */
   if_in_flight?: boolean | undefined;
-  /** Instead of `value`: one result for each of `ids`, as JSON text of up to 256 bytes. */
+  /**
+   * One result for each of `ids`, as JSON text of up to 256 bytes. Requires `ids`. Not allowed with
+   * `value`.
+   */
   json_values?: readonly string[] | undefined;
 }
 
@@ -2023,7 +2026,7 @@ export interface FollowUp {
    */
   unique?: Unique | undefined;
   /**
-   * Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+   * Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
    */
   delay_ms?: number | undefined;
   /**
@@ -2357,7 +2360,7 @@ export interface QueueDeleteRequest {
   id?: string | undefined;
   /** Message or delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
    * Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
@@ -2453,7 +2456,7 @@ export interface QueueExtendRequest {
   id?: string | undefined;
   /** Delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /** New timeout in milliseconds from now. It replaces the remaining time. */
   visibility_ms: number;
@@ -2872,11 +2875,11 @@ export interface QueueNackRequest {
   id?: string | undefined;
   /** Delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
-   * Milliseconds before the message is redelivered. 0 makes it ready immediately. Default: the
-   * topic's backoff (`retry_ms`).
+   * Milliseconds before the message is redelivered. 0 makes it ready immediately. Not allowed with
+   * `dead`. Default: the topic's backoff (`retry_ms`).
    */
   delay_ms?: number | undefined;
   /** Move the message to the dead-letter queue without further retries. */
@@ -2978,9 +2981,9 @@ export interface QueuePeekRequest {
   dead?: boolean | undefined;
   /** Maximum number of messages to return. Default: 100. */
   limit?: number | undefined;
-  /** Cursor: the `after` value of the previous response. */
+  /** Cursor: the `after` value of the previous response. Not allowed with `id`. */
   after?: string | undefined;
-  /** Return only messages in this state. */
+  /** Return only messages in this state. Not allowed with `id`. */
   state?: "ready" | "delayed" | "in_flight" | undefined;
   /**
    * Return only messages whose payload or failure reason contains this text, ignoring the case of
@@ -3063,7 +3066,7 @@ export interface QueueProgressRequest {
   id?: string | undefined;
   /** Delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
    * Any value that describes the progress. It replaces the previous one. At most 4096 bytes, or the
@@ -3118,7 +3121,7 @@ export interface QueuePublishRequest {
    */
   unique?: Unique | undefined;
   /**
-   * Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+   * Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
    */
   delay_ms?: number | undefined;
   /**
@@ -3151,8 +3154,8 @@ export interface QueuePublishRequest {
    */
   fence?: number | undefined;
   /**
-   * Name under which fencing tokens are compared, usually the name of the lock. Default: one name
-   * for the topic.
+   * Name under which fencing tokens are compared, usually the name of the lock. Requires `fence`.
+   * Default: one name for the topic.
    */
   fence_name?: string | undefined;
   /** Add `duplicate` or `results` to the response. */
@@ -3161,16 +3164,19 @@ export interface QueuePublishRequest {
   jobset?: string | undefined;
   /**
    * Position of the first message in the creator's list of jobs. It must equal the set's `added`,
-   * or the request fails with `version_mismatch`.
+   * or the request fails with `version_mismatch`. Requires `jobset`.
    */
   jobset_offset?: number | undefined;
-  /** With `jobset_offset`: the creator's checksum of its list, including this batch. Default: 0. */
+  /**
+   * With `jobset_offset`: the creator's checksum of its list, including this batch. Requires
+   * `jobset`. Default: 0.
+   */
   jobset_checksum?: number | undefined;
-  /** Fail with `not_found` unless the set has this `incarnation`. */
+  /** Fail with `not_found` unless the set has this `incarnation`. Requires `jobset`. */
   jobset_incarnation?: number | undefined;
   /**
    * One key for each message. A message is a duplicate if the set has a job with its key. The set
-   * must be `keyed`, and its `added` may exceed `jobset_offset`.
+   * must be `keyed`, and its `added` may exceed `jobset_offset`. Requires `jobset`.
    */
   jobset_keys?: readonly string[] | undefined;
   /**
@@ -3198,7 +3204,7 @@ export interface Message {
    */
   unique?: Unique | undefined;
   /**
-   * Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0.
+   * Milliseconds before the message can be delivered. Not allowed with `deliver_at`. Default: 0.
    */
   delay_ms?: number | undefined;
   /**
@@ -3366,7 +3372,7 @@ export interface QueueReturnRequest {
   id?: string | undefined;
   /** Delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
-  /** Name of the topic. The ID alone identifies the message. */
+  /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /** Milliseconds until the messages are ready again. */
   delay_ms?: number | undefined;

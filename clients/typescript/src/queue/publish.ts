@@ -23,7 +23,7 @@ export interface MessageOptions {
 export interface DeliveryOptions extends MessageOptions {
   /** Within the topic's deduplication window, a repeat returns the ID of the first message. */
   id?: string | undefined;
-  /** The message is not delivered before this time has passed. */
+  /** The message is not delivered before this time has passed. Not allowed with `deliverAt`. */
   delayMs?: number | undefined;
   /** The message is not delivered before this date, or Unix time in milliseconds. */
   deliverAt?: Date | number | undefined;
