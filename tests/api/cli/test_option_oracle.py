@@ -88,7 +88,8 @@ UNOBSERVED = {
         "lock once --quiet", "queue purge --yes", "queue redrive --yes", "top --once"],
     "it sets how long the command repeats a request": [
         "lock once --wait", "limit take --wait", "top --every", "bench --duration",
-        *(f"cluster {verb} --wait" for verb in ("add", "promote", "remove", "replace", "can-stop"))],
+        *(f"cluster {verb} --wait"
+          for verb in ("add", "promote", "remove", "replace", "can-stop"))],
     "it acts on stored data": [
         "queue publish --quiet", "queue failures --limit", "queue failures --reason",
         "snapshot restore --data", "bench --concurrency"],
@@ -197,7 +198,8 @@ def test_other_options_are_rejected(recorder: Recorder, command: Command) -> Non
 def test_own_options_are_used(recorder: Recorder, command: Command) -> None:
     plain = observe(recorder, line_of(command))
     assert plain.code != 64, plain.errors
-    same = ["--cluster", "", "-o", "table", "--endpoints", f"127.0.0.1:{recorder.server_address[1]}"]
+    endpoint = f"127.0.0.1:{recorder.server_address[1]}"
+    same = ["--cluster", "", "-o", "table", "--endpoints", endpoint]
     again = observe(recorder, line_of(command, *same))
     assert again == plain, f"a repeated run differs: {again} {plain}"
     unused = {f"{command.name} {option}" for option in command.options
