@@ -9,7 +9,7 @@ import time
 
 import pytest
 from harness.rukun_cluster import BUILD
-from api.cli.shell import TOOL, Terminal, command_names
+from api.cli.shell import TOOL, command_names
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
 ENVIRONMENT = os.environ | {"PATH": f"{TOOL.parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
