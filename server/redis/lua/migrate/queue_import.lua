@@ -6,6 +6,7 @@ local import = {}
 
 function import.topic(topic)
     if topic.is_absent then topic_create(topic) end
+    set(topic, 'dropped', 0) -- the imported deduplication keys name older messages
     set(topic, 'number', tonumber(ARGV[RK_MADE_NUMBER]))
     set(topic, 'history', ARGV[RK_MADE_HISTORY])
     set(topic, 'came_ms', now)
