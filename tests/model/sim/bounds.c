@@ -85,6 +85,16 @@ static bool is_known(struct sim_node *node, uint32_t id,
                                 command->seq);
 }
 
+/* Opening a job set that exists adds no data, so a full node accepts it. */
+static bool reopens_set(struct sim_node *node, uint32_t id,
+                        const struct rk_command *command, const struct rk_request *request)
+{
+    struct rk_growth growth;
+    if (request->op != RK_OP_JOBSET_OPEN) return false;
+    rk_machine_growth(node->host->shard->groups[id]->machine, command, request, &growth);
+    return growth.purpose == RK_FOR_FREEING;
+}
+
 /* Rule 19: full is refused before it is met. */
 static void full_check(struct sim_node *node, uint32_t id,
                        const struct rk_raft_status *status)
@@ -110,6 +120,7 @@ static void full_check(struct sim_node *node, uint32_t id,
             continue;
         /* Outboxes must drain on a full disk, which may need a higher limit of a topic. */
         if (request.op == RK_OP_DELIVER || request.op == RK_OP_QUEUE_CONFIGURE) continue;
+        if (reopens_set(node, id, &command, &request)) continue;
         sim_fail(sim, "%s group %u takes %s while its disk is full", node->name, id,
                  rk_op_info(request.op)->name);
     }

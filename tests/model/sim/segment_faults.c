@@ -51,7 +51,8 @@ bool sim_segment_faults_are_open(struct sim *sim)
     return false;
 }
 
-/* Where a disk can be lost next, one other copy is not enough. */
+/* Where a disk can be lost next, one other copy is not enough. A file that a node has
+ * only fetched for a snapshot is no copy yet, because a restart deletes it. */
 static bool has_other_copies(struct sim_node *node, const struct rk_segment_id *id)
 {
     struct sim *sim = node->sim;
@@ -59,7 +60,8 @@ static bool has_other_copies(struct sim_node *node, const struct rk_segment_id *
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         const struct sim_node *other = &sim->nodes[i];
         if (other == node || !sim_members_has(sim, other)) continue;
-        if (sim_segment_is_durable(other, id))
+        if (sim_segment_is_durable(other, id) &&
+            (may_need(other, id) || !may_need(node, id)))
             copies++;
         else if (sim_faults_lose_disks(sim))
             return false;
