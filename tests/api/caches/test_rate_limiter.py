@@ -93,3 +93,14 @@ def test_a_leader_without_a_majority_grants_nothing(cluster):
             for node in others:
                 node.resume()
     assert result is None and error["code"] == "unavailable"
+
+
+def test_a_name_has_four_periods(cluster):
+    name = unique("periods")
+
+    def take(days):
+        fields = {"name": name, "rate": 1, "per_ms": days * 86400000}
+        return cluster["n1"].post("/limit/take", fields)
+
+    assert [take(days)["allowed"] for days in (1, 2, 3, 4, 1)] == [True] * 4 + [False]
+    assert (take(5).status, take(5)["field"]) == (422, "per_ms")

@@ -84,8 +84,7 @@ static void test_largest_numbers(void **state)
     assert_true(run(state, &take).is_allowed);
     assert_int_equal(run(state, &take).retry_after_ms, MONTH_MS * BILLION);
     take.rate = BILLION;
-    take.per_ms = MONTH_MS - 1;
-    assert_int_equal(run(state, &take).retry_after_ms, MONTH_MS - 1);
+    assert_int_equal(run(state, &take).retry_after_ms, MONTH_MS);
     take.now_ms += 100 * MONTH_MS;
     assert_true(run(state, &take).is_allowed);
 }
@@ -106,10 +105,10 @@ static void test_changed_parameters_keep_taken_tokens(void **state)
 {
     struct rk_take take = take_of(10, 1000, 10);
     assert_int_equal(drain(state, &take), 10);
-    take = take_of(600, 60000, 15);
+    take = take_of(10, 1000, 15);
     assert_int_equal(drain(state, &take), 5);
     /* The wait is at most what the previous parameters need to refill. */
-    take = take_of(1, 60000, 1);
+    take = take_of(1, 1000, 1);
     assert_int_equal(run(state, &take).retry_after_ms, 1500);
     take.now_ms += 1500;
     assert_int_equal(drain(state, &take), 1);
@@ -123,11 +122,36 @@ static void test_mixed_parameters_stay_below_the_largest(void **state)
     for (uint64_t ms = 0; ms <= 10000; ms++) {
         uint64_t scale = 1 + rk_random_next(&random) % 7;
         struct rk_take take =
-            take_of(10 * scale, 100 * scale, 1 + rk_random_next(&random) % 50);
+            take_of(ms % 2 == 0 ? 70 : 10 * scale, 700, 1 + rk_random_next(&random) % 50);
         take.now_ms += ms;
         granted += drain(state, &take);
     }
-    assert_in_range(granted, 1000, 1000 + 50);
+    assert_in_range(granted, 600, 1000 + 50);
+}
+
+static void test_each_period_has_its_own_limiter(void **state)
+{
+    struct rk_take second = take_of(100, 1000, 100), day = take_of(5, 86400000, 5);
+    uint64_t passed = 0;
+    for (int i = 0; i < 30; i++) {
+        second.now_ms = day.now_ms += 100;
+        passed += run(state, &second).is_allowed && run(state, &day).is_allowed;
+    }
+    assert_int_equal(passed, 5);
+}
+
+static void test_a_fifth_period_waits_for_a_refilled_one(void **state)
+{
+    struct rk_take_result result;
+    for (uint64_t n = 1; n <= RK_LIMITERS_PERIODS_MAX; n++) {
+        const struct rk_take take = take_of(1, n * 10000, 1);
+        assert_int_equal(drain(state, &take), 1);
+    }
+    struct rk_take fifth = take_of(1, 90000, 1), second = take_of(1, 20000, 1);
+    assert_int_equal(rk_limiters_take(&result, *state, &fifth), RK_ERANGE);
+    second.now_ms = fifth.now_ms += 10000 + RK_LIMITERS_LATE_MS;
+    assert_int_equal(drain(state, &fifth), 1);
+    assert_int_equal(drain(state, &second), 0);
 }
 
 static void test_a_retry_takes_once(void **state)
@@ -193,6 +217,8 @@ int main(void)
         TEST(test_cost_zero_only_reads),
         TEST(test_changed_parameters_keep_taken_tokens),
         TEST(test_mixed_parameters_stay_below_the_largest),
+        TEST(test_each_period_has_its_own_limiter),
+        TEST(test_a_fifth_period_waits_for_a_refilled_one),
         TEST(test_a_retry_takes_once),
         TEST(test_an_owner_cannot_push_out_another),
     };

@@ -1,6 +1,8 @@
 #include "host/shard/services/limiters.h"
 
+#include "api/request.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/hash.h"
 
 enum { OVERHEAD_SIZE = 32 }; /* of an allocation, and of its places in a map and a heap */
@@ -18,18 +20,25 @@ struct limiter {
     struct rk_heap_node expiry;
     struct owner *owner;
     uint64_t used;     /* in 1/per_ms tokens, as of taken_ms */
-    uint64_t per_ms;   /* of the last granted take */
-    uint64_t taken_ms; /* the time of that take */
+    uint64_t per_ms;   /* distinguishes the limiters of one name */
+    uint64_t taken_ms; /* the time of the last granted take */
     uint64_t full_ms;  /* when its parameters have refilled the limiter */
     uint64_t check_ms; /* heap key, at most full_ms: a take need not reorder the heap */
     uint8_t name[];
+};
+
+/* The map key of a limiter: its name, and one byte for its place among those of the name.
+ */
+struct key {
+    uint8_t bytes[RK_NAME_MAX + 1];
+    size_t size;
 };
 
 /* Records that a request was granted. */
 struct receipt {
     struct rk_list link;
     uint64_t seq;
-    uint64_t fingerprint; /* of the name and the cost */
+    uint64_t fingerprint; /* of the name and the parameters */
     uint64_t remaining;
 };
 
@@ -145,7 +154,8 @@ static struct client *client_new(struct rk_limiters *limiters, const struct rk_t
 
 static uint64_t fingerprint_of(const struct rk_take *take)
 {
-    return rk_hash_seeded(take->name, take->cost);
+    uint64_t limit = rk_hash_mix(rk_hash_mix(take->rate, take->per_ms), take->burst);
+    return rk_hash_seeded(take->name, rk_hash_mix(limit, take->cost));
 }
 
 static const struct receipt *receipt_find(struct client *client, const struct rk_take *take)
@@ -234,13 +244,14 @@ static enum rk_status limiter_add(struct limiter **out, struct rk_limiters *limi
 }
 
 static enum rk_status limiter_new(struct limiter **out, struct rk_limiters *limiters,
-                                  const struct rk_take *take)
+                                  const struct rk_take *take, const struct key *key)
 {
     /* Sweeping here keeps up with any rate of new names. */
     rk_limiters_sweep(limiters, take->now_ms, 2);
     struct owner *owner = owner_make(limiters, take->owner);
     if (owner == NULL) return RK_ENOMEM;
-    enum rk_status status = limiter_add(out, limiters, owner, take->name);
+    enum rk_status status =
+        limiter_add(out, limiters, owner, rk_slice_of(key->bytes, key->size));
     owner_release(limiters, owner);
     return status;
 }
@@ -255,16 +266,14 @@ static void limiter_free(struct rk_limiters *limiters, struct limiter *limiter)
     rk_free(limiter);
 }
 
-/* What is in use at a time, in the units and at the rate of this take. The products stay
+/* What is in use at a time, at the rate of this take. The products stay
  * below 2^63, because per_ms is at most 30 days and a count of tokens at most 10^9. */
 static uint64_t used_at(const struct limiter *limiter, const struct rk_take *take,
                         uint64_t now_ms)
 {
     if (limiter == NULL || now_ms >= limiter->full_ms) return 0;
     uint64_t used = limiter->used;
-    if (limiter->per_ms != take->per_ms)
-        used = used / limiter->per_ms * take->per_ms +
-               divide_up(used % limiter->per_ms * take->per_ms, limiter->per_ms);
+    RK_ASSERT(limiter->per_ms == take->per_ms);
     uint64_t elapsed_ms = now_ms - limiter->taken_ms;
     return elapsed_ms >= divide_up(used, take->rate) ? 0 : used - elapsed_ms * take->rate;
 }
@@ -304,11 +313,33 @@ void rk_limiters_fini(struct rk_limiters *limiters)
     rk_map_fini(&limiters->clients);
 }
 
-static struct limiter *limiter_find(const struct rk_limiters *limiters,
-                                    struct rk_slice name)
+/* Finds the limiter for the take's period, or else a refilled one of its name. If *out is
+ * NULL, *key is free for a new one. False: the name has no place left. */
+static bool limiter_find(struct limiter **out, struct key *key,
+                         const struct rk_limiters *limiters, const struct rk_take *take)
 {
-    struct rk_map_node *node = rk_map_find(&limiters->by_name, name);
-    return node == NULL ? NULL : RK_CONTAINER(node, struct limiter, node);
+    RK_ASSERT(take->name.size != 0 && take->name.size <= RK_NAME_MAX);
+    uint8_t *place = &key->bytes[take->name.size];
+    uint8_t free_place = RK_LIMITERS_PERIODS_MAX;
+    memcpy(key->bytes, take->name.data, take->name.size);
+    key->size = take->name.size + 1;
+    *out = NULL;
+    for (*place = 0; *place < RK_LIMITERS_PERIODS_MAX; ++*place) {
+        struct rk_map_node *node =
+            rk_map_find(&limiters->by_name, rk_slice_of(key->bytes, key->size));
+        if (node == NULL) {
+            if (*place < free_place) free_place = *place;
+            continue;
+        }
+        struct limiter *limiter = RK_CONTAINER(node, struct limiter, node);
+        if (limiter->per_ms == take->per_ms) {
+            *out = limiter;
+            return true;
+        }
+        if (limiter->full_ms + RK_LIMITERS_LATE_MS <= take->now_ms) *out = limiter;
+    }
+    *place = free_place;
+    return *out != NULL || free_place < RK_LIMITERS_PERIODS_MAX;
 }
 
 enum rk_status rk_limiters_take(struct rk_take_result *out, struct rk_limiters *limiters,
@@ -321,7 +352,9 @@ enum rk_status rk_limiters_take(struct rk_take_result *out, struct rk_limiters *
         return RK_OK;
     }
 
-    struct limiter *limiter = limiter_find(limiters, take->name);
+    struct limiter *limiter;
+    struct key key;
+    if (!limiter_find(&limiter, &key, limiters, take)) return RK_ERANGE;
     uint64_t now_ms = take->now_ms;
     if (limiter != NULL && limiter->taken_ms > now_ms) now_ms = limiter->taken_ms;
     uint64_t capacity = take->burst * take->per_ms;
@@ -340,7 +373,7 @@ enum rk_status rk_limiters_take(struct rk_take_result *out, struct rk_limiters *
     if (!out->is_allowed || take->cost == 0) return RK_OK;
 
     if (limiter == NULL) {
-        enum rk_status status = limiter_new(&limiter, limiters, take);
+        enum rk_status status = limiter_new(&limiter, limiters, take, &key);
         if (status != RK_OK) return status;
         client = client_find(limiters, take->client); /* the sweep may have freed it */
     }

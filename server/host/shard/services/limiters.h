@@ -4,6 +4,9 @@
  * theoretical arrival time. The unit is 1/per_ms of a token, so that `rate` units return
  * each millisecond and all arithmetic is exact. An unused limiter takes no memory.
  *
+ * A name has one limiter for each period, so that a limit per second cannot refill the
+ * limit per day of the same name.
+ *
  * A limiter that is in use is never evicted. Instead, an owner cannot add a limiter once it
  * uses as much memory as is left for all owners. */
 #ifndef RK_HOST_LIMITERS_H
@@ -19,6 +22,7 @@ enum {
     RK_LIMITERS_LATE_MS = 1000,      /* how far the time of a take may be behind a sweep */
     RK_LIMITERS_RECEIPT_MS = 60000,  /* how long a granted request ID is remembered */
     RK_LIMITERS_RECEIPTS_MAX = 4096, /* per client */
+    RK_LIMITERS_PERIODS_MAX = 4,     /* in use under one name */
 };
 
 struct rk_limiters {
@@ -52,8 +56,8 @@ void rk_limiters_init(struct rk_limiters *limiters, uint64_t bytes_max);
 void rk_limiters_fini(struct rk_limiters *limiters);
 
 /* Takes `cost` tokens if the limiter has them. A retry of a granted take gets the same
- * result and takes nothing. RK_EFULL: the owner cannot add a limiter. RK_ENOMEM. Nothing is
- * taken after an error. */
+ * result and takes nothing. RK_EFULL: the owner cannot add a limiter. RK_ERANGE: the name
+ * has too many other periods. RK_ENOMEM. Nothing is taken after an error. */
 RK_MUST_CHECK enum rk_status rk_limiters_take(struct rk_take_result *out,
                                               struct rk_limiters *limiters,
                                               const struct rk_take *take);

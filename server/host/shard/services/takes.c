@@ -19,6 +19,20 @@ static void reject_cost(struct rk_call *call, const struct rk_take *take)
     rk_call_answer(call, &reply);
 }
 
+static void reject_period(struct rk_call *call, const struct rk_take *take)
+{
+    struct rk_reply reply;
+    rk_host_reply_init(&reply, RK_OP_LIMIT_TAKE);
+    reply.status = RK_ERANGE;
+    reply.field = RK_SLICE_LITERAL("per_ms");
+    (void)snprintf(reply.text, sizeof(reply.text),
+                   "per_ms: cannot add a period of %" PRIu64
+                   " ms, because the limiter has %d "
+                   "others in use; use one of them, or another name",
+                   take->per_ms, RK_LIMITERS_PERIODS_MAX);
+    rk_call_answer(call, &reply);
+}
+
 static void decide(struct rk_call *call, const struct rk_take *take)
 {
     struct rk_loop *loop = call->group->loop;
@@ -26,6 +40,10 @@ static void decide(struct rk_call *call, const struct rk_take *take)
     struct rk_take_result result;
     struct rk_reply reply;
     enum rk_status status = rk_limiters_take(&result, limiters, take);
+    if (status == RK_ERANGE) {
+        reject_period(call, take);
+        return;
+    }
     if (status == RK_EFULL) {
         rk_call_fail(
             call, status,
@@ -68,8 +86,9 @@ void rk_call_take(struct rk_call *call, const struct rk_request *request)
         .first_unanswered = call->first_unanswered,
         .now_ms = call->led_ms,
     };
-    if (take.rate == 0 || take.per_ms == 0)
-        rk_call_fail(call, RK_EPROTO, "internal error: a peer sent a rate or period of 0");
+    if (take.rate == 0 || take.per_ms == 0 || take.name.size == 0 ||
+        take.name.size > RK_NAME_MAX)
+        rk_call_fail(call, RK_EPROTO, "internal error: a peer sent an invalid limiter");
     else if (take.cost > take.burst)
         reject_cost(call, &take);
     else
