@@ -44,6 +44,19 @@ def test_an_empty_queue_is_a_visible_topic(cluster, sqs, name, monkeypatch):
     wait_until(lambda: len(ok(node, "/queue/find", contains=name)["topics"]) == 3)
 
 
+@pytest.mark.parametrize("path, fields, attributes, ttl_ms", [
+    ("/queue/publish", {"data": 1}, {}, 0),
+    ("/queue/configure", {"ttl_ms": 90000}, {}, 90000),
+    ("/queue/publish", {"data": 1}, {"MessageRetentionPeriod": "3600"}, 3600000),
+    ("/queue/configure", {}, {}, 345600000),
+])
+def test_an_existing_topic_keeps_its_ttl(cluster, sqs, name, path, fields, attributes, ttl_ms):
+    ok(cluster["n1"], path, topic=name, **fields)
+    for _ in range(2):
+        sqs.CreateQueue(QueueName=name, Attributes=attributes)
+    assert info(cluster["n1"], name)["ttl_ms"] == ttl_ms
+
+
 def test_an_empty_queue_has_metrics(fresh):
     (node,) = fresh(size=1).wait_ready()
     with Client(node.sqs) as sqs:

@@ -120,7 +120,7 @@ def test_a_native_topic_is_adopted_and_shares_its_settings(cluster, once, name):
     assert once.error("GetQueueUrl", QueueName=name).code == NO_QUEUE
     url = create(once, name, VisibilityTimeout="7")
     info = native(node, "info", topic=name)
-    assert (info["visibility_ms"], info["ttl_ms"], info["deliveries_max"]) == (7000, 345600000, 0)
+    assert (info["visibility_ms"], info["ttl_ms"], info["deliveries_max"]) == (7000, 0, 0)
     assert "dead_topic" not in info and info["dedup_ms"] == 300000
     native(node, "configure", topic=name, visibility_ms=9000)
     assert attributes_of(once, url)["VisibilityTimeout"] == "9"

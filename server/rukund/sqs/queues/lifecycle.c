@@ -152,14 +152,39 @@ static void on_admitted(struct rk_sqs_exchange *exchange, const struct rk_reply 
         rk_sqs_fail_reply(exchange, reply);
 }
 
+/* An unused topic with the default settings counts as absent. Another CreateQueue may have
+ * just made it. */
+static bool is_in_use(const struct rk_topic_stats *stats)
+{
+    bool is_configured = false;
+#define DIFFERS(FIELD, name, unit, initial, ...)                                           \
+    is_configured = is_configured || stats->settings.name != (initial);
+    RK_TOPIC_SETTINGS(DIFFERS)
+    return is_configured || stats->published != 0 || stats->subscriptions != 0 ||
+           stats->ready + stats->delayed + stats->in_flight != 0;
+}
+
 /* A queue.configure without settings applies the caller's limits and quotas, and is
- * audited.
- */
+ * audited. */
+static void on_topic(struct rk_sqs_exchange *exchange, const struct rk_reply *reply)
+{
+    const struct creation *creation = exchange->state;
+    json_t *initial = json_object_get(creation->queue.value, "creation");
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_CONFIGURE);
+    request.topic = creation->queue.name;
+    if (reply->status != RK_OK && reply->status != RK_ENOENT)
+        rk_sqs_fail_reply(exchange, reply);
+    else if (reply->topic_stats == NULL || !is_in_use(reply->topic_stats) ||
+             rk_sqs_member_set(exchange, initial, RK_SQS_KEEPS_TTL, json_true()))
+        rk_sqs_call(exchange, &request, on_admitted);
+}
+
 static void on_cooldown(struct rk_sqs_exchange *exchange, const struct rk_reply *reply)
 {
     const struct creation *creation = exchange->state;
     struct rk_request request;
-    rk_request_init(&request, RK_OP_QUEUE_CONFIGURE);
+    rk_request_init(&request, RK_OP_QUEUE_INFO);
     request.topic = creation->queue.name;
     if (reply->status != RK_OK)
         rk_sqs_fail_reply(exchange, reply);
@@ -168,7 +193,7 @@ static void on_cooldown(struct rk_sqs_exchange *exchange, const struct rk_reply 
                     "You must wait 60 seconds after deleting a queue before you can create "
                     "another with the same name.");
     else
-        rk_sqs_call(exchange, &request, on_admitted);
+        rk_sqs_call_internal(exchange, &request, on_topic);
 }
 
 static bool draft(struct rk_sqs_exchange *exchange, struct creation *creation)

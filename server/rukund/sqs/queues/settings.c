@@ -256,7 +256,8 @@ bool rk_sqs_settings_configure(struct rk_request *request, struct rk_sqs_exchang
         request->visibility_ms = number_of(changes, "VisibilityTimeout") * UINT64_C(1000);
         RK_SET(request, VISIBILITY_MS);
     }
-    if (is_new || json_object_get(changes, "MessageRetentionPeriod") != NULL) {
+    if (json_object_get(changes, "MessageRetentionPeriod") != NULL ||
+        (is_new && json_object_get(changes, RK_SQS_KEEPS_TTL) == NULL)) {
         request->ttl_ms = number_of(changes, "MessageRetentionPeriod") * UINT64_C(1000);
         RK_SET(request, TTL_MS);
     }

@@ -17,6 +17,10 @@
 
 #include "rukund/sqs/queues/record.h"
 
+/* A member of the changes of a new queue: its topic exists, and takes no default retention.
+ */
+#define RK_SQS_KEEPS_TTL "keeps_ttl"
+
 /* Checks the attributes of a request, which may be NULL, and returns them as changes. */
 json_t *rk_sqs_settings_parse(struct rk_sqs_exchange *exchange, struct rk_slice name,
                               json_t *given);
