@@ -559,7 +559,7 @@ paths:
     post:
       operationId: "lock.break"
       summary: "Force-release a lock"
-      description: "Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies.\n\nPermission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.\n\nPermission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "lock"
       parameters:
@@ -4728,7 +4728,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+          description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -4846,7 +4846,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+          description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -5245,7 +5245,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. The key must contain a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -5368,7 +5368,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. The key must contain a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -6523,7 +6523,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "If the lock is released early, it stays unavailable until this many milliseconds after the grant. Default: 0."
+          description: "If the lock is released or expires early, it stays unavailable until this many milliseconds after the grant. Default: 0."
         max_hold_ms:
           type: "integer"
           format: "int64"
@@ -7175,7 +7175,7 @@ components:
       properties:
         released:
           type: "boolean"
-          description: "False if there was no matching holder."
+          description: "False if there was no matching holder and no such minimum hold."
       required:
         - "released"
     lock.graph:
@@ -7613,7 +7613,7 @@ components:
                 format: "int64"
                 minimum: 0
                 maximum: 31536000000
-                description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+                description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
               headers:
                 type: "object"
                 maxProperties: 64
@@ -7698,7 +7698,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+          description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
         headers:
           type: "object"
           maxProperties: 64
@@ -8207,7 +8207,7 @@ components:
                 format: "int64"
                 minimum: 0
                 maximum: 31536000000
-                description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+                description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
               headers:
                 type: "object"
                 maxProperties: 64
@@ -8791,7 +8791,7 @@ components:
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds."
+          description: "Time to live of messages that have none of their own, from their due time. 0 means no expiry. Raising or removing it also extends stored messages. In milliseconds."
         messages_max:
           type: "integer"
           format: "int64"
@@ -9192,7 +9192,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds. Default: 0 for a new topic."
+          description: "Time to live of messages that have none of their own, from their due time. 0 means no expiry. Raising or removing it also extends stored messages. In milliseconds. Default: 0 for a new topic."
         messages_max:
           type: "integer"
           format: "int64"
@@ -10106,7 +10106,7 @@ components:
           maxLength: 512
           description: "Destination topic. The token needs permission to publish there."
         filter:
-          description: "Object that maps header names to conditions, all of which must hold. A condition is a string, a list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. Default: all messages."
+          description: "Object that maps header names to conditions, all of which must hold. A condition is a string, a list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. If a message lacks the exact name, a header in another case counts, except for `exists: false`. Default: all messages."
         filter_base64:
           type: "string"
           contentEncoding: "base64"
@@ -10114,6 +10114,10 @@ components:
         filter_json:
           type: "string"
           description: "JSON text in place of `filter`. msgpack only."
+        force:
+          type: "boolean"
+          description: "Add a first subscription although the topic is paused, has limits on delivery or has a consumer. None of these gets or affects its new messages."
+          default: false
         client:
           type: "string"
           minLength: 1
@@ -10569,7 +10573,7 @@ components:
           format: "int64"
           minimum: 1
           maximum: 2592000000
-          description: "Length of the period in milliseconds."
+          description: "Length of the period in milliseconds. A name has a separate limiter for each period, and up to four in use."
           default: 1000
         burst:
           type: "integer"
@@ -11130,7 +11134,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Requires `fence`. Default: one name per key."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. The key must contain a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`. Default: one name per key."
         use_reserve:
           type: "boolean"
           description: "For a worker that stores the outcome of an accepted job. The entry may use up to twice the limits of a quota."
@@ -13648,7 +13652,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 31536000000
-              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+              description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
             headers:
               type: "object"
               maxProperties: 57
@@ -13752,7 +13756,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 31536000000
-              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+              description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
             headers:
               type: "object"
               maxProperties: 57
@@ -13870,7 +13874,7 @@ components:
               format: "int64"
               minimum: 0
               maximum: 31536000000
-              description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+              description: "The message expires this many milliseconds after it is published, which must be after it is due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`."
             headers:
               type: "object"
               maxProperties: 57

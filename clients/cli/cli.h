@@ -78,6 +78,7 @@ struct cli {
     const char *search;
     const char *reason;
     bool is_yes;
+    bool is_forced;
     bool forwards_signal;
     bool reports_duplicate;
     const char *cron; /* of a schedule */

@@ -480,7 +480,7 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "configure", "TOPIC", "change the settings of a topic", CLI_TOPIC_SETTINGS, 1,
      1, false, cli_queue_configure},
     {"queue", "subscribe", "TOPIC TO", "copy the messages of a topic to another topic",
-     CLI_BIT(HEADER) | CLI_BIT(FILTER), 2, 2, false, cli_queue_subscribe},
+     CLI_BIT(HEADER) | CLI_BIT(FILTER) | CLI_BIT(FORCE), 2, 2, false, cli_queue_subscribe},
     {"queue", "unsubscribe", "TOPIC TO", "delete a subscription", 0, 2, 2, false,
      queue_unsubscribe},
     {"queue", "subscriptions", "[TOPIC]",

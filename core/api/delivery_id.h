@@ -15,6 +15,10 @@ enum {
     RK_DELIVERY_ID_SIZE = 64, /* room for any of the texts, with its NUL */
 };
 
+/* Set in the number that a publish to a topic with subscriptions returns. No message has
+ * that number. */
+#define RK_FAN_OUT_BIT (UINT64_C(1) << 63)
+
 struct rk_delivery_id {
     uint16_t slot;    /* of the topic: where ack is sent */
     uint64_t history; /* in which it was made */

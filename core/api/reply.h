@@ -243,6 +243,9 @@ struct rk_reply {
     struct rk_position_item *positions;
     uint32_t position_count;
 
+    /* Of the request for which it was stored, or 0. It is only in the log form. */
+    uint32_t fingerprint;
+
     /* Errors. text is one impersonal line with values; field the offending field's name. */
     char text[256];
     struct rk_slice field;

@@ -306,7 +306,7 @@ SHAPE(log_note, rk_note_out, NOTE_PARTS);
 SHAPE(log_further, rk_reply, LOG(BOOL, created), LOG_INLINE(jobset, jobset_line),
       LOG_LIST(jobsets, jobset_count, jobset_line),
       LOG_LIST(members, member_count, member_line),
-      LOG_LIST(finished, finished_count, finished_line));
+      LOG_LIST(finished, finished_count, finished_line), LOG(U32, fingerprint));
 static const struct rk_part reply_log_parts[] = {
     LOG(BOOL, granted),
     LOG(BOOL, ok),

@@ -86,6 +86,19 @@ struct rk_header {
     struct rk_slice value;
 };
 
+/* Compares header names without regard to ASCII case, which HTTP clients change. */
+static inline bool rk_header_name_is(struct rk_slice name, struct rk_slice other)
+{
+    if (name.size != other.size) return false;
+    for (size_t i = 0; i < name.size; i++) {
+        uint8_t lower = name.data[i] | 0x20;
+        bool is_letter = lower >= 'a' && lower <= 'z';
+        if (is_letter ? lower != (other.data[i] | 0x20) : name.data[i] != other.data[i])
+            return false;
+    }
+    return true;
+}
+
 /* The reason of a message's last failure. */
 #define RK_HEADER_REASON RK_SLICE_LITERAL("rukun-reason")
 
@@ -173,6 +186,8 @@ struct rk_request {
     struct rk_slice caller; /* the token's name, set by the server; empty without one */
     bool forward;           /* default true; false: 421 instead of forwarding */
     bool is_kept;           /* the answer is kept for a time of its own: see rk_command */
+    /* Of a request with an Idempotency-Key: rk_request_fingerprint. Otherwise 0. */
+    uint32_t fingerprint;
     /* For protocol adapters; never on the wire or in the log. rk_request_check then accepts
      * a visibility_ms of 0 and header values of up to RK_VALUE_MAX bytes. */
     bool has_wide_limits;
@@ -181,6 +196,7 @@ struct rk_request {
     bool may_skip;
     bool
         use_reserve; /* on the wire, but not in the log: the write finishes accepted work */
+    bool force;      /* of queue.subscribe; on the wire, but not in the log */
     uint8_t traffic; /* enum rk_traffic; set by the receiving node, and local to it */
 
     /* Names. */

@@ -13,9 +13,9 @@ enum { RK_SLOT_COUNT = 4096 };
 /* What follows a topic's name in the name of its dead letters. */
 #define RK_TOPIC_DEAD_SUFFIX RK_SLICE_LITERAL("/dead")
 
-/* The slot of a cache key. The tag is what stands between the first '{' and the first '}'
- * after it; an empty one does not count. */
-static inline uint32_t rk_slot_of_name(struct rk_slice name)
+/* The hash tag of a name: the text between the first '{' and the first '}' after it. An
+ * empty one does not count. */
+static inline struct rk_slice rk_tag_of_name(struct rk_slice name)
 {
     const uint8_t *open =
         name.size == 0 ? NULL : (const uint8_t *)memchr(name.data, '{', name.size);
@@ -23,10 +23,16 @@ static inline uint32_t rk_slot_of_name(struct rk_slice name)
         size_t rest = name.size - (size_t)(open - name.data) - 1;
         const uint8_t *close =
             rest == 0 ? NULL : (const uint8_t *)memchr(open + 1, '}', rest);
-        if (close != NULL && close > open + 1)
-            name = rk_slice_of(open + 1, (size_t)(close - open) - 1);
+        if (close != NULL) return rk_slice_of(open + 1, (size_t)(close - open) - 1);
     }
-    return (uint32_t)(rk_hash(name) % RK_SLOT_COUNT);
+    return rk_slice_of(name.data, 0);
+}
+
+/* The slot of a cache key. */
+static inline uint32_t rk_slot_of_name(struct rk_slice name)
+{
+    struct rk_slice tag = rk_tag_of_name(name);
+    return (uint32_t)(rk_hash(tag.size != 0 ? tag : name) % RK_SLOT_COUNT);
 }
 
 /* The name without its "/dead" endings: dead letters stand where their topic stands. */

@@ -18,7 +18,7 @@ rk_library(rk_state
         schedules/corrections.c schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/forwardings.c outbox/sources.c outbox/watermarks.c
         queues/queues.c queues/queues_dedup.c queues/queues_headers.c queues/queues_order.c
-        queues/queues_ready.c queues/queues_topic.c queues/relocate.c
+        queues/expiry.c queues/queues_ready.c queues/queues_topic.c queues/relocate.c
         queues/cold/cold_find.c queues/cold/cold_lost.c queues/cold/cold_runs.c
         queues/cold/cold_segments.c queues/cold/cold_slots.c queues/cold/cold_spill.c
         queues/cold/cold_thaw.c

@@ -66,6 +66,7 @@ void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *reque
     rk_buf_varint(out, request->deadline_ms);
     rk_buf_u8(out, request->forward);
     rk_buf_u8(out, request->is_kept);
+    rk_buf_varint(out, request->fingerprint);
     rk_buf_u8(out, request->may_skip);
     rk_buf_u8(out, request->use_reserve);
     rk_buf_u8(out, request->traffic);
@@ -96,6 +97,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     uint64_t deadline_ms = rk_read_varint(&in);
     bool forward = rk_read_u8(&in) != 0;
     bool is_kept = rk_read_u8(&in) != 0;
+    uint32_t fingerprint = (uint32_t)rk_read_varint(&in);
     bool may_skip = rk_read_u8(&in) != 0;
     bool use_reserve = rk_read_u8(&in) != 0;
     uint8_t traffic = rk_read_u8(&in);
@@ -122,6 +124,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     out->deadline_ms = deadline_ms;
     out->forward = forward;
     out->is_kept = is_kept;
+    out->fingerprint = fingerprint;
     out->may_skip = may_skip;
     out->use_reserve = use_reserve;
     out->traffic = traffic;

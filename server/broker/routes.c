@@ -280,6 +280,7 @@ static uint64_t log_change(struct change *change, const struct rk_request *reque
     dead.seq = request->seq;
     dead.first_unanswered = request->first_unanswered;
     dead.is_kept = request->is_kept;
+    dead.fingerprint = request->fingerprint;
     dead.deadline_ms = request->deadline_ms;
     dead.topic = request->topic;
     dead.dead_topic = request->dead_topic;

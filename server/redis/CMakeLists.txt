@@ -65,7 +65,7 @@ rk_library(rk_store
     DEPENDS rk_redis rk_api rk_policy rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.
-foreach(name put add delete touch get show figures mark setting sweep rule tasks barrier release)
+foreach(name put add delete touch get show figures mark setting sweep rule tasks barrier release fence)
     rk_redis_embed(source cache_${name} caches/cache_${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()

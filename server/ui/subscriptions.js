@@ -6,17 +6,16 @@ const topicLink = topic => link(name(topic), "topics", topic);
 const filterText = subscription => subscription.filter == null ? "" : printJson(subscription.filter, 0);
 
 /* With its first subscription, a topic stops storing messages for its own consumers. */
-async function confirmCutOff(topic) {
-  const [info, found] = await Promise.all([optional(call("/queue/info", { topic })),
-    jobCall("/queue/consumers", { topic })]);
+async function confirmCutOff(topic, reason) {
+  const found = await jobCall("/queue/consumers", { topic });
   const names = [...new Set(found?.consumers.map(one => one.consumer || "(unnamed)"))];
-  if (info?.subscriptions > 0 || !(names.length > 0 || info?.in_flight > 0)) return;
   const isConfirmed = await ask({
     title: "Cut off the topic's consumers?", verb: "Subscribe anyway", isDanger: true,
     text: ['The consumers of "', name(topic), '" ',
       names.length > 0 && ["(", name(short(names.join(", "), 200)), ") "],
       "will get no new messages, because a topic with subscriptions stores none itself. "
-      + "To keep them working, subscribe a topic for them too, and move them to it."],
+      + "To keep them working, subscribe a topic for them too, and move them to it. ",
+      `A pause or a limit on delivery no longer applies either (${reason.split(",")[0]}).`],
   });
   if (!isConfirmed) throw new Error("The subscription was not saved.");
 }
@@ -28,9 +27,13 @@ function subscribe(subscription, isNew) {
     fields: [isNew && { name: "topic", label: "Source topic", value: topic, required: true, max: 512 }, isNew && { name: "to", label: "Destination topic", required: true, max: 512, isFirst: topic !== "" },
       { name: "filter", label: "Header filter (JSON, empty for all messages)", rows: 5, value: filterText(subscription), check: optionalJson, placeholder: '{"region": ["eu", "uk"], "type": {"prefix": "order."}, "test": {"exists": false}}' }],
     submit: async form => {
-      if (isNew) await confirmCutOff(form.topic);
       const fields = { topic: form.topic ?? topic, to: form.to ?? to };
-      await post("/queue/subscribe", jsonWith(fields, { filter: form.filter }));
+      const send = more => post("/queue/subscribe", jsonWith({ ...fields, ...more }, { filter: form.filter }));
+      await send().catch(async error => {
+        if (error.problem?.field !== "force") throw error;
+        await confirmCutOff(fields.topic, error.message);
+        await send({ force: true });
+      });
     }, success: "Subscription saved." });
 }
 

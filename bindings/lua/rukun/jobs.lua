@@ -93,12 +93,16 @@ function Queue:redrive(fields)
     return { ok = true, count = total }
 end
 
+local subscribe_known = set("force")
+
 --- From now on, copies each matching message of this topic to the topic `to`. filter: conditions
 --- on headers, such as { region = { "eu", "us" }, type = { prefix = "order." } }.
---- Returns true, or nil, message, code.
-function Queue:subscribe(to, filter)
+--- options: force, for a first subscription to a topic that is paused, has limits on delivery or
+--- has a consumer. Returns true, or nil, message, code.
+function Queue:subscribe(to, filter, options)
+    local fields = { topic = self.topic, to = to, filter = filter }
     return field("ok", self.client:call("queue.subscribe",
-                                        { topic = self.topic, to = to, filter = filter }))
+                                        with(fields, check(options, subscribe_known))))
 end
 
 --- Whether the subscription existed; or nil, message, code.

@@ -58,26 +58,6 @@ static char *filter_of(const struct cli_pairs *headers)
     return text;
 }
 
-static bool is_outage(const rukun_error *err)
-{
-    return err->code == RUKUN_ECONNECT || err->code == RUKUN_EUNAVAILABLE;
-}
-
-/* Whether the topic has consumers and still stores its messages. A consumer that is busy
- * for long does not poll, but has a message in flight. */
-static bool feeds_consumers(const struct cli *cli, rukun_error *err)
-{
-    json_t *info = cli_ask_topic(cli, "queue.info", cli->arguments[0], err);
-    if (is_outage(err)) return false;
-    json_t *found = cli_ask_topic(cli, "queue.consumers", cli->arguments[0], err);
-    bool feeds = json_object_get(info, "subscriptions") == NULL &&
-                 (json_array_size(json_object_get(found, "consumers")) > 0 ||
-                  json_integer_value(json_object_get(info, "in_flight")) > 0);
-    json_decref(found);
-    json_decref(info);
-    return feeds;
-}
-
 int cli_queue_subscribe(struct cli *cli)
 {
     bool has_headers = CLI_HAS(cli, HEADER);
@@ -89,19 +69,11 @@ int cli_queue_subscribe(struct cli *cli)
     if (has_headers && filter == NULL) return EXIT_ERROR;
     rukun_error err;
     rukun_error_init(&err);
-    bool cuts_off = feeds_consumers(cli, &err);
     rukun_status status =
-        is_outage(&err)
-            ? err.code
-            : rukun_queue_subscribe(cli->client, cli->arguments[0], cli->arguments[1],
-                                    has_headers ? filter : cli->filter, &err);
+        (CLI_HAS(cli, FORCE) ? rukun_queue_force_subscribe : rukun_queue_subscribe)(
+            cli->client, cli->arguments[0], cli->arguments[1],
+            has_headers ? filter : cli->filter, &err);
     free(filter);
-    if (status == RUKUN_OK && cuts_off)
-        fprintf(rk_stderr(),
-                "rukun: warning: the consumers of topic \"%s\" get no new messages now, "
-                "because a topic with subscriptions stores none itself. Move them to a "
-                "subscribed topic, or undo this with rukun queue unsubscribe.\n",
-                cli->arguments[0]);
     return cli_report(cli, "queue.subscribe", status, &err);
 }
 

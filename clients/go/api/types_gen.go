@@ -453,9 +453,9 @@ type CachePutRequest struct {
 	// Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen
 	// under the same `fence_name`.
 	Fence int64 `msgpack:"fence,omitempty"`
-	// Name under which fencing tokens are compared, usually the name of the lock. It covers the keys
-	// of this cache in one data group. Keys with the same `{tag}` are always in the same group.
-	// Requires `fence`. Default: one name per key.
+	// Name under which fencing tokens are compared, usually the name of the lock. The key must contain
+	// a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`. Default:
+	// one name per key.
 	FenceName string `msgpack:"fence_name,omitempty"`
 	// For a worker that stores the outcome of an accepted job. The entry may use up to twice the
 	// limits of a quota.
@@ -1144,8 +1144,8 @@ type NextStep struct {
 	Priority int64 `msgpack:"priority,omitempty"`
 	// Ordering group. Its messages are delivered in order, one at a time.
 	Group string `msgpack:"group,omitempty"`
-	// The message expires this many milliseconds after it is published. 0 selects the default.
-	// Default: the topic's `ttl_ms`.
+	// The message expires this many milliseconds after it is published, which must be after it is due.
+	// 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
@@ -1411,7 +1411,8 @@ type LimitTakeRequest struct {
 	Name string `msgpack:"name"`
 	// Number of tokens that the limiter regains in each period.
 	Rate int64 `msgpack:"rate"`
-	// Length of the period in milliseconds. Default: 1000.
+	// Length of the period in milliseconds. A name has a separate limiter for each period, and up to
+	// four in use. Default: 1000.
 	PerMs int64 `msgpack:"per_ms,omitempty"`
 	// Number of tokens in a full limiter. Default: `rate`.
 	Burst int64 `msgpack:"burst,omitempty"`
@@ -1466,8 +1467,8 @@ type LockAcquireRequest struct {
 	LeaseMs int64 `msgpack:"lease_ms,omitempty"`
 	// Milliseconds to wait for the lock. 0 does not wait. Default: 0.
 	WaitMs int64 `msgpack:"wait_ms,omitempty"`
-	// If the lock is released early, it stays unavailable until this many milliseconds after the
-	// grant. Default: 0.
+	// If the lock is released or expires early, it stays unavailable until this many milliseconds
+	// after the grant. Default: 0.
 	MinHoldMs int64 `msgpack:"min_hold_ms,omitempty"`
 	// The holder loses the lock this many milliseconds after the grant, even if it renews. 0 means no
 	// limit. Otherwise it must be at least `min_hold_ms`. Default: 0.
@@ -1515,7 +1516,8 @@ type LockAcquireResponse struct {
 // LockBreakRequest is the request of `lock.break`.
 //
 // Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until
-// it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies.
+// it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not
+// its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.
 //
 // Permission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type LockBreakRequest struct {
@@ -1530,7 +1532,7 @@ func (LockBreakRequest) Method() string { return "lock.break" }
 
 // LockBreakResponse is the response of `lock.break`.
 type LockBreakResponse struct {
-	// False if there was no matching holder.
+	// False if there was no matching holder and no such minimum hold.
 	Released bool `msgpack:"released"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
@@ -1881,8 +1883,8 @@ type FollowUp struct {
 	Priority int64 `msgpack:"priority,omitempty"`
 	// Ordering group. Its messages are delivered in order, one at a time.
 	Group string `msgpack:"group,omitempty"`
-	// The message expires this many milliseconds after it is published. 0 selects the default.
-	// Default: the topic's `ttl_ms`.
+	// The message expires this many milliseconds after it is published, which must be after it is due.
+	// 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
@@ -1936,8 +1938,9 @@ type QueueConfigureRequest struct {
 	// Deduplication window for publish IDs, and for unique keys with the scope `window`. In
 	// milliseconds. Default: 300000 for a new topic.
 	DedupMs *int64 `msgpack:"dedup_ms,omitempty"`
-	// Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
-	// Default: 0 for a new topic.
+	// Time to live of messages that have none of their own, from their due time. 0 means no expiry.
+	// Raising or removing it also extends stored messages. In milliseconds. Default: 0 for a new
+	// topic.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
 	// Default: 0 for a new topic.
@@ -2494,7 +2497,8 @@ type QueueInfoResponse struct {
 	// Deduplication window for publish IDs, and for unique keys with the scope `window`. In
 	// milliseconds.
 	DedupMs int64 `msgpack:"dedup_ms"`
-	// Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+	// Time to live of messages that have none of their own, from their due time. 0 means no expiry.
+	// Raising or removing it also extends stored messages. In milliseconds.
 	TTLMs int64 `msgpack:"ttl_ms"`
 	// Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
 	MessagesMax int64 `msgpack:"messages_max"`
@@ -2882,8 +2886,8 @@ type QueuePublishRequest struct {
 	Priority int64 `msgpack:"priority,omitempty"`
 	// Ordering group. Its messages are delivered in order, one at a time.
 	Group string `msgpack:"group,omitempty"`
-	// The message expires this many milliseconds after it is published. 0 selects the default.
-	// Default: the topic's `ttl_ms`.
+	// The message expires this many milliseconds after it is published, which must be after it is due.
+	// 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
@@ -2940,8 +2944,8 @@ type Message struct {
 	Priority int64 `msgpack:"priority,omitempty"`
 	// Ordering group. Its messages are delivered in order, one at a time.
 	Group string `msgpack:"group,omitempty"`
-	// The message expires this many milliseconds after it is published. 0 selects the default.
-	// Default: the topic's `ttl_ms`.
+	// The message expires this many milliseconds after it is published, which must be after it is due.
+	// 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
@@ -3170,9 +3174,13 @@ type QueueSubscribeRequest struct {
 	// Destination topic. The token needs permission to publish there.
 	To string `msgpack:"to"`
 	// Object that maps header names to conditions, all of which must hold. A condition is a string, a
-	// list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. Default:
-	// all messages.
+	// list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. If a
+	// message lacks the exact name, a header in another case counts, except for `exists: false`.
+	// Default: all messages.
 	Filter any `msgpack:"filter,omitempty"`
+	// Add a first subscription although the topic is paused, has limits on delivery or has a consumer.
+	// None of these gets or affects its new messages.
+	Force bool `msgpack:"force,omitempty"`
 }
 
 // Method returns "queue.subscribe".

@@ -13,11 +13,12 @@ describe("caches", () => {
 
   it("tells null from a missing entry, and sends the conditions of a write", async () => {
     const cache = fixture.client.cache("plain");
-    const version = await cache.put("k", null, { ifVersion: 0, ttlMs: 0, fence: 2, fenceName: "f" });
+    const version = await cache.put("k", null, { ifVersion: 0, ttlMs: 0 });
+    await cache.put("{t}a", 1, { fence: 2, fenceName: "f" });
     assert.deepEqual([await cache.get("k"), await cache.get("other")], [null, undefined]);
     assert.deepEqual(await cache.entry("k"), { value: null, version, isStale: false });
     await assert.rejects(cache.put("k", 1, { ifAbsent: true }), { code: "exists" });
-    await assert.rejects(cache.put("k", 1, { fence: 1, fenceName: "f" }), { code: "stale_fence" });
+    await assert.rejects(cache.put("{t}b", 1, { fence: 1, fenceName: "f" }), { code: "stale_fence" });
     await assert.rejects(cache.delete("k", { ifVersion: 0 }), { code: "version_mismatch" });
     assert.deepEqual([await cache.touch("k", 1), await cache.touch("other", 1)], [true, false]);
     await until(async () => await cache.entry("k") === undefined);

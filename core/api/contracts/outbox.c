@@ -75,12 +75,26 @@ enum rk_status rk_routes_decode(struct rk_routes *out, struct rk_slice bytes,
     return decoder.is_out_of_memory ? RK_ENOMEM : rk_reader_check(&decoder.reader, true);
 }
 
-static bool meets(const struct rk_condition *condition, struct rk_headers headers)
+/* Of several in another case, the lowest name counts, so their order does not matter. */
+static const struct rk_header *find_header(struct rk_headers headers, struct rk_slice name,
+                                           bool ignores_case)
 {
-    const struct rk_header *header = NULL;
-    for (uint32_t i = 0; header == NULL && i < headers.count; i++)
-        if (rk_slice_is_equal(headers.items[i].name, condition->header))
-            header = &headers.items[i];
+    const struct rk_header *found = NULL;
+    for (uint32_t i = 0; i < headers.count; i++) {
+        const struct rk_header *header = &headers.items[i];
+        if (rk_slice_is_equal(header->name, name)) return header;
+        if (ignores_case && rk_header_name_is(header->name, name) &&
+            (found == NULL || rk_slice_compare(header->name, found->name) < 0))
+            found = header;
+    }
+    return found;
+}
+
+static bool meets(const struct rk_condition *condition, struct rk_headers headers,
+                  bool ignores_case)
+{
+    const struct rk_header *header = find_header(
+        headers, condition->header, ignores_case && condition->kind != RK_CONDITION_ABSENT);
     if (header == NULL) return condition->kind == RK_CONDITION_ABSENT;
     for (uint32_t i = 0; i < condition->values.count; i++) {
         struct rk_slice value = condition->values.items[i];
@@ -92,10 +106,11 @@ static bool meets(const struct rk_condition *condition, struct rk_headers header
     return condition->kind == RK_CONDITION_EXISTS;
 }
 
-bool rk_route_matches(const struct rk_route *route, struct rk_headers headers)
+bool rk_route_matches(const struct rk_route *route, struct rk_headers headers,
+                      bool ignores_case)
 {
     for (uint32_t i = 0; i < route->condition_count; i++)
-        if (!meets(&route->conditions[i], headers)) return false;
+        if (!meets(&route->conditions[i], headers, ignores_case)) return false;
     return true;
 }
 

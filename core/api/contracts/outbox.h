@@ -100,7 +100,10 @@ void rk_routes_encode(struct rk_buf *out, const struct rk_routes *routes);
 /* The result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_routes_decode(struct rk_routes *out, struct rk_slice bytes,
                                               struct rk_arena *arena);
-bool rk_route_matches(const struct rk_route *route, struct rk_headers headers);
+/* ignores_case: a condition whose header is absent uses one that differs only in ASCII
+ * case. RK_CONDITION_ABSENT is always exact. */
+bool rk_route_matches(const struct rk_route *route, struct rk_headers headers,
+                      bool ignores_case);
 
 /* Since machine version 9, a message whose last header has this name is copied only to the
  * subscribers that the value lists, each as "<size of the name>:<name>". The copies do not

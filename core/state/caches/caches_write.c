@@ -4,6 +4,7 @@
 #include "api/delivery_id.h"
 
 #include <stdio.h>
+#include "base/slot.h"
 
 /* An invalidation by prefix reports up to this many keys one by one, which older clients
  * need to keep their other copies. Many more would overflow the feed of events. */
@@ -205,6 +206,11 @@ enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply)
     enum rk_status status =
         rk_fence_check(machine, apply, RK_FENCE_CACHE, name, request->key, &is_passed);
     if (status != RK_OK || !is_passed) return status;
+    /* Such keys are in different groups, which share no tokens. A token that is stale by
+     * what an earlier version stored has still been reported as stale. */
+    if (machine->version >= RK_SAFEGUARDS_VERSION && RK_HAS(request, FENCE_NAME) &&
+        rk_tag_of_name(request->key).size == 0)
+        return rk_refuse(apply->reply, RK_ERROR(UNTAGGED_KEY));
     struct rk_cache *cache = rk_cache_find(machine, name);
     if (!may_put(machine, apply, cache)) return RK_OK;
     status = cache_ensure(machine, name, &cache);

@@ -252,6 +252,8 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
     uint64_t seq = apply->command->seq;
     if (apply->is_forgotten && !apply->is_pending) return RK_OK;
     struct rk_answer_body body = {0};
+    apply->reply->fingerprint =
+        machine->version >= RK_SAFEGUARDS_VERSION ? apply->command->fingerprint : 0;
     if (!apply->is_pending && rk_answer_body_make(machine, &body, apply->reply) != RK_OK)
         return RK_ENOMEM;
     if (client == NULL) client = rk_client_find(machine, apply->command->client);
@@ -271,6 +273,7 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
     if (apply->is_pending) {
         RK_ASSERT(apply->wait != NULL);
         answer->wait = apply->wait;
+        answer->fingerprint = apply->reply->fingerprint;
         const struct rk_machine_output *output = apply->output;
         if (output != NULL && output->pending != NULL)
             output->pending(output->context, apply->command->client, seq,
@@ -296,6 +299,8 @@ enum rk_status rk_answer_pending(struct rk_machine *machine, struct rk_apply *ap
     if (status != RK_OK) return status;
     answer->state = RK_ANSWER_GIVEN;
     answer->wait = NULL;
+    reply->fingerprint = answer->fingerprint;
+    answer->fingerprint = 0;
     client->pending_count--;
     struct rk_answer_body body;
     status = rk_answer_body_make(machine, &body, reply);

@@ -54,8 +54,9 @@ struct rk_answer {
     struct rk_object *wait;     /* RK_ANSWER_PENDING: what waits */
     uint8_t *body;              /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
     struct rk_kept_reply *held; /* owned; in place of body, or NULL */
-    uint64_t until_ms;  /* group time until which it is needed; 0: of machine version 1 */
-    uint32_t body_size; /* encoded, also of what is held */
+    uint64_t until_ms;    /* group time until which it is needed; 0: of machine version 1 */
+    uint32_t body_size;   /* encoded, also of what is held */
+    uint32_t fingerprint; /* RK_ANSWER_PENDING: for its reply, or 0 */
     uint8_t state;
     bool is_kept;
     uint8_t own[]; /* a body that was known from the beginning */

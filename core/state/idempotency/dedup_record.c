@@ -86,6 +86,7 @@ static void encode_answer(const struct rk_machine *machine, const struct rk_obje
     if (answer->until_ms == 0) return;
     rk_buf_varint(out, answer->until_ms);
     rk_buf_u8(out, answer->is_kept);
+    if (answer->fingerprint != 0) rk_buf_u32(out, answer->fingerprint);
 }
 
 static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reader *body,
@@ -99,6 +100,10 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
     bool has_end = rk_reader_left(body) != 0; /* since machine version 2 */
     uint64_t until_ms = has_end ? rk_read_varint(body) : 0;
     bool is_kept = has_end && rk_record_flags(body, 1) != 0;
+    bool has_fingerprint = rk_reader_left(body) != 0; /* since machine version 23 */
+    uint32_t fingerprint = has_fingerprint ? rk_read_u32(body) : 0;
+    if (has_fingerprint && (fingerprint == 0 || state != RK_ANSWER_PENDING))
+        return RK_EPROTO;
     struct rk_object *client = rk_object_find(machine, RK_OBJECT_CLIENT, client_id);
     struct rk_object *wait = rk_object_find(machine, RK_OBJECT_WAIT, wait_id);
     if (wait == NULL) wait = rk_object_find(machine, RK_OBJECT_SWEEP, wait_id);
@@ -116,6 +121,7 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
     if (answer == NULL) return RK_ENOMEM;
     answer->wait = wait;
     answer->until_ms = until_ms;
+    answer->fingerprint = fingerprint;
     answer->is_kept = is_kept;
     if (is_kept && state == RK_ANSWER_GIVEN) {
         if (rk_heap_push(&machine->kept, &answer->kept) != RK_OK) return RK_ENOMEM;

@@ -4,9 +4,10 @@
 
 enum { FLAG_KEPT = 1, FLAG_HELD = 2 };
 
-static uint8_t version_of(uint8_t flags, struct rk_slice owner)
+static uint8_t version_of(uint8_t flags, const struct rk_command *command)
 {
-    if (owner.size != 0) return 3;
+    if (command->fingerprint != 0) return 4;
+    if (command->owner.size != 0) return 3;
     return flags != 0 ? 2 : 1;
 }
 
@@ -14,7 +15,7 @@ void rk_command_encode(struct rk_buf *out, const struct rk_command *command)
 {
     uint8_t flags =
         (uint8_t)((command->is_kept ? FLAG_KEPT : 0) | (command->is_held ? FLAG_HELD : 0));
-    uint8_t version = version_of(flags, command->owner);
+    uint8_t version = version_of(flags, command);
     rk_buf_u8(out, version);
     rk_buf_blob(out, command->client);
     rk_buf_varint(out, command->seq);
@@ -24,6 +25,7 @@ void rk_command_encode(struct rk_buf *out, const struct rk_command *command)
     rk_buf_varint(out, command->home);
     if (version >= 2) rk_buf_u8(out, flags);
     if (version >= 3) rk_buf_blob(out, command->owner);
+    if (version >= 4) rk_buf_u32(out, command->fingerprint);
     rk_buf_blob(out, command->request);
 }
 
@@ -46,9 +48,10 @@ __attribute__((flatten)) enum rk_status rk_command_decode(struct rk_command *out
     out->is_kept = (flags & FLAG_KEPT) != 0;
     out->is_held = (flags & FLAG_HELD) != 0;
     out->owner = version >= 3 ? rk_read_blob(&reader) : RK_SLICE_EMPTY;
+    out->fingerprint = version >= 4 ? rk_read_u32(&reader) : 0;
     out->request = rk_read_blob(&reader);
     if (out->client.size > RK_CLIENT_NAME_MAX || out->owner.size > RK_OWNER_SIZE_MAX ||
-        version != version_of(flags, out->owner) || flags > (FLAG_KEPT | FLAG_HELD))
+        version != version_of(flags, out) || flags > (FLAG_KEPT | FLAG_HELD))
         return RK_EPROTO;
     return rk_reader_check(&reader, true);
 }

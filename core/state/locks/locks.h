@@ -30,6 +30,7 @@ struct rk_lock {
     uint64_t fence;                /* of the last grant */
     uint64_t closed_until;         /* group time; the timer decides */
     uint64_t delay_ms;             /* while broken: how long it stays closed after that */
+    uint64_t reopens_at;           /* not 0: lock.break shortens closed_until to this */
     uint64_t seen;                 /* index of the last acquire that named it */
     uint64_t abandoned_at;         /* when a wait last ended without a grant; not stored */
     struct rk_list abandoned_link; /* linked if one has */
@@ -276,6 +277,9 @@ RK_MUST_CHECK enum rk_status rk_grant_release(struct rk_machine *machine,
 /* Taken away: events, lock delay. Settle after. */
 RK_MUST_CHECK enum rk_status rk_grant_lose(struct rk_machine *machine,
                                            struct rk_apply *apply, struct rk_grant *grant);
+/* Like rk_grant_lose, when its lease or session has expired. Its minimum hold remains. */
+RK_MUST_CHECK enum rk_status
+rk_grant_expire(struct rk_machine *machine, struct rk_apply *apply, struct rk_grant *grant);
 /* Its history ends: what was asked for the time after it still holds. Settle after. */
 RK_MUST_CHECK enum rk_status
 rk_grant_retire(struct rk_machine *machine, struct rk_apply *apply, struct rk_grant *grant);

@@ -45,13 +45,34 @@ enum rk_status rk_lock_break_step(struct rk_machine *machine, struct rk_apply *a
     return RK_OK;
 }
 
+/* Ends the minimum holds of expired grants. */
+static enum rk_status reopen(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_lock *lock)
+{
+    if (lock->reopens_at == 0) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &lock->object);
+    if (status != RK_OK) return status;
+    apply->reply->released = true;
+    lock->closed_until = lock->reopens_at;
+    lock->reopens_at = 0;
+    lock->is_closed = lock->closed_until > apply->now;
+    if (lock->is_closed)
+        rk_timer_start(machine, &lock->object, apply->now, lock->closed_until - apply->now);
+    else
+        rk_timer_stop(machine, &lock->object);
+    rk_lock_mark(machine, lock);
+    return RK_OK;
+}
+
 static enum rk_status break_all(struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_lock *lock)
 {
+    enum rk_status status = reopen(machine, apply, lock);
+    if (status != RK_OK) return status;
     apply->reply->count = lock->hold_count;
     if (machine->version < 5 || lock->hold_count <= grants_per_step(machine, lock))
         return lose_holds(machine, apply, lock, UINT32_MAX);
-    enum rk_status status = rk_object_touch(machine, &lock->object);
+    status = rk_object_touch(machine, &lock->object);
     if (status != RK_OK) return status;
     bool is_delayed = lock->is_closed && lock->closed_until > apply->now;
     lock->delay_ms = is_delayed ? lock->closed_until - apply->now : 0;
@@ -77,7 +98,7 @@ enum rk_status rk_lock_break(struct rk_machine *machine, struct rk_apply *apply)
     enum rk_status status = apply->request->fence != 0 ? break_one(machine, apply, lock)
                                                        : break_all(machine, apply, lock);
     if (status != RK_OK) return status;
-    apply->reply->released = apply->reply->count > 0;
+    if (apply->reply->count > 0) apply->reply->released = true;
     if (apply->reply->released) apply->reply->fence = ++machine->fence;
     return rk_locks_settle(machine, apply);
 }

@@ -215,15 +215,19 @@ enum rk_status rk_grant_upgrade(struct rk_machine *machine, struct rk_apply *app
 static enum rk_status close_lock(struct rk_machine *machine, struct rk_lock *lock,
                                  uint64_t now, uint64_t duration_ms)
 {
-    if (lock->is_closed && lock->closed_until >= now + duration_ms) return RK_OK;
+    uint64_t until_ms = now + duration_ms;
+    bool is_longer = !lock->is_closed || lock->closed_until < until_ms;
+    if (!is_longer && lock->reopens_at == 0) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &lock->object);
     if (status != RK_OK) return status;
+    if (lock->reopens_at != 0 && lock->reopens_at < until_ms) lock->reopens_at = until_ms;
+    if (!is_longer) return RK_OK;
     if (lock->is_broken) {
         if (lock->delay_ms < duration_ms) lock->delay_ms = duration_ms;
         return RK_OK;
     }
     lock->is_closed = true;
-    lock->closed_until = now + duration_ms;
+    lock->closed_until = until_ms;
     rk_timer_start(machine, &lock->object, now, duration_ms);
     return RK_OK;
 }
@@ -284,6 +288,32 @@ enum rk_status rk_grant_lose(struct rk_machine *machine, struct rk_apply *apply,
     enum rk_status status =
         close_all(machine, grant, apply->now, grant->terms.lock_delay_ms);
     return status == RK_OK ? rk_grant_remove(machine, grant) : status;
+}
+
+/* Unlike after a release or with a lock delay, lock.break can end this closure. It is the
+ * operator's way to repeat the work of a holder that has crashed. */
+static enum rk_status close_until_broken(struct rk_machine *machine, struct rk_lock *lock,
+                                         uint64_t now, uint64_t duration_ms)
+{
+    uint64_t reopens_at = lock->reopens_at != 0 ? lock->reopens_at
+                          : lock->is_closed     ? lock->closed_until
+                                                : now;
+    enum rk_status status = close_lock(machine, lock, now, duration_ms);
+    if (status == RK_OK && reopens_at < now + duration_ms) lock->reopens_at = reopens_at;
+    return status;
+}
+
+enum rk_status rk_grant_expire(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_grant *grant)
+{
+    uint64_t until_ms = grant->granted_ms + grant->terms.min_hold_ms;
+    bool stays_closed = machine->version >= RK_SAFEGUARDS_VERSION &&
+                        until_ms > apply->now && !rk_grant_is_void(grant);
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; stays_closed && status == RK_OK && i < grant->hold_count; i++)
+        status = close_until_broken(machine, grant->holds[i].lock, apply->now,
+                                    until_ms - apply->now);
+    return status == RK_OK ? rk_grant_lose(machine, apply, grant) : status;
 }
 
 enum rk_status rk_grant_retire(struct rk_machine *machine, struct rk_apply *apply,
@@ -495,7 +525,7 @@ enum rk_status rk_locks_end_session(struct rk_machine *machine, struct rk_apply 
         struct rk_grant *grant =
             RK_CONTAINER(session->grants.next, struct rk_grant, session_link);
         locks_left -= grant->hold_count;
-        enum rk_status status = session->is_expired ? rk_grant_lose(machine, apply, grant)
+        enum rk_status status = session->is_expired ? rk_grant_expire(machine, apply, grant)
                                                     : give_back(machine, apply, grant);
         if (status != RK_OK) return status;
     }

@@ -5,7 +5,7 @@
 #include "state/kernel/snapshot.h"
 
 enum { FLAG_REENTRANT = 1, FLAG_UPGRADE = 2, FLAG_BULK = 4, FLAG_FENCED = 8 };
-enum { LOCK_CLOSED = 1, LOCK_BROKEN = 2 };
+enum { LOCK_CLOSED = 1, LOCK_BROKEN = 2, LOCK_REOPENS = 4 };
 
 static void encode_lock(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
@@ -15,10 +15,12 @@ static void encode_lock(const struct rk_machine *machine, const struct rk_object
     rk_buf_blob(out, rk_lock_name(lock));
     rk_buf_varint(out, lock->limit);
     rk_buf_varint(out, lock->fence);
-    rk_buf_u8(out,
-              (lock->is_closed ? LOCK_CLOSED : 0) | (lock->is_broken ? LOCK_BROKEN : 0));
+    rk_buf_u8(out, (lock->is_closed ? LOCK_CLOSED : 0) |
+                       (lock->is_broken ? LOCK_BROKEN : 0) |
+                       (lock->reopens_at != 0 ? LOCK_REOPENS : 0));
     if (lock->is_closed) rk_buf_varint(out, lock->closed_until);
     if (lock->is_broken) rk_buf_varint(out, lock->delay_ms);
+    if (lock->reopens_at != 0) rk_buf_varint(out, lock->reopens_at);
 }
 
 static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader *body,
@@ -27,10 +29,13 @@ static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader 
     struct rk_slice name = rk_read_blob(body);
     uint64_t limit = rk_read_varint(body);
     uint64_t fence = rk_read_varint(body);
-    uint8_t flags = rk_record_flags(body, LOCK_CLOSED | LOCK_BROKEN);
+    uint8_t flags = rk_record_flags(body, LOCK_CLOSED | LOCK_BROKEN | LOCK_REOPENS);
     bool is_closed = (flags & LOCK_CLOSED) != 0, is_broken = (flags & LOCK_BROKEN) != 0;
     uint64_t closed_until = is_closed ? rk_read_varint(body) : 0;
     uint64_t delay_ms = is_broken ? rk_read_varint(body) : 0;
+    bool reopens = (flags & LOCK_REOPENS) != 0; /* since machine version 23 */
+    uint64_t reopens_at = reopens ? rk_read_varint(body) : 0;
+    if (reopens && (reopens_at == 0 || !is_closed || is_broken)) return RK_EPROTO;
     if (body->is_failed || (is_broken && !is_closed) || name.size == 0 ||
         name.size > RK_NAME_MAX || rk_lock_find(machine, name) != NULL)
         return RK_EPROTO;
@@ -42,6 +47,7 @@ static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader 
     lock->closed_until = closed_until;
     lock->is_broken = is_broken;
     lock->delay_ms = delay_ms;
+    lock->reopens_at = reopens_at;
     *out = &lock->object;
     return RK_OK;
 }
@@ -55,6 +61,7 @@ static enum rk_status lock_due(struct rk_machine *machine, struct rk_apply *appl
         status = rk_lock_break_step(machine, apply, lock);
     else
         lock->is_closed = false;
+    lock->reopens_at = 0;
     rk_lock_mark(machine, lock);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
@@ -195,7 +202,7 @@ static enum rk_status grant_due(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_object *object)
 {
     struct rk_grant *grant = RK_CONTAINER(object, struct rk_grant, object);
-    enum rk_status status = rk_grant_lose(machine, apply, grant);
+    enum rk_status status = rk_grant_expire(machine, apply, grant);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 

@@ -87,7 +87,8 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, topic->expired);
     uint64_t keep_ms = topic->settings.keep_ms;
     uint64_t jitter_ms = topic->settings.retry_jitter_ms;
-    bool has_more = topic->dropped != 0 || topic->outbox != NULL || jitter_ms != 0;
+    bool has_more = topic->dropped != 0 || topic->outbox != NULL || jitter_ms != 0 ||
+                    topic->ttl_steps != NULL;
     if (topic->mark != 0 || keep_ms != 0 || has_more) rk_buf_varint(out, topic->mark);
     if (keep_ms != 0 || has_more) rk_buf_varint(out, keep_ms);
     if (!has_more) return;
@@ -96,7 +97,9 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
                 topic->outbox != NULL ? topic->outbox->name_node.name : RK_SLICE_EMPTY);
     if (topic->outbox != NULL && topic->outbox->retained_seq != 0)
         rk_buf_varint(out, topic->outbox->retained_seq);
-    if (jitter_ms != 0) rk_buf_varint(out, jitter_ms); /* an outbox has no settings */
+    /* An outbox has no settings. */
+    if (jitter_ms != 0 || topic->ttl_steps != NULL) rk_buf_varint(out, jitter_ms);
+    if (topic->ttl_steps != NULL) rk_ttl_steps_encode(out, topic->ttl_steps);
 }
 
 static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -120,19 +123,21 @@ static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader
     uint64_t retained_seq = has_retained ? rk_read_varint(body) : 0;
     bool has_jitter = to.size == 0 && rk_reader_left(body) != 0; /* since version 16 */
     settings.retry_jitter_ms = has_jitter ? rk_read_varint(body) : 0;
-    enum rk_status status = rk_reader_check(body, true);
+    struct rk_ttl_steps steps; /* since version 23 */
+    enum rk_status status = rk_ttl_steps_decode(&steps, body);
     if (status != RK_OK) return status;
     if (name.size == 0 || name.size > RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size ||
         is_paused > 1 || counts[1] > counts[0] || has_mark != (mark != 0 || has_keep) ||
         has_keep != (settings.keep_ms != 0 || has_more) ||
         has_more != (dropped != 0 || to.size != 0 || has_jitter) ||
-        has_jitter != (settings.retry_jitter_ms != 0) ||
+        has_jitter != (settings.retry_jitter_ms != 0 || steps.count != 0) ||
         settings.retry_jitter_ms > RK_DAY_MS || has_retained != (retained_seq != 0))
         return RK_EPROTO;
     struct rk_topic *topic;
     status = to.size != 0 ? rk_outbox_queue_enter(&topic, machine,
                                                   rk_source_find(machine, name), to, id)
                           : rk_topic_enter(machine, name, id, &topic);
+    if (status == RK_OK) status = rk_ttl_steps_store(machine, topic, &steps);
     if (status != RK_OK) return status;
     if (has_retained) topic->outbox->retained_seq = retained_seq;
     topic->dropped = dropped;
@@ -162,6 +167,7 @@ static void topic_free(struct rk_object *object)
     }
     rk_map_fini(&topic->groups);
     rk_ready_fini(&topic->ready);
+    rk_free(topic->ttl_steps);
     rk_free(topic);
 }
 
@@ -177,7 +183,8 @@ void rk_message_encode_record(const struct rk_machine *machine,
     rk_buf_varint(out, message->deliveries);
     rk_buf_varint(out, message->failures);
     rk_buf_u8(out, message->state);
-    rk_buf_u8(out, (uint8_t)(message->is_settled | message->timeouts << 1));
+    rk_buf_u8(out, (uint8_t)(message->is_settled | message->timeouts << 1 |
+                             message->has_topic_ttl << 3));
     rk_buf_u8(out, message->priority);
     rk_buf_u8(out, message->encoding);
     const struct rk_slice data = rk_message_data(message);
@@ -269,9 +276,10 @@ bool rk_message_decode_record(struct rk_message *fields, struct rk_message_parts
     fields->deliveries = rk_record_u32(body);
     fields->failures = rk_record_u32(body);
     fields->state = rk_read_u8(body);
-    uint8_t flags = rk_record_flags(body, 7);
+    uint8_t flags = rk_record_flags(body, 15);
     fields->is_settled = (flags & 1) != 0;
-    fields->timeouts = flags >> 1;
+    fields->timeouts = flags >> 1 & 3;
+    fields->has_topic_ttl = (flags & 8) != 0;
     fields->priority = rk_read_u8(body);
     fields->encoding = rk_read_u8(body);
     parts->data = rk_read_blob(body);

@@ -19,6 +19,7 @@
 #include "state/kernel/names.h"
 #include "state/kernel/object.h"
 #include "state/kernel/ranks.h"
+#include "state/queues/expiry.h"
 
 enum {
     RK_TOPICS_MAX = 100000, /* a group, machine version 1; dead letters' come on top */
@@ -75,7 +76,8 @@ struct rk_topic {
     struct rk_map_node node;
     struct rk_name_node name_node;
     struct rk_topic_settings settings;
-    uint64_t order;        /* the last one given to a message */
+    struct rk_ttl_steps *ttl_steps; /* owned, or NULL: see expiry.h */
+    uint64_t order;                 /* the last one given to a message */
     uint64_t purged_order; /* messages up to it are gone; their memory follows in slices */
     uint64_t published, delivered, acked, failed, expired;
     /* What is gone for every request, and is being removed in steps: in an outbox's queue
@@ -96,6 +98,7 @@ struct rk_topic {
     uint64_t event_index;     /* the entry that said so last that something is ready */
     uint64_t spillable_bytes;
     uint32_t cost_max; /* no message has more logical bytes */
+    uint32_t name_size;
     struct {
         uint32_t all, open, running;
         struct rk_shelved_sets shelved;
@@ -116,7 +119,6 @@ struct rk_topic {
     struct rk_tree dead_letters; /* struct rk_dead_letter, by order */
     struct rk_list changed;      /* in rk_queues.changed while not in the totals */
     struct rk_rank by_size, by_traffic, by_spillable;
-    size_t name_size;
     uint8_t name[];
 };
 
@@ -156,7 +158,7 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint64_t published_ms;
     uint64_t first_delivered_ms; /* by a consume with `details`; 0: not yet */
     uint64_t ready_ms;           /* derived: since when it could be handed out */
-    uint64_t expires_at;         /* group time; 0: never */
+    uint64_t expires_at;         /* group time; 0: never. See rk_message_expiry */
     uint32_t attempt;            /* hand-outs: what delivery ids carry; never goes back */
     uint32_t deliveries;         /* hand-outs that count towards the dead letters */
     uint32_t failures;
@@ -164,8 +166,9 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint8_t state;     /* enum rk_message_state */
     bool is_settled;   /* the last delivery was given back: nothing is accepted for it */
     bool is_spillable; /* derived: it is counted in the spillable_bytes of its topic */
-    bool is_view;      /* a copy of a cold message, and not a blob */
-    bool is_shared;    /* `bytes` is only a pointer to the data, which is a held blob */
+    bool has_topic_ttl : 1; /* a change of that can extend expires_at */
+    bool is_view : 1;       /* a copy of a cold message, and not a blob */
+    bool is_shared; /* `bytes` is only a pointer to the data, which is a held blob */
     uint8_t priority;
     uint8_t encoding; /* enum rk_encoding, or RK_MESSAGE_ENTRY */
     uint32_t data_size;
@@ -393,6 +396,8 @@ RK_MUST_CHECK enum rk_status rk_message_discard(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_message_remove(struct rk_machine *machine,
                                                struct rk_apply *apply,
                                                struct rk_message *message);
+/* Sets the timer of a touched message to its expiry. */
+void rk_message_time_expiry(struct rk_machine *machine, struct rk_message *message);
 /* Makes a touched message ready and times its expiry. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_make_ready(struct rk_machine *machine,
                                                    struct rk_apply *apply,

@@ -31,7 +31,7 @@ enum rk_status rk_topic_enter_unlisted(struct rk_machine *machine, struct rk_sli
         return RK_ENOMEM;
     }
     memcpy(topic->name, name.data, name.size);
-    topic->name_size = name.size;
+    topic->name_size = (uint32_t)name.size;
     topic->slot = (uint16_t)rk_slot_of_topic(name);
     rk_list_init(&topic->windows);
     rk_map_init(&topic->groups);
@@ -71,6 +71,7 @@ void rk_topic_leave(struct rk_machine *machine, struct rk_topic *topic)
     rk_list_remove(&topic->windows);
     rk_map_fini(&topic->groups);
     rk_ready_fini(&topic->ready);
+    rk_free(topic->ttl_steps);
     rk_free(topic);
 }
 
@@ -252,11 +253,10 @@ enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *ap
 enum rk_status rk_message_arrive(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_message *message, struct rk_topic *topic)
 {
-    uint64_t ttl_ms = topic->settings.ttl_ms;
     message->order = ++topic->order;
     message->requeue_order = 0;
     message->state = RK_MESSAGE_READY;
-    message->expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0;
+    rk_ttl_take(machine, message, topic, 0);
     if (message->expires_at != 0)
         rk_timer_start_at(machine, &message->object, message->expires_at);
     else
@@ -349,13 +349,19 @@ enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *ap
     return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
+void rk_message_time_expiry(struct rk_machine *machine, struct rk_message *message)
+{
+    uint64_t expires_at = rk_message_expiry(message);
+    if (expires_at != 0)
+        rk_timer_start_at(machine, &message->object, expires_at);
+    else
+        rk_timer_stop(machine, &message->object);
+}
+
 enum rk_status rk_message_make_ready(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message)
 {
-    if (message->expires_at != 0)
-        rk_timer_start_at(machine, &message->object, message->expires_at);
-    else
-        rk_timer_stop(machine, &message->object);
+    rk_message_time_expiry(machine, message);
     if (message->requeue_order == RK_ORDER_SNOOZED)
         message->requeue_order = ++message->topic->order;
     return rk_message_move(apply, message, RK_MESSAGE_READY);

@@ -40,6 +40,7 @@ static void take_init(struct rk_request *out, char client[static RK_BROKER_CLIEN
         out->seq = original->seq;
         out->first_unanswered = original->first_unanswered;
         out->is_kept = original->is_kept;
+        out->fingerprint = original->fingerprint;
         out->caller = original->caller;
     }
 }

@@ -47,6 +47,7 @@ static bool copy_request(struct call *call, const struct rk_request *request)
     copy->seq = request->seq;
     copy->first_unanswered = request->first_unanswered;
     copy->is_kept = request->is_kept;
+    copy->fingerprint = request->fingerprint;
     copy->deadline_ms = request->deadline_ms;
     if (request->op != RK_OP_SCHEDULE_RUN) return true;
     copy->scope.count = request->scope.count;

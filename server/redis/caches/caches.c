@@ -225,6 +225,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
         return RK_ENOMEM;
     call->seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
+    call->request.fingerprint = request->fingerprint;
     call->request.traffic = request->traffic;
     uint32_t count = call->request.keys.count != 0 ? call->request.keys.count : 1;
     call->parts = rk_arena_calloc(&call->arena, count, sizeof(*call->parts));
@@ -435,7 +436,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     rk_list_init(&caches->unready);
     for (uint32_t i = 0; i < RK_CACHES_WAITING; i++)
         rk_list_init(&caches->waiting[i]);
-    for (uint32_t i = 0; i < 4; i++)
+    for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_init(&caches->keys[i]);
     rk_buf_init(&caches->text);
     rk_cache_figures_init(caches);
@@ -498,7 +499,7 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     rk_lru_fini(&caches->lru);
     rk_map_fini(&caches->calls);
     rk_heap_fini(&caches->timers);
-    for (uint32_t i = 0; i < 4; i++)
+    for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_fini(&caches->keys[i]);
     rk_buf_fini(&caches->text);
     rk_free(caches->node);

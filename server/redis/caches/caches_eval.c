@@ -6,7 +6,7 @@
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
     rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[],
-    rk_lua_cache_release[];
+    rk_lua_cache_release[], rk_lua_cache_fence[];
 
 void rk_cache_scripts_init(struct rk_redis_caches *caches)
 {
@@ -21,6 +21,8 @@ void rk_cache_scripts_init(struct rk_redis_caches *caches)
     caches->setting = RK_REDIS_SCRIPT(cache_setting);
     caches->barrier = RK_REDIS_SCRIPT(cache_barrier);
     caches->release = RK_REDIS_SCRIPT(cache_release);
+    caches->fence = RK_REDIS_SCRIPT(cache_fence);
+    rk_redis_script_init(&caches->fence);
     rk_redis_script_init(&caches->release);
     rk_redis_script_init(&caches->barrier);
     rk_redis_script_init(&caches->setting);
@@ -77,7 +79,7 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
                         rk_redis_done *done)
 {
     struct rk_redis_caches *caches = part->call->caches;
-    struct rk_slice keys[5];
+    struct rk_slice keys[6];
     char rules[RK_REDIS_OWN_KEY_SIZE];
     bool is_failed = caches->text.is_failed;
     for (uint32_t i = 0; i < key_count; i++) {

@@ -276,7 +276,7 @@ struct rk_redis_caches {
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier,
-        release;
+        fence, release;
     uint64_t last_reader; /* the ID of the latest read that asked for a fill token */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
@@ -302,7 +302,7 @@ struct rk_redis_caches {
     uint64_t heard_ms; /* when the last one came back */
     uint64_t tick;
     uint64_t silences;
-    struct rk_buf keys[4]; /* of the command being made */
+    struct rk_buf keys[5]; /* of the command being made */
     struct rk_buf text;
 };
 

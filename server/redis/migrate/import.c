@@ -33,7 +33,7 @@ static const char *const reasons[] = {
     [RK_IMPORT_CACHE_POLICY] = "cache eviction policies (policy): inactive until you "
                                "migrate back; Redis does not evict",
     [RK_IMPORT_CACHE_FENCE] =
-        "named cache fencing tokens (fence_name): Redis tracks fencing tokens per key",
+        "named cache fencing tokens (fence_name): their hash tags are not known",
 };
 
 const char *rk_import_kind(enum rk_content_kind kind)

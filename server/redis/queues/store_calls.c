@@ -68,6 +68,7 @@ static enum rk_status request_copy(struct rk_ask *call, const struct rk_request 
     call->request.seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
     call->request.is_kept = request->is_kept;
+    call->request.fingerprint = request->fingerprint;
     call->request.has_wide_limits = request->has_wide_limits;
     call->request.may_skip = request->may_skip && rk_redis_is_cluster(call->store->redis);
     call->request.use_reserve = request->use_reserve;

@@ -224,6 +224,7 @@ static enum rk_status copy_request(struct delegation *to, const struct rk_reques
     to->request.deadline_ms = request->deadline_ms;
     to->request.forward = request->forward;
     to->request.is_kept = request->is_kept;
+    to->request.fingerprint = request->fingerprint;
     return to->request.client.size == request->client.size ? status : RK_ENOMEM;
 }
 

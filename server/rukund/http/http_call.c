@@ -1,6 +1,7 @@
 /* From an HTTP request to a call, and from its reply to the answer. */
 #include "rukund/http/http_internal.h"
 
+#include "api/log/fingerprint.h"
 #include "api/http_limits.h"
 #include "base/hash.h"
 #include "rukund/runtime/call_log.h"
@@ -194,6 +195,21 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
     return true;
 }
 
+/* This precedes the fields that the node adds, which can differ between attempts. */
+static bool take_fingerprint(struct http_request *in, struct rk_request *request)
+{
+    if (!request->is_kept) return true;
+    struct rk_request sent = *request;
+    /* A conditional header became the version that the node has just read. */
+    if (in->has_version) sent.if_version = 0;
+    if (rk_request_fingerprint(&request->fingerprint, &sent, in->http->services->arena) ==
+        RK_OK)
+        return true;
+    rk_http_problem(in, RK_ENOMEM, NULL,
+                    "out of memory while reading the request; retry later");
+    return false;
+}
+
 /* Who had a message is asked afterwards. Whoever gives no name is known by his program's:
  * the number under which the node makes the call says nothing to anybody. */
 static void name_consumer(const struct rk_caller *client, struct rk_request *request)
@@ -217,7 +233,7 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
         return;
     }
     if (!check_conditions(in, request->op) || !take_headers(in, request) ||
-        !rk_http_fields_check(in))
+        !rk_http_fields_check(in) || !take_fingerprint(in, request))
         return;
     struct rk_call *call = &in->call;
     *call = (struct rk_call){.done = on_done,

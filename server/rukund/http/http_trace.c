@@ -140,14 +140,8 @@ static struct rk_slice state_read(struct rk_arena *arena, const struct http_requ
 /* HTTP clients change the case of Rukun-Header-traceparent. */
 static bool has_header(struct rk_headers headers, const char *name)
 {
-    for (uint32_t i = 0; i < headers.count; i++) {
-        struct rk_slice own = headers.items[i].name;
-        if (own.size != strlen(name)) continue;
-        size_t same = 0;
-        while (same < own.size && (own.data[same] | 0x20) == name[same])
-            same++;
-        if (same == own.size) return true;
-    }
+    for (uint32_t i = 0; i < headers.count; i++)
+        if (rk_header_name_is(headers.items[i].name, rk_slice_of_string(name))) return true;
     return false;
 }
 

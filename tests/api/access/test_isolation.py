@@ -432,3 +432,16 @@ def test_equal_owner_names_of_two_tenants_are_no_deadlock(cluster, door):
         assert within["code"] == "deadlock"
         b.ok("lock.release", resource=theirs, owner="w2")
         assert rpc.wait(waiting)["granted"]
+
+
+def test_errors_of_a_fan_out_topic(cluster):
+    tenant = Tenant(cluster, "queue.* fan/")
+    tenant.ok("queue.pause", topic="fan/source")
+    assert tenant.status("queue.subscribe", topic="fan/source", to="fan/own") == 400
+    tenant.ok("queue.subscribe", topic="fan/source", to="fan/own", force=True)
+    admin(cluster, "queue.subscribe", topic="fan/source", to="foreign")
+    detail = tenant("queue.pause", topic="fan/source")[1]["detail"]
+    assert "fan/own" in detail and "foreign" not in detail
+    published = tenant("queue.publish", topic="fan/source", data=1)[1]["id"]
+    for operation in "queue.delete", "queue.job":
+        assert "their own IDs" in tenant(operation, id=published)[1]["detail"]

@@ -119,12 +119,13 @@ def test_a_purge_by_reason_spares_live_jobs(shell, rpc):
     assert (bodies(rpc, topic), bodies(rpc, topic, dead=True)) == (["retrying", "redriven"], [])
 
 
-def test_subscribe_warns_if_it_cuts_off_consumers(shell, rpc):
+def test_subscribe_needs_force_to_cut_off_consumers(shell, rpc):
     topic, unused = shell.name(), shell.name()
     rpc.call("queue.consume", topic=topic, max=1)
     wait_until(lambda: rpc.call("queue.consumers", topic=topic)["consumers"])
     done = run(shell, f"queue subscribe {topic} {shell.name()}")
-    assert done.returncode == 0 and "get no new messages" in done.stderr
+    assert done.returncode != 0 and "has a consumer" in done.stderr
+    assert run(shell, f"queue subscribe {topic} {shell.name()} --force").returncode == 0
     for source in topic, unused:
         assert run(shell, f"queue subscribe {source} {shell.name()}").stderr == ""
 

@@ -38,7 +38,7 @@ def test_subscriptions(shell):
         say(shell, f"queue publish {source} {region} --header r={region} --header k=x=y")
     assert receive(shell, to)["message"] == "b"
     assert ["unrouted", "1"] in rows(say(shell, f"queue stats {source}"))
-    assert "cycle" in run(shell, f"queue subscribe {to} {source}").stderr
+    assert "cycle" in run(shell, f"queue subscribe {to} {source} --force").stderr
     assert say(shell, f"queue unsubscribe {source} {to}").startswith("Unsubscribed")
     assert "is not subscribed" in say(shell, f"queue unsubscribe {source} {to}")
 

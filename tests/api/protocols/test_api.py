@@ -488,10 +488,23 @@ def test_cache_named(call):
 
 
 def test_cache_fence(call):
-    key = unique("key")
-    ok(call("cache.put", key=key, value=1, fence=10, fence_name="l"))
-    refused(call("cache.put", key=key, value=2, fence=9, fence_name="l"), 409, "stale_fence")
-    assert ok(call("cache.get", key=key))["value"] == 1
+    name = unique("lock")
+    tag = "{" + name + "}"
+    ok(call("cache.put", key=tag + "/summary", value=1, fence=10, fence_name=name))
+    for key in [tag + "/summary", *(f"page{n}{tag}" for n in range(8))]:
+        refused(call("cache.put", key=key, value=2, fence=9, fence_name=name), 409, "stale_fence")
+    assert ok(call("cache.get", key=tag + "/summary"))["value"] == 1
+    ok(call("cache.put", key=tag + "/other", value=1, fence=9, fence_name=name + "2"))
+    ok(call("cache.put", key=tag + "/unnamed", value=1, fence=9))
+    ok(call("cache.put", key=tag + "/next", value=1, fence=10, fence_name=name))
+
+
+@pytest.mark.parametrize("key", ["plain", "{}empty", "{open"])
+def test_a_fence_name_needs_a_tag(call, key):
+    key = unique(key)
+    answer = call("cache.put", key=key, value=1, fence=10, fence_name=unique("lock"))
+    assert "use a key such as {report}/1" in refused(answer, 400, "invalid")["detail"]
+    assert ok(call("cache.get", key=key))["found"] is False
 
 
 # Cluster

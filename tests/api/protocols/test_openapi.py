@@ -235,7 +235,7 @@ def test_the_limits_of_waits_and_call_headers(api):
         for value, is_in in limits(schema, None) if parameter["in"] == "header" else ():
             if is_in and name in ("Rukun-Position", "Rukun-Fill-Token", "Rukun-Fence-Name"):
                 continue
-            answer = api.request("raw.put", b"1", {name: value}, key=next(api.names))
+            answer = api.request("raw.put", b"1", {name: value}, key=f"{{{next(api.names)}}}")
             assert (answer.status in (400, 422)) != is_in, (name, value, answer)
 
 

@@ -327,7 +327,7 @@ def test_a_redrive_into_a_limited_topic_with_subscriptions(cluster, t):
     for value in range(3):
         bury(node, t("work"), value)
     ok(node, "/queue/configure", topic=t("work"), messages_max=2)
-    ok(node, "/queue/subscribe", topic=t("work"), to=t("copy"))
+    ok(node, "/queue/subscribe", topic=t("work"), to=t("copy"), force=True)
     assert ok(node, "/queue/redrive", topic=t("work"))["count"] == 3
     assert data(take(node, t("copy"), 3)) == [0, 1, 2]
 

@@ -23,5 +23,5 @@ def sources():
 
 def writer(connection, version):
     topics = Topics(connection, lua=pathlib.Path(sources().name, "server/redis/lua"))
-    topics.features = FEATURES[version]
+    topics.features, topics.fingerprint = FEATURES[version], ()
     return topics

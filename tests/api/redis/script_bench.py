@@ -101,6 +101,7 @@ class Topics:
     LATER_FIELDS = {"tenant": ""}  # of a message
     features = ""
     grace = ("", "", "")  # RK_ARG_VALID_UNTIL, RK_ARG_GRACE_MS and RK_ARG_GRACE_ID
+    fingerprint = ("",)  # RK_ARG_FINGERPRINT, which the scripts of 0.7.0 do not have
 
     def __init__(self, connection, has_clock=True, lua=LUA):
         self.redis = connection
@@ -132,7 +133,7 @@ class Topics:
 
     def context(self):
         """The arguments of the row ARG that releases do not have."""
-        return self.features, *self.grace
+        return self.features, *self.grace, *self.fingerprint
 
     def later_args(self, objects_max):
         """The same for the row ENTER."""
@@ -250,8 +251,9 @@ def unpack_messages(found, base):
         taken = id in found.get(b"q:inflight:" + base[2:], {})
         assert (id in orders) == (taken or id in states)
         orders.setdefault(id, order)
-        states.setdefault(id, b"%s-- %s %d %d %d %d %d 0 %d %d 0 0 0 " % (
-            b"F-" if taken else b"Rl", number, order, kind % 16, expires_at, taken, taken, cost,
+        expiry = (b"0%d" if expires_at % 1 else b"%d") % expires_at  # see TOPIC_TTL
+        states.setdefault(id, b"%s-- %s %d %d %s %d %d 0 %d %d 0 0 0 " % (
+            b"F-" if taken else b"Rl", number, order, kind % 16, expiry, taken, taken, cost,
             size))
     found[base + b":order"] = [part for id in sorted(orders, key=orders.get)
                                for part in (id, b"%d" % orders[id])]

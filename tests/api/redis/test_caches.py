@@ -394,7 +394,7 @@ def test_a_repeat_may_come_minutes_later(cluster, store):
         before[verb] = (fields, headers, call(node, verb, headers=headers, k="late", **fields).data)
     kept = store("KEYS", "cache:{late}:table:request:*")
     assert sorted(name for key in kept for name in store("HKEYS", key)) == [
-        f"patient/{number}" for number in range(1, 5)]
+        f"patient/{number}{part}" for number in range(1, 5) for part in ("", "#")]
     for key in kept:
         assert 650000 < store("PTTL", key) <= 660000
     call(cluster["n2"], "put", k="late", v=7, ttl_ms=800000)

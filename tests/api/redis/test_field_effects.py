@@ -88,6 +88,7 @@ EXCUSES = [
     ("queue.publish", "ttl_ms", "data", "expiry"),
     ("queue.ack queue.extend", "if_in_flight", "", "an expired visibility timeout"),
     ("queue.return", "snooze", "delay_ms", "it applies when the message is due"),
+    ("queue.subscribe", "force", "", "the topic has no pause, limit or consumer"),
     ("jobset.retain", "ttl_ms owner", "", "eviction"),
     # The response is what the caller asked for.
     (" ".join(f"*.{verb}" for verb in [*READS, "get"]), "client seq", "", "a read may be repeated"),

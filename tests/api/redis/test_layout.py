@@ -67,11 +67,11 @@ def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
 
 @pytest.mark.full
 @pytest.mark.parametrize("op, last_name, position", [
-    ("publish", "RK_ARG_GRACE_ID", 12), ("publish", "RK_ENTER_OBJECTS_MAX", 27),
-    ("publish", "RK_MSG_TENANT", 39), ("consume", "RK_CONSUME_NODE", 19),
-    ("ack", "RK_SETTLE_VALUE", 20), ("deliver", "RK_ARG_GRACE_ID", 12),
-    ("deliver", "RK_ENTER_OBJECTS_MAX", 27), ("deliver", "RK_MSG_TENANT", 39),
-    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 43)])
+    ("publish", "RK_ARG_FINGERPRINT", 13), ("publish", "RK_ENTER_OBJECTS_MAX", 28),
+    ("publish", "RK_MSG_TENANT", 40), ("consume", "RK_CONSUME_NODE", 20),
+    ("ack", "RK_SETTLE_VALUE", 21), ("deliver", "RK_ARG_FINGERPRINT", 13),
+    ("deliver", "RK_ENTER_OBJECTS_MAX", 28), ("deliver", "RK_MSG_TENANT", 40),
+    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 44)])
 def test_a_new_argument_takes_the_general_path_if_it_is_set(
         tmp_path: pathlib.Path, connection: Connection, op: str, last_name: str,
         position: int) -> None:
@@ -129,6 +129,7 @@ def test_a_new_setting_needs_only_its_row(tmp_path: pathlib.Path, connection: Co
         new.configure(topic, trial=0)
         assert new.info(topic)["trial"] == 0
         new.admin("drop", topic)
+        new.configure(topic)
         assert (new.info(topic)["trial"], new.info(topic)["rate_max"]) == (7, 0)
     new.run("topic", "imported", "imported", 9, HISTORY, "trial", 3)
     assert new.info("imported")["trial"] == 3

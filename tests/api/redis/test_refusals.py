@@ -55,7 +55,7 @@ def test_an_increment_on_a_replica_passes_the_error_on(redis: Redis) -> None:
     with pytest.raises(RedisError, match="READONLY"):
         connection("EVAL", cache_script("add"), 4, "cache:{k}", "cache:{k}:fill",
                    "cache:{k}:request:", "rules",
-                   "channel", "{", 0, "", "", 1, 1, 0, "", "")
+                   "channel", "{", 0, "", "", "", 1, 1, 0, "", "")
     connection.close()
 
 

@@ -200,7 +200,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_CACHE_PUT, "{\"key\":\"$K\",\"value\":[1,$n],\"if_version\":$V}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":null,\"if_absent\":true,\"ttl_ms\":$N}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"k1\",\"value\":\"filled\",\"fill_token\":\"$T\"}"},
-    {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":7,\"fence\":$n,\"fence_name\":\"f$n\"}"},
+    {RK_OP_CACHE_PUT, "{\"key\":\"{$k}\",\"value\":7,\"fence\":$n,\"fence_name\":\"f$n\"}"},
     {RK_OP_CACHE_DELETE, "{\"key\":\"$k\",\"cache\":\"$c\"}"},
     {RK_OP_CACHE_DELETE, "{\"key\":\"$K\",\"if_version\":$V}"},
     {RK_OP_CACHE_DELETE, "{\"keys\":[\"$k\",\"$k\"]}"},

@@ -365,7 +365,7 @@ def test_caches_leave_memory_to_queues(call: Bounded, what: str) -> None:
             call.keyed("cache.add", key="k", delta=1)
             call.keyed("cache.add", key="k", delta=1)
         elif what == "fences":
-            call.many("cache.put", [{"key": "k", "value": 1, "fence": 1, "fence_name": name}
+            call.many("cache.put", [{"key": "{k}", "value": 1, "fence": 1, "fence_name": name}
                                     for name in names])
         else:
             call.many("cache.get", [{"key": name, "fill_ms": 1000} for name in names])

@@ -20,6 +20,9 @@ set_tests_properties(generative PROPERTIES LABELS generative TIMEOUT 1800 COST 9
 # Late acks, unique keys and the order of groups, with and without a dead_topic.
 rk_test(generative_dead_letters SOURCES dead_letters.c DEPENDS rk_cold_bench)
 
+# Changes of a topic's TTL, with messages in memory and on disk.
+rk_test(generative_topic_ttl SOURCES topic_ttl.c DEPENDS rk_cold_bench)
+
 # Every way in which a member of a job set can end.
 rk_test(generative_job_sets SOURCES job_sets.c DEPENDS rk_cold_bench rk_jobset_check)
 rk_test(generative_set_submits SOURCES set_submits.c DEPENDS rk_cold_bench rk_jobset_check)

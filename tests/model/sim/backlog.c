@@ -189,7 +189,7 @@ static void pick_options(struct sim_op *op, struct item *item,
         message->unique_scope = RK_UNIQUE_ACKED;
     }
     if (sim_chance(sim, 10)) {
-        message->ttl_ms = sim_between(sim, 100, 5000);
+        message->ttl_ms = message->delay_ms + sim_between(sim, 100, 5000);
         item->may_be_removed = item->is_settled = true;
     }
     if (sim_chance(sim, 35)) {

@@ -15,6 +15,8 @@ if(REDIS_SERVER)
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
         DEPENDS rk_redis_twin rk_cold_bench LABELS twin TIMEOUT 120)
+    rk_test(test_redis_topic_ttl SOURCES ../generative/topic_ttl.c
+        DEPENDS rk_redis_twin rk_cold_bench LABELS twin TIMEOUT 120)
 else()
     rk_skipped_test(test_redis_queues "redis-server is not installed")
 endif()

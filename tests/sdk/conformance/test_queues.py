@@ -108,6 +108,14 @@ def test_leaving_a_loop_requeues_the_rest_of_its_batch(sdk: Sdk) -> None:
     sdk.wait_for_stats(topic, acked=3, ready=2, in_flight=0, failed=0)
 
 
+def test_a_first_subscription_to_a_paused_topic_needs_force(sdk: Sdk) -> None:
+    client, (topic, audit) = sdk.connect(), map(sdk.name, ("t", "audit"))
+    sdk.admin("queue.pause", topic=topic)
+    assert client.fails("queue.subscribe", topic=topic, to=audit) == "invalid"
+    client.do("queue.subscribe", topic=topic, to=audit, force=True)
+    assert client.do("queue.subscriptions", topic=topic)["to"] == [audit]
+
+
 def test_subscriptions_copy_matching_messages(sdk: Sdk) -> None:
     client, (topic, audit, billing) = sdk.connect(), map(sdk.name, ("t", "audit", "billing"))
     client.do("queue.subscribe", topic=topic, to=audit)

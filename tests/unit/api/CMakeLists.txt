@@ -3,7 +3,8 @@ if(NOT RK_TESTS)
 endif()
 
 rk_test_library(rk_api_samples SOURCES body.c sample_reply.c DEPENDS rk_api)
-foreach(module outbox table operations request rights bounds hostile log reply value msgpack codec docs)
+foreach(module outbox table operations request rights bounds hostile log reply value msgpack codec docs
+    fingerprint)
     rk_test(test_api_${module} SOURCES test_${module}.c DEPENDS rk_api_samples)
     target_compile_definitions(test_api_${module} PRIVATE
         RK_DOCS_DIR="${PROJECT_SOURCE_DIR}/docs" RK_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")

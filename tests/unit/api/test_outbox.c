@@ -92,10 +92,11 @@ static void test_routes_round_trip_and_match(void **state)
                                   {TEXT("trace"), TEXT("")},
                                   {TEXT("test"), TEXT("")}};
     for (uint32_t count = 0; count <= 4; count++)
-        assert_int_equal(rk_route_matches(back.items, (struct rk_headers){headers, count}),
-                         count == 3);
+        assert_int_equal(
+            rk_route_matches(back.items, (struct rk_headers){headers, count}, false),
+            count == 3);
     headers[0].value = TEXT("use");
-    assert_false(rk_route_matches(back.items, (struct rk_headers){headers, 3}));
+    assert_false(rk_route_matches(back.items, (struct rk_headers){headers, 3}, false));
     rk_buf_fini(&bytes);
 }
 

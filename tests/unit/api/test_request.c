@@ -76,7 +76,8 @@ static void round_trip(struct fixture *fixture, enum rk_op op, json_t *body,
     second.deadline_ms = first->deadline_ms;
     second.position = first->position;
     second.use_reserve = first->use_reserve; /* only the receiving node reads it */
-    second.contains = first->contains;       /* of what the asked node answers by itself */
+    second.force = first->force;
+    second.contains = first->contains; /* of what the asked node answers by itself */
     second.sort = first->sort;
     second.below = first->below;
     assert_string_equal(body_print(&second, arena), text);

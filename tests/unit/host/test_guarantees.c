@@ -238,7 +238,7 @@ static void start_fenced_writes(uint64_t calls[static 3], uint64_t fence)
                      "{\"key\":\"a\",\"value\":1,\"fence\":%" PRIu64 "}", fence);
     calls[1] = start(
         2, RK_OP_CACHE_PUT,
-        "{\"key\":\"b\",\"value\":1,\"fence_name\":\"r\",\"fence\":%" PRIu64 "}", fence);
+        "{\"key\":\"{b}\",\"value\":1,\"fence_name\":\"r\",\"fence\":%" PRIu64 "}", fence);
     calls[2] = start(1, RK_OP_QUEUE_PUBLISH,
                      "{\"topic\":\"t\",\"data\":1,\"fence\":%" PRIu64 "}", fence);
 }

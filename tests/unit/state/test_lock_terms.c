@@ -60,6 +60,71 @@ static void test_min_hold_over_releases_at_once(void **state)
     world_close(world);
 }
 
+static struct world *world_after_expiry(uint32_t version, uint64_t lock_delay_ms)
+{
+    struct world *world = world_open();
+    world_raise(world, version);
+    take(world, (struct hold){.owner = "a",
+                              .lease_ms = 1000,
+                              .min_hold_ms = 60000,
+                              .lock_delay_ms = lock_delay_ms});
+    world_pass(world, 1000);
+    return world;
+}
+
+static bool is_free(struct world *world)
+{
+    return take(world, (struct hold){.owner = "b"})->reply.granted;
+}
+
+static bool break_lock(struct world *world)
+{
+    struct rk_request request = ask(RK_OP_LOCK_BREAK);
+    request.resource = text("r");
+    RK_SET(&request, RESOURCE);
+    return world_call(world, "operator", &request)->released;
+}
+
+static void test_min_hold_outlasts_an_expiry(void **state)
+{
+    (void)state;
+    struct world *world = world_after_expiry(RK_SAFEGUARDS_VERSION - 1, 0);
+    assert_true(is_free(world));
+    world_close(world);
+
+    world = world_after_expiry(RK_MACHINE_VERSION, 0);
+    world_pass(world, 58999);
+    assert_false(is_free(world));
+    world_pass(world, 1);
+    assert_true(is_free(world));
+    world_close(world);
+    world_close(world_after_expiry(RK_MACHINE_VERSION, 0)); /* compares a snapshot */
+}
+
+static void test_a_break_ends_min_hold_but_no_delay(void **state)
+{
+    (void)state;
+    struct world *world = world_after_expiry(RK_MACHINE_VERSION, 0);
+    assert_true(break_lock(world));
+    assert_true(
+        take(world, (struct hold){.owner = "c", .min_hold_ms = 60000})->reply.granted);
+    assert_true(break_lock(world));
+    assert_true(
+        take(world, (struct hold){.owner = "d", .min_hold_ms = 60000})->reply.granted);
+    assert_true(release(world, "d")->released);
+    assert_false(break_lock(world));
+    assert_false(is_free(world));
+    world_close(world);
+
+    world = world_after_expiry(RK_MACHINE_VERSION, 5000);
+    assert_true(break_lock(world));
+    world_pass(world, 4999);
+    assert_false(is_free(world));
+    world_pass(world, 1);
+    assert_true(is_free(world));
+    world_close(world);
+}
+
 static void test_a_closed_lock_goes_when_it_opens(void **state)
 {
     (void)state;
@@ -187,6 +252,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_min_hold_keeps_it_closed),
         cmocka_unit_test(test_min_hold_over_releases_at_once),
+        cmocka_unit_test(test_min_hold_outlasts_an_expiry),
+        cmocka_unit_test(test_a_break_ends_min_hold_but_no_delay),
         cmocka_unit_test(test_a_closed_lock_goes_when_it_opens),
         cmocka_unit_test(test_max_hold_ends_it_despite_renewals),
         cmocka_unit_test(test_max_hold_in_a_session),

@@ -38,8 +38,8 @@ static enum rk_status apply_request(struct world *world, const struct rk_request
 static void test_command_codec(void **state)
 {
     (void)state;
-    struct rk_command in = {text("client"), 7,     5,    123456789, 99, 3, text("request"),
-                            RK_SLICE_EMPTY, false, false};
+    struct rk_command in = {text("client"), 7, 5,     123456789, 99, 3, text("request"),
+                            RK_SLICE_EMPTY, 0, false, false};
     struct rk_command out;
     struct rk_buf bytes;
     rk_buf_init(&bytes);
@@ -64,6 +64,25 @@ static void test_command_codec(void **state)
     rk_command_encode(&bytes, &in);
     assert_int_equal(rk_command_decode(&out, rk_buf_slice(&bytes)), RK_EPROTO);
     rk_buf_fini(&bytes);
+}
+
+static void test_command_versions_3_and_4(void **state)
+{
+    (void)state;
+    static const uint8_t v3[] = {3, 1, 'c', 7, 0, 9, 0, 0, 1, 2, 't', 'a', 1, 'r'};
+    static const uint8_t v4[] = {4, 1, 'c', 7, 0, 9, 0, 0, 1, 0, 5, 1, 0, 0, 1, 'r'};
+    const struct rk_slice forms[] = {{v3, sizeof(v3)}, {v4, sizeof(v4)}};
+    for (int i = 0; i < 2; i++) {
+        struct rk_command command;
+        struct rk_buf bytes;
+        assert_int_equal(rk_command_decode(&command, forms[i]), RK_OK);
+        assert_int_equal(command.fingerprint, i == 0 ? 0 : 261);
+        assert_text(command.request, "r");
+        rk_buf_init(&bytes);
+        rk_command_encode(&bytes, &command);
+        assert_true(rk_slice_is_equal(rk_buf_slice(&bytes), forms[i]));
+        rk_buf_fini(&bytes);
+    }
 }
 
 static void test_an_empty_entry_moves_the_index(void **state)
@@ -531,6 +550,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_command_codec),
+        cmocka_unit_test(test_command_versions_3_and_4),
         cmocka_unit_test(test_an_empty_entry_moves_the_index),
         cmocka_unit_test(test_what_it_does_not_know_stops_it),
         cmocka_unit_test(test_time_does_not_go_back),

@@ -141,7 +141,8 @@ static void test_fanout_copies_to_matching_subscriptions(void **state)
     relay(bench, "t", "eu", 1);
     const struct rk_message_in *copy = &batch.messages[0];
     assert_true(is_text(copy->tenant, "a") && is_text(copy->origin.source, "t"));
-    assert_true(copy->publish_id.size == 0 && copy->delay_ms == 1 && copy->ttl_ms == 9000);
+    assert_true(copy->publish_id.size == 0 && copy->delay_ms == 1 &&
+                copy->ttl_ms == 500 + 9000);
     assert_int_equal(copy->deliver_at, bench->now + 500);
     assert_true(copy->origin.stream == 77 && copy->origin.seq > bench->now * 1000);
     relay(bench, "t", "all", 2);

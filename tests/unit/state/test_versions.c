@@ -137,7 +137,7 @@ static void test_what_is_not_known_is_named(void **state)
 
     struct rk_machine *machine = new_machine_up_to(0);
     rk_machine_explain_entry(machine, text("\x09zzz"), why);
-    assert_string_equal(why, "command version 9 is too new; this binary supports up to 3");
+    assert_string_equal(why, "command version 9 is too new; this binary supports up to 4");
     rk_machine_explain_entry(machine, RK_SLICE_EMPTY, why);
     assert_string_equal(why, "");
     rk_machine_free(machine);

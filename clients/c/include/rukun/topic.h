@@ -93,12 +93,19 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_redrive(rukun_client *client
  * stores no new messages. Subscribing again replaces the filter.
  * filter: NULL, or a JSON object of conditions on headers, all of which must hold:
  *     {"region": ["eu", "us"], "type": {"prefix": "order."}, "test": {"exists": false}}
- * An invalid filter or a cycle is rejected, and err->message has the cause. */
+ * An invalid filter or a cycle is rejected, and err->message has the cause. So is a first
+ * subscription to a topic that is paused, has limits on delivery or has a consumer. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_subscribe(rukun_client *client,
                                                               const char *topic,
                                                               const char *to,
                                                               const char *filter,
                                                               rukun_error *err);
+/* Like rukun_queue_subscribe, but also accepts such a first subscription. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_force_subscribe(rukun_client *client,
+                                                                    const char *topic,
+                                                                    const char *to,
+                                                                    const char *filter,
+                                                                    rukun_error *err);
 /* *deleted (may be NULL): whether the subscription existed. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_unsubscribe(rukun_client *client,
                                                                 const char *topic,

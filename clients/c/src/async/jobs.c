@@ -28,7 +28,7 @@ rukun_status rukun_queue_subscribe_start(rukun_pending **out, rukun_client *clie
 {
     struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_subscribe_call(&begin.call, client, topic, to_topic, filter, err);
+        rk_subscribe_call(&begin.call, client, topic, to_topic, filter, false, err);
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 

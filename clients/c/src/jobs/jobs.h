@@ -62,7 +62,7 @@ enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
                                  rukun_error *err);
 enum rk_status rk_subscribe_call(struct rk_call **out, rukun_client *client,
                                  const char *topic, const char *to, const char *filter,
-                                 rukun_error *err);
+                                 bool force, rukun_error *err);
 enum rk_status rk_unsubscribe_call(struct rk_call **out, rukun_client *client,
                                    const char *topic, const char *to, rukun_error *err);
 enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,

@@ -28,11 +28,12 @@ enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
 
 enum rk_status rk_subscribe_call(struct rk_call **out, rukun_client *client,
                                  const char *topic, const char *to, const char *filter,
-                                 rukun_error *err)
+                                 bool force, rukun_error *err)
 {
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_SUBSCRIBE, topic);
     RK_SET_TEXT(&request, TO, to, to);
+    request.force = force;
     if (filter != NULL) {
         struct rk_api_error problem;
         request.filter = (struct rk_value){rk_slice_of_string(filter), RK_ENCODING_JSON};
@@ -98,7 +99,16 @@ rukun_status rukun_queue_subscribe(rukun_client *client, const char *topic, cons
                                    const char *filter, rukun_error *err)
 {
     struct rk_call *call = NULL;
-    enum rk_status status = rk_subscribe_call(&call, client, topic, to, filter, err);
+    enum rk_status status = rk_subscribe_call(&call, client, topic, to, filter, false, err);
+    return rk_wait_scalars(NULL, status, call, err);
+}
+
+rukun_status rukun_queue_force_subscribe(rukun_client *client, const char *topic,
+                                         const char *to, const char *filter,
+                                         rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_subscribe_call(&call, client, topic, to, filter, true, err);
     return rk_wait_scalars(NULL, status, call, err);
 }
 

@@ -484,9 +484,9 @@ export interface CachePutRequest {
    */
   fence?: number | undefined;
   /**
-   * Name under which fencing tokens are compared, usually the name of the lock. It covers the keys
-   * of this cache in one data group. Keys with the same `{tag}` are always in the same group.
-   * Requires `fence`. Default: one name per key.
+   * Name under which fencing tokens are compared, usually the name of the lock. The key must
+   * contain a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`.
+   * Default: one name per key.
    */
   fence_name?: string | undefined;
   /**
@@ -1230,8 +1230,8 @@ export interface NextStep {
   /** Ordering group. Its messages are delivered in order, one at a time. */
   group?: string | undefined;
   /**
-   * The message expires this many milliseconds after it is published. 0 selects the default.
-   * Default: the topic's `ttl_ms`.
+   * The message expires this many milliseconds after it is published, which must be after it is
+   * due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
    */
   ttl_ms?: number | undefined;
   /**
@@ -1528,7 +1528,10 @@ export interface LimitTakeRequest {
   name: string;
   /** Number of tokens that the limiter regains in each period. */
   rate: number;
-  /** Length of the period in milliseconds. Default: 1000. */
+  /**
+   * Length of the period in milliseconds. A name has a separate limiter for each period, and up to
+   * four in use. Default: 1000.
+   */
   per_ms?: number | undefined;
   /** Number of tokens in a full limiter. Default: `rate`. */
   burst?: number | undefined;
@@ -1591,8 +1594,8 @@ export interface LockAcquireRequest {
   /** Milliseconds to wait for the lock. 0 does not wait. Default: 0. */
   wait_ms?: number | undefined;
   /**
-   * If the lock is released early, it stays unavailable until this many milliseconds after the
-   * grant. Default: 0.
+   * If the lock is released or expires early, it stays unavailable until this many milliseconds
+   * after the grant. Default: 0.
    */
   min_hold_ms?: number | undefined;
   /**
@@ -1653,7 +1656,8 @@ export interface LockAcquireResponse {
  * The request of `lock.break`.
  *
  * Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until
- * it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies.
+ * it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not
+ * its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.
  *
  * Permission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
@@ -1666,7 +1670,7 @@ export interface LockBreakRequest {
 
 /** The response of `lock.break`. */
 export interface LockBreakResponse {
-  /** False if there was no matching holder. */
+  /** False if there was no matching holder and no such minimum hold. */
   released: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
@@ -2039,8 +2043,8 @@ export interface FollowUp {
   /** Ordering group. Its messages are delivered in order, one at a time. */
   group?: string | undefined;
   /**
-   * The message expires this many milliseconds after it is published. 0 selects the default.
-   * Default: the topic's `ttl_ms`.
+   * The message expires this many milliseconds after it is published, which must be after it is
+   * due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
    */
   ttl_ms?: number | undefined;
   /**
@@ -2112,8 +2116,9 @@ export interface QueueConfigureRequest {
    */
   dedup_ms?: number | undefined;
   /**
-   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
-   * Default: 0 for a new topic.
+   * Time to live of messages that have none of their own, from their due time. 0 means no expiry.
+   * Raising or removing it also extends stored messages. In milliseconds. Default: 0 for a new
+   * topic.
    */
   ttl_ms?: number | undefined;
   /**
@@ -2712,7 +2717,8 @@ export interface QueueInfoResponse {
    */
   dedup_ms: number;
   /**
-   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+   * Time to live of messages that have none of their own, from their due time. 0 means no expiry.
+   * Raising or removing it also extends stored messages. In milliseconds.
    */
   ttl_ms: number;
   /**
@@ -3134,8 +3140,8 @@ export interface QueuePublishRequest {
   /** Ordering group. Its messages are delivered in order, one at a time. */
   group?: string | undefined;
   /**
-   * The message expires this many milliseconds after it is published. 0 selects the default.
-   * Default: the topic's `ttl_ms`.
+   * The message expires this many milliseconds after it is published, which must be after it is
+   * due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
    */
   ttl_ms?: number | undefined;
   /**
@@ -3217,8 +3223,8 @@ export interface Message {
   /** Ordering group. Its messages are delivered in order, one at a time. */
   group?: string | undefined;
   /**
-   * The message expires this many milliseconds after it is published. 0 selects the default.
-   * Default: the topic's `ttl_ms`.
+   * The message expires this many milliseconds after it is published, which must be after it is
+   * due. 0 selects the default, which counts from the due time. Default: the topic's `ttl_ms`.
    */
   ttl_ms?: number | undefined;
   /**
@@ -3462,10 +3468,16 @@ export interface QueueSubscribeRequest {
   to: string;
   /**
    * Object that maps header names to conditions, all of which must hold. A condition is a string, a
-   * list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. Default:
-   * all messages.
+   * list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. If a
+   * message lacks the exact name, a header in another case counts, except for `exists: false`.
+   * Default: all messages.
    */
   filter?: unknown;
+  /**
+   * Add a first subscription although the topic is paused, has limits on delivery or has a
+   * consumer. None of these gets or affects its new messages.
+   */
+  force?: boolean | undefined;
 }
 
 /** The response of `queue.subscribe`. */
@@ -4514,8 +4526,9 @@ export interface TopicSettings {
    */
   dedupMs?: number | undefined;
   /**
-   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
-   * Default: 0 for a new topic.
+   * Time to live of messages that have none of their own, from their due time. 0 means no expiry.
+   * Raising or removing it also extends stored messages. In milliseconds. Default: 0 for a new
+   * topic.
    */
   ttlMs?: number | undefined;
   /**

@@ -31,6 +31,7 @@ enum rk_slot_flag {
     RK_SLOT_UNIQUE = 8,
     RK_SLOT_DEAD_LETTER = 16, /* it has a source */
     RK_SLOT_CALENDAR = 32,    /* RK_COLUMN_READY_AT is a calendar time */
+    RK_SLOT_TOPIC_TTL = 64,   /* rk_message.has_topic_ttl */
     RK_SLOT_POPPABLE = 128,
 };
 
@@ -180,7 +181,9 @@ static inline uint64_t rk_run_expires_at(const struct rk_run *run, uint32_t slot
     uint64_t code = rk_run_value(run, RK_COLUMN_EXPIRES, slot);
     if (code == 0) return 0;
     uint64_t ready_at = rk_run_value(run, RK_COLUMN_READY_AT, slot);
-    return code % 2 != 0 ? ready_at + code / 2 : ready_at - code / 2;
+    uint64_t at = code % 2 != 0 ? ready_at + code / 2 : ready_at - code / 2;
+    if ((run->flags[slot] & RK_SLOT_TOPIC_TTL) == 0) return at;
+    return rk_ttl_extend(run->topic, rk_run_value(run, RK_COLUMN_ORDER, slot) + slot, at);
 }
 
 /* The slot with the nth lowest ID. */
@@ -244,7 +247,7 @@ static inline uint8_t rk_ref_priority(struct rk_ref ref)
 static inline bool rk_ref_is_expired(struct rk_ref ref, uint64_t now)
 {
     uint64_t at =
-        ref.hot != NULL ? ref.hot->expires_at : rk_run_expires_at(ref.run, ref.slot);
+        ref.hot != NULL ? rk_message_expiry(ref.hot) : rk_run_expires_at(ref.run, ref.slot);
     return at != 0 && now >= at;
 }
 

@@ -10,7 +10,7 @@ _Static_assert(sizeof(struct rk_run) <= RK_RUN_BYTES + RK_RUN_BYTES / 8,
 
 enum {
     STORED_FLAGS = RK_SLOT_LIVE | RK_SLOT_DELAYED | RK_SLOT_GROUP | RK_SLOT_UNIQUE |
-                   RK_SLOT_DEAD_LETTER | RK_SLOT_CALENDAR,
+                   RK_SLOT_DEAD_LETTER | RK_SLOT_CALENDAR | RK_SLOT_TOPIC_TTL,
     LANE_BYTES = 40, /* logical */
     KEY_BYTES = 40,
     LOAD_SIZE = 8, /* see rk_run_value */

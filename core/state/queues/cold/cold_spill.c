@@ -232,6 +232,7 @@ static void row_fill(const struct rk_machine *machine, struct draft *draft, uint
     bool is_calendar = is_delayed && message->object.timer.is_calendar;
     row->flags = (uint8_t)(RK_SLOT_LIVE | (is_delayed ? RK_SLOT_DELAYED : 0) |
                            (is_calendar ? RK_SLOT_CALENDAR : 0) |
+                           (message->has_topic_ttl ? RK_SLOT_TOPIC_TTL : 0) |
                            (message->group != NULL ? RK_SLOT_GROUP : 0) |
                            (message->unique != NULL ? RK_SLOT_UNIQUE : 0) |
                            (message->source_size != 0 ? RK_SLOT_DEAD_LETTER : 0));

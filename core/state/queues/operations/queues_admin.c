@@ -30,7 +30,8 @@ enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *a
     rk_topic_watch(machine, topic);
     apply->reply->ok = true;
     bool had_limits = rk_flow_has_limits(topic);
-    status = rk_topic_configure(machine, topic, &next);
+    status = rk_ttl_change(machine, topic, next.ttl_ms);
+    if (status == RK_OK) status = rk_topic_configure(machine, topic, &next);
     if (status == RK_OK && had_limits) rk_topic_tell_ready(apply, topic);
     return status;
 }

@@ -338,9 +338,9 @@ static enum rk_status requeue(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_message *message, uint64_t delay_ms)
 {
     if (delay_ms == 0) return rk_message_make_ready(machine, apply, message);
-    if (machine->version >= RK_WORKERS_VERSION && message->expires_at != 0) {
-        uint64_t left_ms =
-            message->expires_at > apply->now ? message->expires_at - apply->now : 0;
+    uint64_t expires_at = rk_message_expiry(message);
+    if (machine->version >= RK_WORKERS_VERSION && expires_at != 0) {
+        uint64_t left_ms = expires_at > apply->now ? expires_at - apply->now : 0;
         if (delay_ms > left_ms) delay_ms = left_ms;
     }
     rk_timer_start_delay(machine, &message->object, apply->now, delay_ms);
@@ -534,10 +534,15 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (message->state == RK_MESSAGE_IN_FLIGHT)
         return visibility_over(machine, apply, message);
     if (rk_message_is_overdue(message)) return after_timeout(machine, apply, message);
+    bool is_expired = rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now);
     /* After a divergence, the entry may have been meant for a timer of another kind. */
     if ((message->state == RK_MESSAGE_DELAYED || rk_machine_has_diverged(machine)) &&
-        !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))
+        !is_expired)
         return rk_message_make_ready(machine, apply, message);
+    if (message->has_topic_ttl && !is_expired) { /* that TTL was raised */
+        rk_message_time_expiry(machine, message);
+        return RK_OK;
+    }
     status = rk_topic_count_expired(machine, topic);
     return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }

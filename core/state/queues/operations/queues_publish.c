@@ -90,16 +90,16 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
     rk_buf_reset(headers);
     rk_headers_encode(headers, target->tag, in->headers);
     if (headers->is_failed) return RK_ENOMEM;
-    uint64_t ttl_ms = in->ttl_ms != 0 ? in->ttl_ms : topic->settings.ttl_ms;
-    const struct rk_message fields = {
+    struct rk_message fields = {
         .order = ++topic->order,
         .published_ms = identity->published_ms != 0 ? identity->published_ms : apply->now,
         .attempt = identity->attempts,
         .is_settled = identity->number != 0,
-        .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
+        .expires_at = apply->now + in->ttl_ms,
         .priority = in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1,
         .encoding = in->data.encoding,
     };
+    if (in->ttl_ms == 0) rk_ttl_take(machine, &fields, topic, rk_ttl_delay(machine, in));
     const struct rk_message_parts parts = {
         .data = in->data.bytes,
         .headers = rk_buf_slice(headers),
@@ -123,6 +123,7 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
         (machine->version >= 9 && rk_destinations_are_listed(in->headers))) {
         *number = ++machine->object_id; /* no message will have it */
         if (!target->is_fanout) return RK_OK;
+        if (machine->version >= RK_SAFEGUARDS_VERSION) *number |= RK_FAN_OUT_BIT;
         enum rk_status status = rk_fanout(machine, target->topic, target->source, in);
         return status == RK_OK
                    ? rk_notice_add_unstored(machine, apply, target->topic, in, false)

@@ -372,7 +372,8 @@ enum rk_status rk_machine_message_topic(const struct rk_machine *machine,
     const struct rk_ref ref = rk_message_find(machine, id);
     const struct rk_topic *found =
         rk_ref_exists(ref) ? rk_ref_topic(ref) : rk_job_find_late(machine, id).topic;
-    if (found == NULL) return id->message > machine->object_id ? RK_EBUSY : RK_ENOENT;
+    if (found == NULL)
+        return (id->message & ~RK_FAN_OUT_BIT) > machine->object_id ? RK_EBUSY : RK_ENOENT;
     *topic = rk_topic_name(found);
     return RK_OK;
 }

@@ -103,6 +103,7 @@ static enum rk_status edit(const struct redrive *redrive, struct rk_message *mes
                                       .requeue_order = message->requeue_order,
                                       .first_delivered_ms = message->first_delivered_ms,
                                       .expires_at = message->expires_at,
+                                      .has_topic_ttl = message->has_topic_ttl,
                                       .deliveries = message->deliveries,
                                       .failures = message->failures,
                                       .timeouts = message->timeouts,

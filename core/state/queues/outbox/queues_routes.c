@@ -93,10 +93,10 @@ static const struct rk_header *take_destinations(const struct rk_machine *machin
     return &headers->items[--headers->count];
 }
 
-static bool gets_copy(const struct rk_route *route, struct rk_headers headers,
-                      const struct rk_header *destinations)
+static bool gets_copy(const struct rk_machine *machine, const struct rk_route *route,
+                      struct rk_headers headers, const struct rk_header *destinations)
 {
-    return rk_route_matches(route, headers) &&
+    return rk_route_matches(route, headers, machine->version >= RK_SAFEGUARDS_VERSION) &&
            (destinations == NULL || rk_destinations_have(destinations->value, route->to));
 }
 
@@ -107,7 +107,7 @@ uint32_t rk_fanout_count(const struct rk_machine *machine, const struct rk_sourc
     const struct rk_header *destinations = take_destinations(machine, &headers);
     uint32_t count = 0;
     for (uint32_t i = 0; i < source->routes.count; i++)
-        count += gets_copy(&source->routes.items[i], headers, destinations);
+        count += gets_copy(machine, &source->routes.items[i], headers, destinations);
     return count;
 }
 
@@ -138,14 +138,15 @@ enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topi
         message.unique_scope = RK_UNIQUE_NONE;
         message.unique_key = RK_SLICE_EMPTY;
     }
-    if (message.ttl_ms == 0) message.ttl_ms = topic->settings.ttl_ms;
+    if (message.ttl_ms == 0 && topic->settings.ttl_ms != 0)
+        message.ttl_ms = rk_ttl_delay(machine, in) + topic->settings.ttl_ms;
 
     struct copy copy = {0};
     enum rk_status status = rk_object_touch(machine, &source->object);
     bool is_routed = false;
     for (uint32_t i = 0; status == RK_OK && i < source->routes.count; i++) {
         const struct rk_route *route = &source->routes.items[i];
-        if (!gets_copy(route, message.headers, destinations)) continue;
+        if (!gets_copy(machine, route, message.headers, destinations)) continue;
         if (!is_routed) status = copy_init(&copy, machine, message, NULL);
         is_routed = true;
         if (status == RK_OK) status = copy_append(machine, source, route->to, &copy);

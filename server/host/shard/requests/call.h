@@ -88,8 +88,9 @@ struct rk_call {
     bool has_oversized_result; /* why an ack was rejected: its job set can never fit */
     bool is_write;
     bool is_bulk;
-    bool is_simple; /* see rk_request_is_simple */
-    bool is_kept;   /* see rk_command */
+    bool is_simple;       /* see rk_request_is_simple */
+    bool is_kept;         /* see rk_command */
+    uint32_t fingerprint; /* likewise */
     bool has_wait;
     bool can_forward;
     bool uses_reserve; /* the request has use_reserve */

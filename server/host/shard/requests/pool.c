@@ -174,6 +174,10 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->op = (uint8_t)request->op;
     call->is_write = info->is_write;
     call->is_kept = request->is_kept;
+    bool may_store = request->fingerprint != 0 && info->is_write &&
+                     group->machine != NULL &&
+                     rk_machine_stores_fingerprints(group->machine);
+    call->fingerprint = may_store ? request->fingerprint : 0;
     if (request->caller.size != 0 && request->caller.size <= sizeof(call->caller)) {
         memcpy(call->caller, request->caller.data, request->caller.size);
         call->caller_size = (uint8_t)request->caller.size;

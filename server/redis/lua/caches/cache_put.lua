@@ -1,9 +1,13 @@
 -- Stores one entry.
 --
--- KEYS: entry, fill, fences, request, rules.
+-- KEYS: entry, fill, fences, request, rules. Outside a Cluster, the fences of the key's hash tag
+-- follow its own if the put has a fence_name.
 -- Answer: {'ok', version, whether there was none before} or a refusal: {'fence', highest},
--- {'exists', version}, {'version', version}, {'void'}, {'full'}, {'reused'}, {'gone'}.
+-- {'untagged'}, {'exists', version}, {'version', version}, {'void'}, {'full'}, {'reused'},
+-- {'gone'}.
 --- @include "caches/cache_records.lua"
+--- @include "lib/cache_fences.lua"
+local fence_name, tag_fences = ARGV[RK_PUT_FENCE_NAME], #KEYS == 6 and KEYS[4]
 local before, too_late = recall()
 if too_late then return {too_late} end
 if before and before:find('[ \n\r]') then return {'reused'} end
@@ -11,9 +15,11 @@ if before then return {'ok', tonumber(before)} end
 local old = redis.call('HMGET', KEYS[1], 'value', 'version')
 local version = old[1] and tonumber(old[2]) or 0
 if ARGV[RK_PUT_FENCE] ~= '' then
-    local highest = tonumber(redis.call('HGET', KEYS[3], ARGV[RK_PUT_FENCE_NAME]) or 0)
+    local highest = math.max(fence_read(KEYS[3], fence_name),
+        tag_fences and fence_read(tag_fences, fence_name) or tonumber(ARGV[RK_PUT_TAG_FENCE]) or 0)
     if tonumber(ARGV[RK_PUT_FENCE]) < highest then return {'fence', highest} end
 end
+if fence_name ~= '' and ARGV[RK_PUT_HAS_TAG] == '' then return {'untagged'} end
 if ARGV[RK_PUT_IF_ABSENT] == '1' and old[1] then return {'exists', version} end
 if ARGV[RK_PUT_IF_VERSION] ~= '' and tonumber(ARGV[RK_PUT_IF_VERSION]) ~= version then
     return {'version', version}
@@ -23,8 +29,7 @@ if ARGV[RK_PUT_TOKEN] ~= '' then
     if not base or tonumber(ARGV[RK_PUT_TOKEN]) < tonumber(base) then return {'void'} end
 end
 local grows = not old[1] or #ARGV[RK_PUT_VALUE] > #old[1]
-local adds_fence = ARGV[RK_PUT_FENCE] ~= '' and
-    redis.call('HEXISTS', KEYS[3], ARGV[RK_PUT_FENCE_NAME]) == 0
+local adds_fence = ARGV[RK_PUT_FENCE] ~= '' and redis.call('HEXISTS', KEYS[3], fence_name) == 0
 if grows and lacks_headroom(must_check, ENTRIES_SHARE) or
     adds_fence and lacks_headroom(must_check, RECORDS_SHARE) or lacks_record_room() then
     return {'full'}
@@ -47,8 +52,8 @@ else
 end
 redis.call('DEL', KEYS[2])
 if ARGV[RK_PUT_FENCE] ~= '' then
-    redis.call('HSET', KEYS[3], ARGV[RK_PUT_FENCE_NAME], ARGV[RK_PUT_FENCE])
-    redis.call('PEXPIRE', KEYS[3], 86400000)
+    fence_store(KEYS[3], fence_name, ARGV[RK_PUT_FENCE])
+    if tag_fences then fence_store(tag_fences, fence_name, ARGV[RK_PUT_FENCE]) end
 end
 remember(text .. '\t')
 notify(ARGV[RK_CHANGE_CHANNEL], ARGV[RK_CHANGE_MESSAGE] .. text .. ',"stored":true}')

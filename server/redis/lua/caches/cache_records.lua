@@ -5,16 +5,16 @@
 -- an item of the table `request`.
 --
 -- The whitespace in a record identifies its operation: a tab for put, a space for add, LF for delete
--- and CR for touch. tonumber ignores it.
+-- and CR for touch. tonumber ignores it. A request's fingerprint is another item of that table.
 --- @include "lib/records.lua"
 --- @include "caches/cache_headroom.lua"
 --- @include "caches/cache_cleared.lua"
 now_us = math.max(now_us, cleared_us + 1) -- a new version must not count as cleared
 local request, request_name, records
-local must_check = ARGV[RK_CHANGE_MUST_CHECK]
+local must_check, fingerprint = ARGV[RK_CHANGE_MUST_CHECK], ARGV[RK_CHANGE_FINGERPRINT]
 
 -- Returns the record of an earlier attempt, or else a refusal: `gone` if that attempt is confirmed,
--- and `evicted` if its record may have been evicted.
+-- `evicted` if its record may have been evicted, and `reused` if it was another request.
 local function recall()
     local keep, first = ARGV[RK_CHANGE_KEEP_MS], tonumber(ARGV[RK_CHANGE_FIRST_UNANSWERED])
     if keep == '0' then return nil end
@@ -24,6 +24,8 @@ local function recall()
         [RK_ARG_OP] = '', [RK_ARG_CLIENT] = client, [RK_ARG_SEQ] = seq,
         [RK_ARG_FIRST_UNANSWERED] = first or 0, [RK_ARG_KEEP_MS] = keep, is_cache = true,
     }
+    local stored = fingerprint ~= '' and tables().get(KEYS[1], 'request', request_name .. '#')
+    if stored and stored ~= fingerprint then return nil, 'reused' end
     local known = tables().get(KEYS[1], 'request', request_name)
     if known then return known end
     known, records = record_find(request, KEYS[1])
@@ -50,5 +52,8 @@ local function remember(record)
         record_store(request, records, record)
     elseif request then
         tables().set(KEYS[1], 'request', request_name, record, request[RK_ARG_KEEP_MS])
+    end
+    if request and fingerprint ~= '' then
+        tables().set(KEYS[1], 'request', request_name .. '#', fingerprint, request[RK_ARG_KEEP_MS])
     end
 end

@@ -21,8 +21,9 @@ local function append(a, step, last, skipped, base, s)
             local id = id_format(head, crc, bits, bit_count, s[RK_SUMMARY_NUMBER], number)
             local body, cost, size = a[at + RK_MSG_BODY], a[at + RK_MSG_COST], a[at + RK_MSG_SIZE]
             local priority, ttl_ms = a[at + RK_MSG_PRIORITY] + 0, a[at + RK_MSG_TTL_MS]
+            local mark = ttl_ms == '0' and TOPIC_TTL or 0
             ttl_ms = ttl_ms == '0' and s[RK_SUMMARY_TTL_MS] or ttl_ms + 0
-            local expires_at = ttl_ms ~= 0 and now + ttl_ms or 0
+            local expires_at = ttl_ms ~= 0 and now + ttl_ms + mark or 0
             local lead = number + 1577836800000 - now
             if cost + 0 <= packed_cost_max then -- see header_read
                 local kind = priority + (ttl_ms == 0 and 128 or 144)
@@ -40,8 +41,8 @@ local function append(a, step, last, skipped, base, s)
                     priority, expires_at, 0, cost, size))
             end
             if ttl_ms ~= 0 then
-                timers = with_pair(timers, text(expires_at), id)
-                s[RK_SUMMARY_DUE_AT] = math.min(s[RK_SUMMARY_DUE_AT], expires_at)
+                timers = with_pair(timers, text(now + ttl_ms), id)
+                s[RK_SUMMARY_DUE_AT] = math.min(s[RK_SUMMARY_DUE_AT], now + ttl_ms)
             end
             if priority > s[RK_SUMMARY_TOP] then s[RK_SUMMARY_TOP] = priority end
             response[RK_REPLY_END + n], priorities[n] = id, priority

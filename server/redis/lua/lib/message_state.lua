@@ -8,12 +8,22 @@
 local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) ' ..
     '(%d+) (%d+) (%d+) (%d+) (%d+) ()'
 
+-- The expiry time of a message that took its topic's TTL has this fraction, or in text a leading 0.
+-- Nodes of 0.7.0 read both as the plain time.
+local TOPIC_TTL = 0.25
+
+local function expiry_write(at) return at % 1 == 0 and text(at) or '0' .. text(at - TOPIC_TTL) end
+
+local function expiry_read(digits)
+    return digits ~= '0' and digits:byte() == 48 and digits + TOPIC_TTL or digits + 0
+end
+
 local function state_write(letters, number, lead, order, priority, expires_at, attempt, deliveries,
     failures, cost, size, scope, group, unique)
     return format('%s %s %s %d %s %s %s %s %d %d %s %d %d ', letters,
         format(lead == 0 and '%.0f' or '%.0f-%.0f', number, lead), text(order), priority,
-        text(expires_at), text(attempt), text(deliveries), text(failures), cost, size, scope, #group,
-        #unique) .. group .. unique
+        expiry_write(expires_at), text(attempt), text(deliveries), text(failures), cost, size,
+        scope, #group, #unique) .. group .. unique
 end
 
 -- Of a message without a group or unique key, which has never failed.
@@ -30,5 +40,5 @@ local function simple_state_read(value)
         cost, size, scope, group_size, unique_size, at = value:match(STATE)
     if scope ~= '0' or group_size ~= '0' or unique_size ~= '0' then return nil end
     return state .. place .. settled .. ghost, attempt, value:sub(at), number + 0, order + 0,
-        cost + 0, size + 0, priority + 0, expires_at + 0, tonumber(lead) or 0
+        cost + 0, size + 0, priority + 0, expiry_read(expires_at), tonumber(lead) or 0
 end

@@ -136,6 +136,10 @@ local function record_store(a, found, response, short)
     local seq, first = a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED] + 0
     local value = short and cmsgpack.pack({RK_EUNKNOWN, 0, 0}, a[RK_ARG_OP], short) or
         response and cmsgpack.pack(response, a[RK_ARG_OP])
+    local fingerprint = value and tonumber(a[RK_ARG_FINGERPRINT] or '')
+    if fingerprint then
+        value = value .. (short and cmsgpack.pack(fingerprint) or cmsgpack.pack(nil, fingerprint))
+    end
     if kept and kept > first then first = kept end -- a request may arrive late
     if not live and first > kept then records_delete(key, kept, first, a.has_fractions) end
     if found.evicted and first > found.evicted then call('HDEL', key, 'evicted') end

@@ -44,7 +44,7 @@ end
 local lines, bytes = {}, 0
 for i, id in ipairs((messages_after(topic, ARGV[RK_EXPORT_AFTER] + 0, PAGE))) do
     local m = assert(message_load(topic, id), 'message ' .. id .. ' is malformed')
-    m.lead = 0 -- the other engine has no use for it
+    m.lead, m.stored_expiry = 0, nil -- the other engine has no use for them
     lines[i] = {
         [RK_EXPORTED_ID] = id, [RK_EXPORTED_ORDER] = m.order,
         [RK_EXPORTED_STATE] = message_state(m), [RK_EXPORTED_BODY] = body_load(topic, m),

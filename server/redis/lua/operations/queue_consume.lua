@@ -133,7 +133,8 @@ local function head_expire(topic, list)
     if count == 0 then return false end
     local expired, bytes = 0, 0
     for i, value in ipairs(call('HMGET', topic.base .. ':msg', unpack(ids, 1, count))) do
-        local at, _, _, cost, _, _, expires_at = header_read(value or '')
+        local at, _, order, cost, _, _, stored = header_read(value or '')
+        local expires_at = at and expiry_of(topic, order, stored)
         if at and (expires_at == 0 or now < expires_at) then
             count = i - 1
             break

@@ -19,6 +19,7 @@
 --- @include "lib/queue_base.lua"
 --- @include "lib/memory.lua"
 --- @include "lib/message_state.lua"
+--- @include "topic/queue_expiry.lua"
 --- @include "lib/tables.lua"
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"
@@ -248,7 +249,8 @@ local function message_unpack(topic, id)
     return {
         id = id, state = taken == 1 and 'F' or 'R', place = taken == 1 and '-' or 'l',
         settled = '-', ghost = '-', number = number, order = order, priority = priority,
-        expires_at = expires_at, attempt = taken, deliveries = taken, failures = 0, cost = cost,
+        stored_expiry = expires_at, expires_at = expiry_of(topic, order, expires_at),
+        attempt = taken, deliveries = taken, failures = 0, cost = cost,
         size = size, scope = '0', group = '', unique = '', home = '', is_unindexed = taken == 0,
         lead = lead,
     }
@@ -264,10 +266,11 @@ local function message_load(topic, id)
     local m = {
         id = id, state = state, place = place, settled = settled, ghost = ghost, scope = scope,
         number = number + 0, lead = tonumber(lead) or 0, order = order + 0, priority = priority + 0,
-        expires_at = expires_at + 0, attempt = attempt + 0, deliveries = deliveries + 0,
+        stored_expiry = expiry_read(expires_at), attempt = attempt + 0, deliveries = deliveries + 0,
         failures = failures + 0, cost = cost + 0, size = size + 0, home = value:sub(home_at),
         group = value:sub(at, unique_at - 1), unique = value:sub(unique_at, home_at - 1),
     }
+    m.expires_at = expiry_of(topic, m.order, m.stored_expiry)
     if not m.home:find('\0', 1, true) then return m end
     local home, tenant, source, requeue_order, first_at, timeouts =
         m.home:match('^(%Z*)%z(%Z*)%z(%Z*)%z?(%d*) ?(%d*) ?(%d*)$')
@@ -291,8 +294,8 @@ end
 
 local function message_state(m)
     return state_write(m.state .. m.place .. m.settled .. m.ghost, m.number, m.lead, m.order,
-        m.priority, m.expires_at, m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope,
-        m.group, m.unique) .. m.home .. message_tail(m)
+        m.priority, m.stored_expiry or m.expires_at, m.attempt, m.deliveries, m.failures, m.cost,
+        m.size, m.scope, m.group, m.unique) .. m.home .. message_tail(m)
 end
 
 -- The state overrides the header of a packed message.

@@ -69,12 +69,14 @@ local function repeated_answer()
         return refuse(known, '', 'request ' .. ARGV[RK_ARG_SEQ] .. ' may have been applied; ' ..
             'its idempotency record is no longer kept')
     end
-    -- Older nodes store no operation.
-    local answer, operation, short = cmsgpack.unpack(known)
-    if operation == nil or operation == ARGV[RK_ARG_OP] then return answer, short end
-    return refuse(RK_ERANGE, 'seq', 'the request ID was already used for ' ..
+    -- Older nodes store no operation, or no fingerprint.
+    local answer, operation, short, fingerprint = cmsgpack.unpack(known)
+    local own = tonumber(ARGV[RK_ARG_FINGERPRINT])
+    local is_same = not fingerprint or not own or fingerprint == own
+    if operation == nil or operation == ARGV[RK_ARG_OP] and is_same then return answer, short end
+    return refuse(RK_ERANGE, 'seq', 'the request ID was already used for another request (' ..
         (operation:find('.', 1, true) and '' or 'queue.') .. operation ..
-        '; use a new Idempotency-Key or seq')
+        '), which may have taken effect; use a new Idempotency-Key or seq')
 end
 
 -- Ends a request whose response is not stored.

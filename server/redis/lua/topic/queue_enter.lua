@@ -6,12 +6,13 @@
 
 -- The ID of the next message. Its number is the milliseconds since 2020, or one more than the last
 -- one if that is higher. A replica that was behind when it became the master thus repeats no ID.
-local function id_next(topic)
+local function id_next(topic, is_fan_out)
+    local fan_out_bit = is_fan_out and 2 ^ 23 or 0 -- RK_FAN_OUT_BIT
     set(topic, 'last', math.max(topic.last + 1, now - EPOCH_MS))
     local head, crc = ARGV[RK_ENTER_ID_HEAD], ARGV[RK_ENTER_ID_CRC]
     local bits, bit_count = ARGV[RK_ENTER_ID_BITS], ARGV[RK_ENTER_ID_BIT_COUNT]
     if topic.id_start then head, crc, bits, bit_count = unpack(topic.id_start) end -- in an ack
-    return id_format(head, crc + 0, bits + 0, bit_count + 0, topic.number, topic.last)
+    return id_format(head, crc + 0, bits + 0, bit_count + 0, topic.number + fan_out_bit, topic.last)
 end
 
 local function window_keep(topic, kind, name, id)
@@ -35,15 +36,15 @@ local function enter(topic, input)
     add(topic, 'order', 1)
     local id = id_next(topic)
     add(topic, 'published', 1)
-    local ttl_ms = input.ttl_ms ~= 0 and input.ttl_ms or topic.ttl_ms
     local m = {
         id = id, number = topic.last, order = topic.order,
         lead = topic.last + EPOCH_MS - now,
         state = 'R', place = '-', settled = '-', ghost = '-', priority = input.priority,
-        expires_at = ttl_ms ~= 0 and now + ttl_ms or 0, attempt = 0, deliveries = 0,
+        expires_at = now + input.ttl_ms, attempt = 0, deliveries = 0,
         failures = 0, cost = input.cost, size = input.size, group = input.group,
         scope = '0', unique = '', home = topic.is_dead and topic.base or '',
     }
+    if input.ttl_ms == 0 then ttl_take(topic, m, due_time(input)) end
     if input.late then letters().resume(topic, input, m) end
     if input.join then
         input.join(m)
@@ -81,7 +82,7 @@ local function publish_one(topic, input)
     local is_duplicate = id and true
     if not id and topic.routed then
         topic.routed.enter(input)
-        id = id_next(topic)
+        id = id_next(topic, true)
     elseif not id and lists_destinations(input) then
         add(topic, 'published', 1)
         id = id_next(topic)

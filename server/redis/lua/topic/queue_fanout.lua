@@ -52,12 +52,28 @@ local function fanout(topic)
         return false
     end
 
+    local function lower(name) return (name:gsub('[A-Z]+', string.lower)) end
+
+    -- As find_header in core/api/contracts/outbox.c. Comparing strings would depend on the locale.
+    local function value_of(condition, values)
+        local name, found = condition.header, nil
+        if values[name] or condition.kind == ABSENT then return values[name] end
+        for other in pairs(values) do
+            if #other == #name and lower(other) == lower(name) then
+                local at = 1
+                while found and other:byte(at) == found:byte(at) do at = at + 1 end
+                if not found or other:byte(at) < found:byte(at) then found = other end
+            end
+        end
+        return found and values[found]
+    end
+
     local function matching(values, listed)
         local destinations = {}
         for _, route in ipairs(routes) do
             local is_match = not listed or listed[route.to]
             for _, condition in ipairs(route) do
-                is_match = is_match and meets(condition, values[condition.header])
+                is_match = is_match and meets(condition, value_of(condition, values))
             end
             if is_match then destinations[#destinations + 1] = route.to end
         end
@@ -104,7 +120,9 @@ local function fanout(topic)
         local copy = setmetatable({publish_id = '', is_dead = false}, {__index = input})
         -- The body may have lost a header.
         if input.destinations then copy.cost = cost_of(input, input.body) end
-        if input.ttl_ms == 0 then copy.ttl_ms = topic.ttl_ms end
+        if input.ttl_ms == 0 and topic.ttl_ms ~= 0 then
+            copy.ttl_ms = due_time(input) - now + topic.ttl_ms
+        end
         add(topic, 'published', 1)
         if #destinations == 0 then
             add(topic, 'unrouted', 1)

@@ -103,7 +103,7 @@ function letters()
         add(dead, 'published', 1)
         m.order, m.requeue_order, m.state = dead.order, nil, 'R'
         m.cost = cost_of(m, body)
-        m.expires_at = dead.ttl_ms ~= 0 and at + dead.ttl_ms or 0
+        ttl_take(dead, m, at)
         if m.expires_at ~= 0 then timer_set(dead, m, m.expires_at) end
         attach(dead, m, true)
     end
@@ -479,7 +479,7 @@ function letters()
         if m.tenant or m.body or body ~= stored then m.cost = cost_of(m, body) end
         add(to, 'order', 1)
         m.order, m.requeue_order, m.state, m.settled = to.order, nil, 'R', 's'
-        m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0
+        ttl_take(to, m, now)
         if m.expires_at ~= 0 then timer_set(to, m, m.expires_at) end
         attach(to, m, true)
     end

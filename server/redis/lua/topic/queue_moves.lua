@@ -218,6 +218,10 @@ function due_move(topic)
                 letters().time_out(topic, m, at)
             elseif is_overdue(m) or m.state == 'D' and (m.expires_at == 0 or at < m.expires_at) then
                 make_ready(topic, m, at)
+            elseif m.expires_at == 0 then -- its topic's TTL was removed
+                timer_stop(topic, m)
+            elseif at < m.expires_at then -- or raised
+                timer_set(topic, m, m.expires_at)
             else
                 add(topic, 'expired', 1)
                 remove(topic, m, at)

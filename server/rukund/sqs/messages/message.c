@@ -94,9 +94,11 @@ struct rk_slice rk_sqs_sequence_number(char out[RK_SQS_SEQUENCE_NUMBER_SIZE],
                                        struct rk_slice native_id, bool is_of_redis)
 {
     struct rk_delivery_id id;
-    uint64_t number = rk_delivery_id_parse(&id, native_id) == RK_OK
-                          ? rk_message_rank(&id, is_of_redis)
-                          : 0;
+    uint64_t number = 0;
+    if (rk_delivery_id_parse(&id, native_id) == RK_OK) {
+        id.message &= ~RK_FAN_OUT_BIT;
+        number = rk_message_rank(&id, is_of_redis);
+    }
     /* With a fixed width of 20 digits, as on AWS, the texts sort like the numbers. */
     (void)snprintf(out, RK_SQS_SEQUENCE_NUMBER_SIZE, "1%019" PRIu64, number);
     return rk_slice_of_string(out);

@@ -216,6 +216,7 @@ static void subscribe_natively(struct rk_sqs_exchange *exchange, struct rk_sns_t
     rk_request_init(&request, RK_OP_QUEUE_SUBSCRIBE);
     request.topic = topic->native;
     request.to = endpoint_of(exchange);
+    request.force = true; /* an SNS topic never delivers messages itself */
     rk_sqs_call(exchange, &request, on_subscribed);
 }
 

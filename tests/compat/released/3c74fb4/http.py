@@ -585,7 +585,7 @@ def raw_bytes():
     got = ask(node(), "GET", f"/raw/queue/{topic}")
     check("JSON comes with its type", got.type == JSON and got.json == {"a": 1}, got)
 
-    path = f"/raw/cache/-/{topic}/more/of%20it"
+    path = f"/raw/cache/-/{topic}/%7Bmore%7D/of%20it"
     put = ask(node(), "PUT", path, data, {"Rukun-Ttl-Ms": "600000", "Rukun-Soft-Ttl-Ms": "300000",
                                           "If-None-Match": "*", "Rukun-Fence": "5",
                                           "Rukun-Fence-Name": name("raw")})
@@ -596,7 +596,7 @@ def raw_bytes():
           got.type == "application/octet-stream", got)
     check.same("ETag", got.headers["ETag"], f'"{version}"')
     check.same("Rukun-Version", got.headers["Rukun-Version"], str(version))
-    ok("cache.get", {"found": True, "version": version}, key=f"{name('raw')}/more/of it")
+    ok("cache.get", {"found": True, "version": version}, key=f"{name('raw')}/{{more}}/of it")
     problem("If-None-Match: *", ask(node(), "PUT", path, data, {"If-None-Match": "*"}), 409,
             "exists")
     problem("another If-Match", ask(node(), "PUT", path, data, {"If-Match": f'"{version + 1}"'}),

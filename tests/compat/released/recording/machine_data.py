@@ -20,7 +20,7 @@ from checks.expectations import pattern
 from fixtures.redis import Redis
 from kit import Cluster, ask, call, free_ports, lack, wait_until
 from open_data import metric_names
-from recording import version_21, version_22
+from recording import version_21, version_22, version_23
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
@@ -394,10 +394,10 @@ class Store:
         later(at + "versions go on above", "cache.put", above, key=at + "deleted", value=2)
         later(at + "a version still counts", "cache.put", {"status": 412}, key=at + "json",
               value=1, if_version=version + 10**6)  # keys of two groups can have equal versions
-        store("cache.put", key=at + "fenced", value=1, fence=10, fence_name="l")
+        store("cache.put", key=at + "{fenced}", value=1, fence=10, fence_name="l")
         if not self.is_redis:
             later(at + "fenced", "cache.put", {"status": 409, "code": "stale_fence"},
-                  key=at + "fenced", value=1, fence=9, fence_name="l")
+                  key=at + "{fenced}", value=1, fence=9, fence_name="l")
         if not self.is_redis:  # there it is over after a minute
             token = store("cache.get", key=at + "filled", fill_ms=60000)["fill_token"]
             void = store("cache.get", key=at + "users/1", fill_ms=60000)["fill_token"]
@@ -512,6 +512,7 @@ class Store:
             self.keyed_sets(at)
             version_21.store_all(self, at)
             version_22.store_all(self, at)
+            version_23.store_all(self, at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)

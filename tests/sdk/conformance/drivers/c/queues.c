@@ -277,8 +277,9 @@ static rukun_status queue_subscribe(struct command *command)
 {
     char *filter = json_dumps(field_of(command, "filter"), 0);
     rukun_status status =
-        rukun_queue_subscribe(command->client, text_of(command, "topic"),
-                              text_of(command, "to"), filter, &command->err);
+        (flag_of(command, "force") ? rukun_queue_force_subscribe : rukun_queue_subscribe)(
+            command->client, text_of(command, "topic"), text_of(command, "to"), filter,
+            &command->err);
     free(filter);
     return status;
 }

@@ -34,7 +34,7 @@ type command struct {
 
 	Owner, Election   string
 	Shared, Reentrant bool
-	Vacancies         bool
+	Vacancies, Force  bool
 	Limit             limit
 	Names             []string
 	SharedNames       []string `json:"shared_names"`

@@ -84,6 +84,9 @@ var queueHandlers = map[string]handler{
 		return fields{"moved": moved}, err
 	},
 	"queue.subscribe": func(ctx context.Context, c *command) (fields, error) {
+		if c.Force {
+			return nil, c.queue().ForceSubscribe(ctx, *c.To, c.Filter)
+		}
 		return nil, c.queue().Subscribe(ctx, *c.To, c.Filter)
 	},
 	"queue.unsubscribe": func(ctx context.Context, c *command) (fields, error) {

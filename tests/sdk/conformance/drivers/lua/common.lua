@@ -144,7 +144,7 @@ operations["queue.redrive"] = function(command)
 end
 
 operations["queue.subscribe"] = function(command)
-    check(queue_of(command):subscribe(command.to, command.filter))
+    check(queue_of(command):subscribe(command.to, command.filter, { force = command.force }))
 end
 
 operations["queue.unsubscribe"] = function(command)

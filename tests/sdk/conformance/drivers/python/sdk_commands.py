@@ -340,7 +340,7 @@ class Commands:
         return {"moved": await done(self.queue(command).redrive())}
 
     async def queue_subscribe(self, command: Fields) -> None:
-        await done(self.queue(command).subscribe(**options(command, "to", "filter")))
+        await done(self.queue(command).subscribe(**options(command, "to", "filter", "force")))
 
     async def queue_unsubscribe(self, command: Fields) -> Fields:
         return {"deleted": await done(self.queue(command).unsubscribe(command["to"]))}

@@ -14,7 +14,7 @@ export interface Command {
   deadline_ms?: number; session_ttl_ms?: number;
   method: string; fields: string;
   lock: number; names: string[]; shared_names?: string[]; election: string; to: string;
-  vacancies?: boolean;
+  vacancies?: boolean; force?: boolean;
   shared?: boolean; reentrant?: boolean; owner?: string; limit?: number; priority?: number;
   stale_ms?: number; stale_if_error_ms?: number;
   wait_ms?: number; lease_ms?: number; max_hold_ms?: number;

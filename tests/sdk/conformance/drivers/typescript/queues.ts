@@ -149,8 +149,8 @@ export const queueHandlers: Handlers = {
     return { moved: await client.queue(topic).redrive({ signal }) };
   },
 
-  "queue.subscribe": ({ topic, to, filter }, { client, signal }) =>
-    client.queue(topic).subscribe(to, { filter, signal }),
+  "queue.subscribe": ({ topic, to, filter, force }, { client, signal }) =>
+    client.queue(topic).subscribe(to, { filter, force, signal }),
 
   async "queue.unsubscribe"({ topic, to }, { client, signal }) {
     return { deleted: await client.queue(topic).unsubscribe(to, { signal }) };
