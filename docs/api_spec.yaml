@@ -9473,7 +9473,7 @@ components:
             maxLength: 512
           description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately."
         data:
-          description: "New body for the one message in `ids`: a dead letter, or a job that waits for its time or a retry, which becomes ready. The job keeps its ID and its job set. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "New body for the one message in `ids`: any job that is not in flight. It becomes ready, and keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         data_base64:
           type: "string"
           contentEncoding: "base64"

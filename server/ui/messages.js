@@ -76,7 +76,7 @@ async function repair(message, topic, text) {
 const leavesSet = messages => messages.some(message => message.jobset) ? " A copy does not count in the job set of the original." : "";
 
 /* Raw bytes cannot be typed as JSON, and a consumer already has the payload of a job in flight. */
-const canEdit = message => (canGoBack(message) || message.state === "ready" && message.failures > 0) && (!("message_base64" in message) || Boolean(message.encoding));
+const canEdit = message => message.state !== "in_flight" && (!("message_base64" in message) || Boolean(message.encoding));
 
 async function edit(message, topic) {
   const answer = await ask({ title: "Edit payload", verb: "Save",

@@ -105,7 +105,7 @@ def test_a_repaired_job_keeps_its_id_and_its_set(rpc: Rpc, has_dead_topic: bool)
     jobs = JobSet(rpc, 2)
     failed = jobs.dead_letters(has_dead_topic)
     jobs.call("seal")
-    assert jobs.queue("redrive", ids=jobs.ids[:1], data="not dead")["count"] == 0
+    assert jobs.queue("redrive", ids=jobs.ids[:1], data="not dead")["count"] == 1
     jobs.queue("nack", id=jobs.take())
     jobs.queue("ack", id=jobs.take())
     assert jobs.fired() == ["complete"]

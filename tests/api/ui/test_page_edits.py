@@ -29,7 +29,7 @@ def edit(page: Page, row: str, payload: str) -> None:
     shows(page, "#notes", "Message edited.")
 
 
-@pytest.mark.parametrize("state", ["delayed"])
+@pytest.mark.parametrize("state", ["ready", "delayed"])
 def test_an_edited_job_keeps_its_id_and_its_place(node: Node, open_page: OpenPage,
                                                   state: str) -> None:
     topic = f"hooks-{state}"
@@ -56,8 +56,6 @@ def test_a_msgpack_message_is_moved_unchanged_and_can_be_replaced(node: Node,
     wait_until(lambda: ok(node, "queue.info", topic="packed")["ready"] == 0)
     line, = node.post("/queue/peek", {"topic": "moved"}, MSGPACK, headers=AS_ADMIN)["messages"]
     assert line == line | fields | {"message": ORDER}
-    job = node.post("/queue/consume", {"topic": "moved"}, MSGPACK, headers=AS_ADMIN)
-    ok(node, "queue.nack", id=job["id"], delay_ms=600_000)
     edit(open_page("topics/moved"), "12 bytes of msgpack", "7")
     job = ok(node, "queue.consume", topic="moved")
     assert (job["message_id"], job["message"]) == (line["message_id"], 7)

@@ -267,9 +267,25 @@ static void test_only_adapters_get_the_wide_limits(void **state)
     assert_int_equal(rk_request_version(&requests[0]), 9);
 }
 
+static void test_a_new_job_is_edited_from_version_23(void **state)
+{
+    struct bench *bench = *state;
+    id_text id;
+    bench_raise(bench, RK_SAFEGUARDS_VERSION - 1);
+    q_keep(id, q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','data':1}")->id);
+    for (uint64_t is_raised = 0; is_raised <= 1; is_raised++) {
+        if (is_raised) bench_raise(bench, RK_SAFEGUARDS_VERSION);
+        const struct rk_reply *reply =
+            q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t','ids':['%s'],'data':2}", id);
+        assert_int_equal(reply->count, is_raised);
+    }
+    q_take(bench, "t", "2", NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        QUEUE_TEST(test_a_new_job_is_edited_from_version_23),
         NEWEST_TEST(test_a_batch_takes_groups_one_after_another),
         NEWEST_TEST(test_a_batch_stops_at_a_message_in_flight),
         NEWEST_TEST(test_a_returning_group_waits_behind_the_others),

@@ -3320,10 +3320,10 @@ export interface QueueRedriveRequest {
    */
   ids?: readonly string[] | undefined;
   /**
-   * New body for the one message in `ids`: a dead letter, or a job that waits for its time or a
-   * retry, which becomes ready. The job keeps its ID and its job set. This also needs the
-   * permission `queue.publish` for the destination. At most 3145728 bytes, or the node's
-   * --max-value-bytes (1 MiB by default) if that is less.
+   * New body for the one message in `ids`: any job that is not in flight. It becomes ready, and
+   * keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This
+   * also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the
+   * node's --max-value-bytes (1 MiB by default) if that is less.
    */
   data?: unknown;
 }

@@ -82,17 +82,21 @@ static enum rk_status repair(struct rk_machine *machine, struct rk_apply *apply,
                            : status;
 }
 
-/* Gives a job that waits for its time or a retry the request's data, and makes it ready. It
- * keeps its place, its counts and its unique key. Its earlier deliveries are void. */
+static bool is_editable(const struct rk_machine *machine, const struct rk_message *message)
+{
+    if (message->state == RK_MESSAGE_IN_FLIGHT) return false;
+    bool is_new = message->state == RK_MESSAGE_READY && message->failures == 0;
+    return machine->version >= (is_new ? RK_SAFEGUARDS_VERSION : RK_EDITS_VERSION);
+}
+
+/* Gives a ready or delayed job the request's data, and makes it ready. It keeps its place,
+ * its counts and its unique key. Its earlier deliveries are void. */
 static enum rk_status edit(const struct redrive *redrive, struct rk_message *message)
 {
     struct rk_machine *machine = redrive->machine;
     struct rk_apply *apply = redrive->apply;
     struct rk_topic *topic = message->topic;
-    bool is_delayed = message->state == RK_MESSAGE_DELAYED;
-    if (machine->version < RK_EDITS_VERSION || apply->request->to.size != 0 ||
-        !(is_delayed || (message->state == RK_MESSAGE_READY && message->failures != 0)))
-        return RK_OK;
+    if (apply->request->to.size != 0 || !is_editable(machine, message)) return RK_OK;
     if (!rk_scope_has_topic(apply->request->rules, rk_topic_name(topic))) return RK_EDENIED;
     uint64_t cost = cost_after(redrive, message), bytes_max = topic->settings.bytes_max;
     if (bytes_max != 0 && cost > message->object.bytes &&

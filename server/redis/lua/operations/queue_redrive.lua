@@ -29,7 +29,7 @@ end
 
 -- As `edit` in core/state/queues/operations/queues_redrive.c. Returns whether it has done that.
 local function edit(topic, m)
-    if has_to or not (m.state == 'D' or m.state == 'R' and m.failures ~= 0) then return false end
+    if has_to or m.state == 'F' then return false end
     is_denied = not is_in_scope(ARGV[RK_REDRIVE_SCOPE], to_name)
     local body = repaired_body(topic, m)
     local growth = cost_of(m, body) - m.cost
