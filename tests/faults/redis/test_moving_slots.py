@@ -142,7 +142,7 @@ def test_scripts_of_topics_wait_until_their_slot_is_moved(move):
 def test_scripts_of_caches_wait_or_are_whole(move):
     m = move("{k}")
     names = ["cache:{k}", "cache:{k}:fill", "cache:{k}:fences", "cache:{k}:request:c/1"]
-    change = ["ch", "{", 1000, "", "", ""]
+    change = ["ch", "{", 600000, "", "", ""]
     put = names, [*change, "new", "json", 0, 0, "", "", "", 9, "", "", ""]
     calls = {
         "put": put,
@@ -158,7 +158,7 @@ def test_scripts_of_caches_wait_or_are_whole(move):
         return connection("EVAL", text, len(keys), *keys, *args)
 
     assert run(m.old, "put")[0] == b"ok"
-    m.old("DEL", names[3])
+    m.old("DEL", *m.old("KEYS", "cache:{k}:table:request:*"))
     m.old("HSET", names[1], "base", 1)
     m.begin()
     for keys in ([], names[1:2], names[2:3], names[:1]):
@@ -174,7 +174,8 @@ def test_scripts_of_caches_wait_or_are_whole(move):
             assert m.content() == before, name
     m.end()
     assert run(m.new, "put")[0] == b"ok"
-    m.new("DEL", names[3])  # both calls use the same request ID
+    # Both calls use the same request ID.
+    m.new("DEL", *m.new("KEYS", "cache:{k}:table:request:*"))
     assert run(m.new, "delete")[2] == 1
 
 
