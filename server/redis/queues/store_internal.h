@@ -182,8 +182,9 @@ struct rk_store {
     uint64_t consumed_ms; /* of the last request that took, renewed or settled a delivery */
     uint64_t meta_id;     /* of the command in flight for rukun:meta */
     struct rk_redis_mirror meta_mirror;
-    bool is_meta_stale;    /* a check is due */
-    bool are_copies_stale; /* the next check writes them */
+    uint32_t common_format; /* as io.common_format last returned it */
+    bool is_meta_stale;     /* a check is due */
+    bool are_copies_stale;  /* the next check writes them */
     uint64_t meta_retry_ms;
     uint64_t meta_asked_ms; /* when Redis was asked for it last */
     uint64_t meta_known_ms; /* when it said so last */

@@ -24,7 +24,7 @@ def grep(pattern: str, commit: str | None, *paths: str) -> list[str]:
 def gates(commit: str | None) -> dict[str, int]:
     lines = grep(DEFINITION, commit, "core/state/machine.h", "server/redis/queues/store.h")
     return {name: int(number) for name, _, number in map(str.split, lines)
-            if name != "RK_MACHINE_VERSION"}
+            if name not in ("RK_MACHINE_VERSION", "RK_STORE_FORMAT_SERVED")}  # limits, not gates
 
 
 def aliases(gate: str) -> list[str]:

@@ -192,10 +192,10 @@ static uint32_t on_group_of(void *context, uint32_t slot)
     return 1;
 }
 
-static bool on_is_upgraded(void *context)
+static uint32_t on_common_format(void *context)
 {
     const struct bench *bench = context;
-    return rk_machine_can_serve(bench->machine);
+    return rk_machine_can_serve(bench->machine) ? RK_STORE_FORMAT : 0;
 }
 
 static void set_time(const struct bench *bench)
@@ -230,7 +230,7 @@ static void twin_open(struct bench *bench)
                .cluster = on_cluster,
                .leads = on_leads,
                .group_of = on_group_of,
-               .is_upgraded = on_is_upgraded},
+               .common_format = on_common_format},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

@@ -130,10 +130,10 @@ static const char *cluster_of(void *context)
     return "c";
 }
 
-static bool is_upgraded(void *context)
+static uint32_t common_format(void *context)
 {
     (void)context;
-    return true;
+    return RK_STORE_FORMAT;
 }
 
 static bool leads_none(void *context, uint32_t slot)
@@ -191,7 +191,7 @@ static void node_init(struct node *node, const char *query)
                .log = on_log,
                .cluster = cluster_of,
                .leads = leads_none,
-               .is_upgraded = is_upgraded},
+               .common_format = common_format},
     };
     const struct rk_redis_caches_options caches = {
         .struct_size = sizeof(caches),
