@@ -9471,7 +9471,7 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately."
+          description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately, unless `to` is another topic."
         data:
           description: "New body for the one message in `ids`: any job that is not in flight. It becomes ready, and keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         data_base64:

@@ -3026,7 +3026,7 @@ type QueueRedriveRequest struct {
 	// Maximum number of messages to move. Ignored with `ids`. Default: 1000.
 	Limit int64 `msgpack:"limit,omitempty"`
 	// Move only these messages. An ID of a delayed message in the topic itself makes that message
-	// ready immediately.
+	// ready immediately, unless `to` is another topic.
 	IDs []string `msgpack:"ids,omitempty"`
 	// New body for the one message in `ids`: any job that is not in flight. It becomes ready, and
 	// keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This also

@@ -97,6 +97,7 @@ EXCUSES = [
     ("queue.consume", "order group_batch", "!max", "one message has no order"),
     ("queue.peek", "limit report_failures", "id state search", "one message without failures"),
     ("queue.redrive", "limit", "ids", "the IDs are the limit"),
+    ("queue.redrive", "data", "to", "`to` skips a delayed job, as `count` shows"),
     ("schedule.set", "timezone", "every_ms", "an interval is the same in every zone"),
     ("cache.get", "takeover_ms", "fill_token", "librukun repeats it when it releases a token"),
     ("cache.find", "limit", "", "Redis returns a whole SCAN page"),

@@ -3316,7 +3316,7 @@ export interface QueueRedriveRequest {
   limit?: number | undefined;
   /**
    * Move only these messages. An ID of a delayed message in the topic itself makes that message
-   * ready immediately.
+   * ready immediately, unless `to` is another topic.
    */
   ids?: readonly string[] | undefined;
   /**

@@ -241,7 +241,8 @@ static enum rk_status move_oldest(const struct redrive *redrive)
     return status == RK_EBUSY ? RK_OK : status;
 }
 
-/* A dead letter is moved. A delayed message of the topic itself becomes ready. */
+/* A dead letter is moved. A delayed message of the topic itself becomes ready, unless the
+ * caller wants it in another topic. */
 static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice id)
 {
     struct rk_machine *machine = redrive->machine;
@@ -256,7 +257,10 @@ static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice 
     if (status != RK_OK) return status;
     if (is_dead || has_arrived(redrive, message)) return move(redrive, message);
     if (rk_request_repairs(redrive->apply->request)) return edit(redrive, message);
-    if (message->state != RK_MESSAGE_DELAYED) return RK_OK;
+    struct rk_slice to = redrive->apply->request->to;
+    bool is_for_other_topic = machine->version >= RK_SAFEGUARDS_VERSION && to.size != 0 &&
+                              !rk_slice_is_equal(to, rk_topic_name(message->topic));
+    if (message->state != RK_MESSAGE_DELAYED || is_for_other_topic) return RK_OK;
     redrive->apply->reply->count++;
     status = rk_object_touch(machine, &message->object);
     return status == RK_OK ? rk_message_make_ready(machine, redrive->apply, message)

@@ -116,7 +116,7 @@ local function redrive_named(topic, base, from, to)
             is_moved = move_letter(m)
         elseif m and new_data ~= '' then
             is_moved = edit(base, m)
-        elseif m and m.state == 'D' then
+        elseif m and m.state == 'D' and (not has_to or to_name == base.name) then
             make_ready(base, m)
             is_moved = true
         end
