@@ -117,7 +117,9 @@ class Recorder(socketserver.ThreadingTCPServer):
 
     def __init__(self, node: Rpc) -> None:
         super().__init__(("127.0.0.1", 0), Connection)
-        self.hello = node.hello
+        # The real node's statistics change, so no address may lead there.
+        addresses = {"rpc": f"127.0.0.1:{self.server_address[1]}", "http": "127.0.0.1:1"}
+        self.hello = node.hello | {"nodes": [one | addresses for one in node.hello["nodes"]]}
         self.requests: set[str] = set()
 
 
