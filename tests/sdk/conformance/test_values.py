@@ -4,6 +4,7 @@ import base64
 import json
 from typing import Any
 
+import msgpack
 import pytest
 from harness.conformance.drivers import Fields
 from harness.conformance.sdk import Client, Sdk
@@ -83,6 +84,23 @@ def test_messages_to_and_from_http(sdk: Sdk) -> None:
         http(sdk, "queue.publish", json.dumps({"topic": topic, **to_http("data", value)}))
     jobs = client.jobs(client.start("queue.take", topic=topic, max=100))
     assert [exact(job.data) for job in jobs] == list(map(exact, values))
+
+
+@needs("worker")
+def test_a_value_of_another_language_harms_no_other_job(sdk: Sdk) -> None:
+    """The handler reads each job's data. A foreign one may succeed or fail, but only by itself."""
+    topic = sdk.topic(deliveries_max=1, visibility_ms=600_000)
+    foreign = [msgpack.Timestamp(2**62), msgpack.ExtType(5, b"x"), {(1, 2): 3}, {1: 2}, [b"\xff"],
+               float("nan"), 2**64 - 1]
+    values = [item for value in foreign for item in (value, "ordinary")]
+    sdk.admin("queue.publish", topic=topic, messages=[{"data": value} for value in values])
+    worker = sdk.connect().start("queue.run", topic=topic, echo=True,
+                                 concurrency=len(values) if sdk.has("worker_concurrency") else 1)
+    sdk.wait_for_stats(topic, ready=0, in_flight=0, delayed=0)
+    worker.control("stop")
+    worker.result()
+    assert sdk.admin("queue.peek", topic=topic, dead=True, search="ordinary")["messages"] == []
+    assert sdk.admin("queue.stats", topic=topic)["acked"] >= len(foreign)
 
 
 def test_values_from_json_and_msgpack_writers(sdk: Sdk) -> None:
