@@ -105,12 +105,6 @@ static bool reject_ids(struct rk_broker *broker, uint64_t number,
 
 /* --- a first subscription */
 
-static void proceed(struct rk_held *held)
-{
-    rk_broker_continue(held->set->broker, &rk_fan_out_module, held->number, &held->request);
-    rk_held_free(held);
-}
-
 static void require_force(struct rk_held *held, const char *state, const char *effect)
 {
     struct rk_reply error;
@@ -156,7 +150,7 @@ static void on_consumers(void *context, const struct rk_reply *reply)
         subscription->has_delivered = false;
         subscription->ask_again_ms = held->started_ms + CONSUMERS_LAG_MS;
     } else {
-        proceed(held);
+        rk_held_continue(held, &rk_fan_out_module);
     }
 }
 
@@ -171,7 +165,7 @@ static void on_info(void *context, const struct rk_reply *reply)
     if (reply->status != RK_OK && reply->status != RK_ENOENT)
         fail_check(held, reply);
     else if (stats->subscriptions != 0) /* this node's replica lags */
-        proceed(held);
+        rk_held_continue(held, &rk_fan_out_module);
     else if (stats->paused)
         require_force(held, "is paused", "the pause would not apply");
     else if (DELIVERY_LIMIT(&stats->settings) != NULL)

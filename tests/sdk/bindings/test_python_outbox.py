@@ -171,6 +171,7 @@ def test_enqueue_accepts_and_rejects_what_publish_does(client):
         "deliver_at": (1e6, datetime.datetime(2030, 1, 1)), "colour": ("red",)}.items()
         for value in values]
     cases += [{"delay": delay, "deliver_at": 4e9} for delay in (0, 1)] + [{"fence_name": "f"}]
+    cases += [{"delay": 60, "ttl": ttl} for ttl in (60, 61)]
 
     def outcome(send, topic="limits", data=1, **options):
         try:

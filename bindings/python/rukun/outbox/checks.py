@@ -35,6 +35,8 @@ def check_options(topic: str, options: dict[str, Any]) -> None:
     if options.get("delay_ms") and options.get("deliver_at_ms"):
         raise errors.make(_rukun.EINVAL, "delay: cannot be combined with deliver_at; remove one "
                                          "of them", "delay")
+    if 0 < options.get("ttl_ms", 0) <= options.get("delay_ms", 0):
+        raise _out_of_bounds("ttl", "the message would expire before it is due; add the delay")
     if "fence_name" in options and not options.get("fence"):
         raise errors.make(_rukun.EINVAL, "fence: required when fence_name is set", "fence")
     headers = options.get("headers", {})
