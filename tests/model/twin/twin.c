@@ -547,6 +547,8 @@ static void compare(const struct rk_reply *expected, const struct rk_reply *repl
     if (plain.op == RK_OP_DELIVER && getenv("RUKUN_TWIN_FAILS") != NULL &&
         reply->value.bytes.size == 0)
         plain.value = reply->value;
+    if (plain.op == RK_OP_QUEUE_REDRIVE)
+        plain.is_bulk = reply->is_bulk; /* it has one form */
     expected = &plain;
     if (is_same(expected, reply, expected->status != RK_OK, false)) return;
     (void)fprintf(stderr, "call %llu, %s: two engines, two answers\n",

@@ -273,7 +273,8 @@ static void test_a_new_job_is_edited_from_version_23(void **state)
     id_text id;
     bench_raise(bench, RK_SAFEGUARDS_VERSION - 1);
     q_keep(id, q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','data':1}")->id);
-    for (uint64_t is_raised = 0; is_raised <= 1; is_raised++) {
+    /* The scripts of the Redis engine have no older behavior. */
+    for (uint64_t is_raised = bench_twin() != NULL; is_raised <= 1; is_raised++) {
         if (is_raised) bench_raise(bench, RK_SAFEGUARDS_VERSION);
         const struct rk_reply *reply =
             q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t','ids':['%s'],'data':2}", id);

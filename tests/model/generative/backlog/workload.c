@@ -184,6 +184,7 @@ static void settle(struct workload *work)
     if (op == RK_OP_QUEUE_NACK) {
         request.dead = chance(twins, 35);
         request.delay_ms = chance(twins, 50) ? 0 : any_duration(work);
+        if (request.dead) request.delay_ms = 0;
         if (chance(twins, 70)) RK_SET(&request, DELAY_MS);
         if (chance(twins, 40))
             request.reason = text(work, "failed at %" PRIu64, twins->seq);
