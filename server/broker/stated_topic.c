@@ -6,6 +6,7 @@
 #include "broker/held.h"
 
 #include "api/delivery_id.h"
+#include "api/rights.h"
 #include "base/slot.h"
 
 struct check {
@@ -49,6 +50,13 @@ static void check_next(struct check *check)
     }
 }
 
+/* The engine rejects a message outside the caller's permissions, and says no more. */
+static bool is_mismatch(const struct rk_request *asked, struct rk_slice topic)
+{
+    return rk_scope_has_topic(asked->scope, topic) &&
+           !rk_slice_is_equal(rk_topic_base(topic), rk_topic_base(asked->topic));
+}
+
 static void on_job(void *context, const struct rk_reply *reply)
 {
     struct check *check = context;
@@ -57,9 +65,7 @@ static void on_job(void *context, const struct rk_reply *reply)
         struct rk_reply error = *reply;
         error.op = asked->op;
         rk_held_respond(&check->held, &error);
-    } else if (reply->status == RK_OK &&
-               !rk_slice_is_equal(rk_topic_base(reply->job->topic),
-                                  rk_topic_base(asked->topic))) {
+    } else if (reply->status == RK_OK && is_mismatch(asked, reply->job->topic)) {
         reject(check);
     } else {
         check->at++;
