@@ -46,7 +46,7 @@ static void test_each_kind_of_framing(void **state)
 static void test_interim_responses_are_skipped(void **state)
 {
     (void)state;
-    check("HTTP/1.1 100 Continue\r\nContent-Length: 0\r\n\r\n"
+    check("HTTP/1.1 100 Continue\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
           "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n\r\nab",
           RK_GET_BODY_UNTIL_CLOSE, 200, "ab");
 }

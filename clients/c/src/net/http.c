@@ -67,6 +67,8 @@ void rk_get_init(struct rk_get_response *response)
     *response = (struct rk_get_response){.state = RK_GET_HEADERS};
     rk_buf_init(&response->body);
     llhttp_init(&response->parser, HTTP_RESPONSE, &settings);
+    /* Or `Connection: close` in an interim response makes llhttp skip the final one. */
+    llhttp_set_lenient_keep_alive(&response->parser, 1);
     response->parser.data = response;
 }
 
