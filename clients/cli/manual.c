@@ -231,7 +231,8 @@ static const struct manual_entry json_outputs[] = {
     {"queue publish", "`{\"id\":...}` for each message"},
     {"queue consume",
      "each message as `queue.consume` returns it, with `priority`, `group`, `tenant` "
-     "and `headers` if it has them, and raw bytes in `message_base64`"},
+     "and `headers` if it has them, and raw bytes in `message_base64`. So is a value "
+     "without a JSON form, with `\"encoding\":\"msgpack\"`"},
     {"queue ack",
      "`{\"id\":...,\"ack\":true}` for each ID, or `false` and the error `code`"},
     {"queue nack",

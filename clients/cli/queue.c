@@ -116,6 +116,8 @@ static void print_json(const rukun_deliveries *deliveries, size_t index, const c
     }
     free(text);
     json_decref(members);
+    if (rukun_delivery_encoding(deliveries, index) == RUKUN_MSGPACK)
+        printf("\"encoding\":\"msgpack\",");
     printf(is_json ? "\"message\":" : "\"message_base64\":\"");
     if (is_json)
         screen_write(data, size);

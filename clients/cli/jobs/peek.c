@@ -59,6 +59,8 @@ static void append_line(struct rk_buf *out, const rukun_peeked *line)
         rk_buf_append_string(out, ",\"message\":");
         rk_buf_append(out, message->data, message->size);
     } else {
+        if (message->encoding == RUKUN_MSGPACK)
+            rk_buf_append_string(out, ",\"encoding\":\"msgpack\"");
         rk_buf_append_string(out, ",\"message_base64\":\"");
         if (rk_buf_reserve(out, message->size / 3 * 4 + 5) == RK_OK)
             out->size += (size_t)EVP_EncodeBlock(out->data + out->size, message->data,

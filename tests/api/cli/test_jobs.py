@@ -207,6 +207,8 @@ def test_peek_shows_a_message_that_has_no_json_form(shell, cluster):
     assert [plain] == before and '"message":1.10' in printed
     assert (base64.b64decode(binary["message_base64"]), binary["encoding"]) == (packed, "msgpack")
     assert "base64:" in say(shell, f"queue peek {topic}")
+    consumed = say(shell, f"queue consume {topic} --limit 2 -o json").splitlines()
+    assert [json.loads(line).get("encoding") for line in consumed] == [None, "msgpack"]
 
 
 def test_drop_says_if_the_topic_does_not_exist(shell):
