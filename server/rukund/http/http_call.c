@@ -69,13 +69,13 @@ static bool take_number(const char *text, uint64_t *out)
     return *end == '\0' && end - text <= 19;
 }
 
-/* "<client>/<seq>" with both in their bounds. */
+/* "<client>/<seq>" with both in their bounds. "a/007" is another key than "a/7". */
 static bool split_key(struct rk_request *request, const char *key)
 {
     const char *slash = strrchr(key, '/');
     uint64_t seq;
     if (slash == NULL || slash == key || slash - key > CLIENT_MAX) return false;
-    if (!take_number(slash + 1, &seq) || seq == 0 || seq > SEQ_MAX) return false;
+    if (slash[1] == '0' || !take_number(slash + 1, &seq) || seq > SEQ_MAX) return false;
     request->client = rk_slice_of(key, (size_t)(slash - key));
     request->seq = seq;
     return true;
@@ -96,6 +96,11 @@ static bool take_idempotency_key(struct http_request *in, struct rk_request *req
     if (!rk_slice_is_utf8(text)) {
         rk_http_problem(in, RK_EINVAL, "Idempotency-Key",
                         "Idempotency-Key: the key is not valid UTF-8");
+        return false;
+    }
+    if (request->client.size != 0 || request->seq != 0) {
+        rk_http_problem(in, RK_EINVAL, "Idempotency-Key",
+                        "Idempotency-Key: cannot be combined with client and seq");
         return false;
     }
     if (split_key(request, key)) return true;

@@ -132,3 +132,11 @@ def test_a_record_without_a_fingerprint_still_serves_retries(cluster):
         client = "old" + path.replace("/", "-")
         first = cluster["n1"].post(path, fields | {"client": client, "seq": 1})
         assert post(cluster["n2"], path, client + "/1", **fields).data == first.data
+
+
+def test_a_request_has_one_id(cluster):
+    fields = {"key": "counted once per key", "delta": 1}
+    assert [post(cluster["n1"], "/cache/add", key, **fields)["value"]
+            for key in ("order/7", "order/007", "order/7")] == [1, 2, 1]
+    answer = post(cluster["n1"], "/cache/add", "order/8", client="c", seq=1, **fields)
+    assert (answer.status, answer["field"]) == (400, "Idempotency-Key")
