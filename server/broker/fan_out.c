@@ -222,9 +222,9 @@ static uint64_t tick(void *state)
 const struct rk_broker_module rk_fan_out_module = {
     .open = rk_held_open,
     .close = rk_held_close,
-    .operations = RK_BROKER_OPERATIONS(RK_OP_QUEUE_SUBSCRIBE, RK_OP_QUEUE_PAUSE,
-                                       RK_OP_QUEUE_CONFIGURE, RK_OP_QUEUE_DELETE,
-                                       RK_OP_QUEUE_JOB, RK_OP_QUEUE_REDRIVE),
+    .operations = RK_BROKER_OPERATIONS(
+        RK_OP_QUEUE_SUBSCRIBE, RK_OP_QUEUE_PAUSE, RK_OP_QUEUE_CONFIGURE, RK_OP_QUEUE_DELETE,
+        RK_OP_QUEUE_JOB, RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_WATCH, RK_OP_QUEUE_PEEK),
     .intercept = intercept,
     .dropped = rk_held_dropped,
     .tick = tick,

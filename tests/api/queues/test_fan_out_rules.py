@@ -49,7 +49,9 @@ def test_the_id_of_a_publish_names_no_job(cluster, topic):
     ok(node, "/queue/unsubscribe", topic=topic, to=topic + "-copy")
     for other in cluster:
         for path, fields in (("/queue/job", {"id": copied}), ("/queue/delete", {"id": copied}),
-                             ("/queue/delete", {"ids": [earlier, copied]})):
+                             ("/queue/delete", {"ids": [earlier, copied]}),
+                             ("/queue/watch", {"id": copied}),
+                             ("/queue/peek", {"topic": topic, "id": copied})):
             assert "copies have their own IDs" in rejection(other, path, **fields)
     assert ok(node, "/queue/delete", id=earlier)["deleted"]
 
