@@ -1,6 +1,7 @@
 #include "base/secrets/secrets.h"
 
 #include <string.h>
+#include <unistd.h>
 
 enum {
     START_MIN = 6,   /* of a quote that has only the start of a secret */
@@ -110,4 +111,11 @@ void rk_secrets_mask(const struct rk_secrets *secrets, void *text, size_t size)
         memcpy(bytes + i, secrets->covered + best_at, best_size);
         if (best_size > 0) i += best_size - 1;
     }
+}
+
+bool rk_path_may_be_secret(const char *path)
+{
+    enum { SECRET_SIZE_MIN = 16 };
+    return path[0] != '/' && path[0] != '.' && strlen(path) >= SECRET_SIZE_MIN &&
+           access(path, F_OK) != 0;
 }

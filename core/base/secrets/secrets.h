@@ -18,6 +18,8 @@ struct rk_secrets {
 
 /* Overwrites the secrets in a value with asterisks. True if it has one. */
 bool rk_secret_cover(char *value);
+/* Whether the path of a secret file may be the secret itself, and must not be printed. */
+bool rk_path_may_be_secret(const char *path);
 /* Keeps the value if it has a secret. Bytes beyond the capacity are not kept. */
 void rk_secrets_add(struct rk_secrets *secrets, const char *value);
 /* Overwrites the secrets of the added values, wherever `text` quotes them. */

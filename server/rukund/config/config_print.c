@@ -73,6 +73,14 @@ static bool print_hidden(struct rk_buf *out, const char *text)
     return is_hidden;
 }
 
+/* A key or token that was given instead of its file names no file. */
+static bool may_be_secret(const struct rk_config *config, char *const *field)
+{
+    bool is_of_secret = field == &config->admin_token || field == &config->sqs_key_file ||
+                        field == &config->tls_key || field == &config->tls_peer_key;
+    return is_of_secret && rk_path_may_be_secret(*field);
+}
+
 void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool has_secrets)
 {
     for (size_t i = 0; i < rk_setting_count; i++) {
@@ -93,6 +101,8 @@ void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool ha
                          rk_setting_words(&rk_settings[i], origin->is_deprecated)));
         else if (has_secrets)
             print_text(out, *(char *const *)field);
+        else if (may_be_secret(config, field))
+            rk_buf_append_string(out, "(no such file)");
         else
             is_hidden = print_hidden(out, *(char *const *)field);
         rk_buf_printf(out, " ; %s%s\n", origin->source,

@@ -111,6 +111,17 @@ def test_the_log_of_a_node_that_gets_a_secret_as_a_file_name(flag, tmp_path):
         assert_hidden(value, log, flag)
 
 
+@pytest.mark.parametrize("value", [KEY, BASE64])
+def test_a_key_or_token_as_the_name_of_its_file(value, tmp_path):
+    for flag in "--admin-token-file", "--sqs-key-file":
+        shown = output_of(RUKUND, flag, value, "--check-config", cwd=tmp_path)
+        assert f"{flag[2:]} = (no such file)" in shown
+        assert_hidden(value, shown, flag)
+    shown = output_of(RUKUN, "queue", "list", cwd=tmp_path, RUKUN_TOKEN_FILE=value)
+    assert "cannot read the token file" in shown
+    assert_hidden(value, shown, "RUKUN_TOKEN_FILE")
+
+
 def test_a_redis_password_without_its_colon(fresh):
     with Redis(password=PASSWORD) as redis:
         node = fresh(size=1, flags=["--engine", "redis", "--redis-url",

@@ -1,5 +1,7 @@
 #include "net/token_file.h"
 
+#include "base/secrets/secrets.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,8 +26,8 @@ bool rk_token_file_read(char out[RK_TOKEN_SIZE_MAX + 1], const char *path,
     if (fd >= 0) (void)close(fd);
     if (size < 0) {
         (void)snprintf(why, RK_TOKEN_FILE_WHY_SIZE,
-                       "cannot read the token file \"%.130s\": %.50s", path,
-                       strerror(error));
+                       "cannot read the token file \"%.130s\": %.50s",
+                       rk_path_may_be_secret(path) ? "***" : path, strerror(error));
         return false;
     }
     struct rk_slice token;
