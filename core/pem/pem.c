@@ -133,9 +133,10 @@ static enum rk_status parse_text(struct rk_pem *out, struct rk_slice file,
     /* OpenSSL takes a block with a corrupt BEGIN line for a comment. */
     if (count == count_of(file, "-----BEGIN") && count == count_of(file, "-----END"))
         return RK_OK;
-    (void)snprintf(why, RK_PEM_WHY_MAX,
-                   "has a PEM block that is truncated, corrupt, indented or on one line; "
-                   "copy the file again");
+    (void)snprintf(
+        why, RK_PEM_WHY_MAX,
+        "has a PEM block that is truncated, corrupt, indented or on one line, has "
+        "a blank line, or does not start on its own line; copy the file again");
     return RK_EINVAL;
 }
 
