@@ -5,6 +5,7 @@ import time
 import pytest
 from harness.redis_server import Cluster, wait_until
 from api.redis.script_bench import Connection, RedisError, Topics, cache_script
+from api.redis.test_outbox_scripts import BODY
 
 from harness.rukun_cluster import Cluster as Nodes
 
@@ -108,7 +109,7 @@ def test_scripts_of_topics_wait_until_their_slot_is_moved(move):
     keys are where, and whatever is due."""
     m = move("{m}")
     topics = Topics(m.old, has_clock=False)
-    topics.publish("m", *"abcdefghi", client="c", seq=1, first=1)
+    topics.publish("m", *[BODY] * 9, client="c", seq=1, first=1)
     dead, *ids = [(line[0], line[1]) for line in topics.consume("m", 3, 60000)]
     topics.settle("nack", "m", dead, dead=1)
     topics.consume("m", 1, 1)
