@@ -14,7 +14,7 @@ MACHINE = re.search(r"RK_MACHINE_VERSION = (\d+)",
 
 CASES = {
     "command-version": "group {group}: cannot apply entry {index}: "
-                       "command version 99 is too new; this binary supports up to 3",
+                       "command version 99 is too new; this binary supports up to 4",
     "request-version": "group {group}: cannot apply entry {index}: "
                        "request version 99 is too new; this binary supports up to 3",
     "operation": "group {group}: cannot apply entry {index}: "

@@ -30,12 +30,12 @@ def test_jobs_begin_on_the_first_screen(node: Node, open_page: Callable[..., Pag
     ok(node, "queue.ack", ids=ids[:5])
     ok(node, "queue.nack", ids=ids[5:10], dead=True, reason="broken")
     ok(node, "queue.configure", topic=topic, dead_topic="failed", in_flight_max=5, rate_max=100)
+    ok(node, "queue.pause", topic=topic)
     for to in "first", "second":
         ok(node, "queue.configure", topic=to, messages_max=1)
-        ok(node, "queue.subscribe", topic=topic, to=to, filter={"region": "eu"})
+        ok(node, "queue.subscribe", topic=topic, to=to, filter={"region": "eu"}, force=True)
     for region in "eu", "eu", "us":
         ok(node, "queue.publish", topic=topic, data=1, headers={"region": region})
-    ok(node, "queue.pause", topic=topic)
     page = open_page(f"topics/{topic}")
     shows(page, "main", "paused", "Delivery is limited", "worker-11", "Tenants", "Subscriptions",
           "Waiting in the relay", "Matched no subscription")

@@ -37,6 +37,7 @@ class Sample:
             do("queue.configure", topic=name, keep_ms=LONG_MS, visibility_ms=LONG_MS,
                retry_ms=LONG_MS, retry_max_ms=LONG_MS)
             do("queue.publish", topic=name, messages=[{"data": n} for n in range(3)])
+        if self.area == "queue" and self.operation != "queue.subscribe":  # It would need force.
             known["id"] = do("queue.consume", topic=name)["id"]
         if "jobset" in fields or self.area == "jobset" and self.operation != "jobset.open":
             known["incarnation"] = do("jobset.open", topic=name, name=name)["incarnation"]
