@@ -25,7 +25,7 @@ STEPS = [
     ("queue resume t", "ok"), ("queue redrive t", "ok count"), ("queue purge t", "ok count"),
     ("queue discard-lost t", "ok count"), ("queue failures t", "reasons"),
     ("queue configure t --rate-max 5", "ok"), ("queue tenants t", "tenants count"),
-    ("queue consumers t", "consumers"), ("queue subscribe t u", "ok"),
+    ("queue consumers t", "consumers"), ("queue subscribe t u --force", "ok"),
     ("queue subscriptions", "subscriptions"), ("queue outbox t", "outboxes"),
     ("queue unsubscribe t u", "ok deleted"), ("queue drop t", "ok count"),
     ("call jobset.open SET", "created"), ("jobset list", "jobsets"), ("jobset info t s", "total"),
