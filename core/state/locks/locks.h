@@ -97,8 +97,6 @@ struct rk_hold {
     uint8_t mode;
 };
 
-#define RK_FENCE_UNKNOWN UINT64_MAX
-
 struct rk_grant {
     struct rk_object object;
     struct rk_map_node by_fence; /* in locks->by_fence unless its key is empty */
@@ -108,8 +106,7 @@ struct rk_grant {
     struct rk_list session_link;
     struct rk_terms terms;
     uint64_t fence;
-    /* Its holder may still use this one. 0: it has had no other. Not stored, so it can be
-     * RK_FENCE_UNKNOWN. */
+    /* Its holder may still use this one. 0: none is known, because it is not stored. */
     uint64_t former_fence;
     uint64_t granted_ms; /* group time */
     uint64_t renewed_ms; /* group time of the grant or of its last renewal in the log */

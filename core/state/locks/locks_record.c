@@ -189,8 +189,6 @@ static enum rk_status restore_grant(struct rk_machine *machine, struct rk_reader
     grant->granted_ms = granted_ms;
     grant->renewed_ms = renewed_ms;
     grant->told = told;
-    /* Only a second response can have given it another fencing token. */
-    if (told > 1) grant->former_fence = RK_FENCE_UNKNOWN;
     grant->count = (uint32_t)count;
     rk_owner_put(machine, owner);
     *out = &grant->object;

@@ -320,7 +320,7 @@ enum rk_status rk_grant_set_fence(struct rk_machine *machine, struct rk_grant *g
                                   uint64_t fence)
 {
     unindex_fence(machine, grant);
-    grant->former_fence = grant->former_fence == 0 ? grant->fence : RK_FENCE_UNKNOWN;
+    grant->former_fence = grant->fence;
     grant->fence = fence;
     rk_put_u64(grant->fence_key, fence);
     grant->by_fence.key = rk_slice_of(grant->fence_key, sizeof(grant->fence_key));

@@ -184,8 +184,6 @@ enum rk_status rk_machine_session_locks(const struct rk_machine *machine,
     rk_list_each (link, &session->grants) {
         const struct rk_grant *grant = RK_CONTAINER(link, struct rk_grant, session_link);
         if (rk_grant_is_void(grant)) continue;
-        /* Its holder would take a list without its token for a loss. */
-        if (grant->former_fence == RK_FENCE_UNKNOWN) return RK_OK;
         /* The response with the new token may itself wait for the store. */
         if (grant->former_fence != 0) lines[count++].version = grant->former_fence;
         lines[count++].version = grant->fence;

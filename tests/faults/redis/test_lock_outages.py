@@ -53,6 +53,26 @@ def test_a_broken_lock_is_reported_during_a_stall(redis: Redis, node: Node) -> N
         redis.resume()
 
 
+@pytest.mark.nightly
+def test_a_new_leader_lists_a_renewed_lock_during_a_stall(redis: Redis, node: Node) -> None:
+    with node.connect() as rpc:
+        session = rpc.call("session.open", ttl_ms=60_000)["session"]
+        fields = {"session": session, "owner": "a"}
+        rpc.call("lock.acquire", resource="kept", mode="shared", **fields)
+        kept = rpc.call("lock.acquire", resource="kept", **fields)["fence"]
+        broken = rpc.call("lock.acquire", resource="broken", **fields)["fence"]
+    node.restart()
+    wait_until(node.is_ready)
+    with node.connect() as rpc:
+        assert rpc.call("lock.break", resource="broken")["released"]
+        redis.pause()
+        rpc.send("lock.acquire", resource="other", owner="b")  # its batch stays in flight
+        listed = wait_until(lambda: "last_fence" in (
+            one := rpc.call("session.keepalive", session=session)) and one, 4, "locks are listed")
+        redis.resume()
+    assert listed["last_fence"] >= broken and listed["locks"] == [{"fence": kept}]
+
+
 @pytest.mark.parametrize("read, fields", [("queue.peek", {"topic": "t", "limit": 1}),
                                           ("queue.consume", {"topic": "t"}),
                                           ("cache.get", {"key": "k"})])
