@@ -4,7 +4,7 @@ import time
 
 import pytest
 from api.access.tenants import Tenant
-from api.access.test_rights import admin, guard
+from api.access.test_rights import admin, bearer, guard
 from api.access.test_role_changes import pool  # noqa: F401 (a fixture)
 from faults.test_permission_age import FLAGS, PROMISE_S, lead_from_n1, post
 from harness.redis_server import Redis
@@ -124,8 +124,33 @@ def test_a_revocation_needs_redis_or_every_node(on_redis):
     unknown = post(cluster["n1"], cluster.root, "token.revoke", name=second.name)
     assert unknown["code"] == "unknown_outcome" and "was applied" in unknown["detail"]
     assert publish(first) == publish(second) == 401
-    secret = admin(cluster, "token.rotate", name="new", ttl_ms=0)["token"]
+    rejected = post(cluster["n1"], cluster.root, "token.rotate", name="new", ttl_ms=0)
+    assert (rejected.status, rejected["outcome"]) == (503, "not_done")
+    redis.start()
+    secret = wait_until(lambda: post(cluster["n1"], cluster.root, "token.rotate", name="new",
+                                     ttl_ms=0).data.get("token"))
     assert post(cluster["n1"], secret, "cluster.info").status == 200
+
+
+@starts_redis
+@pytest.mark.parametrize("operation", ["token.create", "token.rotate"])
+def test_a_new_secret_waits_until_redis_has_the_change(pool, operation):  # noqa: F811
+    with Redis() as redis, \
+            Cluster(flags=[*FLAGS, "--engine", "redis", "--redis-url", redis.url()]) as cluster:
+        lead_from_n1(cluster.wait_ready())
+        node = cluster["n1"]
+        fields = {"role": "admin"} if operation == "token.create" else {"ttl_ms": 0}
+        headers = {} if operation == "token.create" else bearer(guard(cluster).root)
+        time.sleep(1)  # for a heartbeat
+        cluster["n3"].pause()
+        redis.pause()
+        change = pool.submit(node.post, "/" + operation.replace(".", "/"),
+                             {"name": "root", **fields}, headers=headers)
+        time.sleep(1)
+        assert not change.done()
+        redis.resume()
+        assert post(node, change.result()["token"], "cluster.info").status == 200
+        assert redis("HGET", "rukun:meta", "tokens") == "1"
 
 
 @starts_redis

@@ -129,6 +129,10 @@ uint64_t rk_access_hold_from(const struct rk_access *access);
 /* With an external store: sends it the permission change with this index of group 0.
  * Returns whether the store or every member has the change by now. */
 bool rk_access_publish(struct rk_access *access, uint64_t index);
+/* Whether the store also knows that the cluster has tokens, or needs not know it. */
+bool rk_access_has_published_tokens(const struct rk_access *access, uint64_t index);
+/* Whether every server of the store has responded lately, or nothing must be published. */
+bool rk_access_can_publish(const struct rk_access *access);
 /* Writes the error for a request that such a copy cannot authorize. */
 void rk_access_reject_age(const struct rk_access *access, enum rk_op op,
                           struct rk_reply *reply);

@@ -25,6 +25,19 @@ bool rk_access_publish(struct rk_access *access, uint64_t index)
            access->confirmation.members_index >= index;
 }
 
+bool rk_access_has_published_tokens(const struct rk_access *access, uint64_t index)
+{
+    return access->is_optional || access->stored.has_tokens ||
+           access->confirmation.members_index >= index;
+}
+
+bool rk_access_can_publish(const struct rk_access *access)
+{
+    return access->is_optional || (access->stored.asked_ms != 0 &&
+                                   rk_host_now(access->options.host).boot_ms <
+                                       access->stored.asked_ms + RK_PERMISSIONS_TTL_MS / 2);
+}
+
 bool rk_access_age_run(struct rk_access *access)
 {
     struct rk_host *host = access->options.host;

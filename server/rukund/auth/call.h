@@ -50,6 +50,7 @@ struct rk_call {
     bool has_next;       /* another rule follows */
     bool is_withheld;    /* `held` waits for current permissions */
     bool is_unpublished; /* `held` is that of rk_calls_hold_change */
+    bool is_first_token; /* it enables authentication, with an external store */
     bool is_wait;        /* a long poll */
     uint8_t op;
 };

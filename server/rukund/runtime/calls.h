@@ -85,6 +85,9 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
 bool rk_calls_withhold(struct rk_calls *calls, struct rk_call *call,
                        const struct rk_reply *reply);
 void rk_calls_release_withheld(struct rk_calls *calls);
+/* With an external store: rejects a rotation or the first token if rk_access_publish is
+ * bound to fail, because the new secret would be lost. True: the call has failed. */
+bool rk_calls_refuse_change(struct rk_calls *calls, struct rk_call *call);
 /* With an external store, a response that acknowledges the loss of a permission waits for
  * rk_access_publish. True: the call was kept or has failed. */
 bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,

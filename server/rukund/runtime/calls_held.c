@@ -69,16 +69,57 @@ static void fail_change(struct rk_calls *calls, struct rk_call *call)
     rk_calls_finish(calls, call, &reply);
 }
 
+static bool have_all_members(struct rk_host *host)
+{
+    struct rk_host_status status;
+    rk_host_status(host, &status);
+    for (uint32_t i = 0; i < status.node_count; i++)
+        if (!status.nodes[i].is_up && strcmp(status.nodes[i].role, "removed") != 0)
+            return false;
+    return true;
+}
+
+static bool can_publish(const struct rk_services *services)
+{
+    return services->engine->ops->reason(services->engine)[0] == '\0' &&
+           rk_access_can_publish(services->access);
+}
+
+bool rk_calls_refuse_change(struct rk_calls *calls, struct rk_call *call)
+{
+    const struct rk_services *services = calls->services;
+    struct rk_reply reply;
+    if (services->engine->ops->has_host_data) return false;
+    call->is_first_token =
+        call->op == RK_OP_TOKEN_CREATE && rk_access_is_open(services->access);
+    if ((!call->is_first_token && call->op != RK_OP_TOKEN_ROTATE) ||
+        can_publish(services) || have_all_members(services->host))
+        return false;
+    rk_reply_problem(&reply, (enum rk_op)call->op, RK_EUNAVAILABLE, NULL, "%s",
+                     "Redis and a node are both unreachable, so that node would keep using "
+                     "the old permissions; restore one of them, and retry");
+    reply.retry_after_ms = 1000;
+    rk_calls_finish(calls, call, &reply);
+    return true;
+}
+
+static bool publish(struct rk_calls *calls, const struct rk_call *call, uint64_t index)
+{
+    struct rk_access *access = calls->services->access;
+    return rk_access_publish(access, index) &&
+           (!call->is_first_token || rk_access_has_published_tokens(access, index));
+}
+
 bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,
                           const struct rk_reply *reply)
 {
     const struct rk_services *services = calls->services;
-    /* A response with a secret never waits, because it has the only copy. */
-    bool may_remove = call->op == RK_OP_TOKEN_REVOKE || call->op == RK_OP_ROLE_SET;
+    bool may_remove = call->op == RK_OP_TOKEN_REVOKE || call->op == RK_OP_ROLE_SET ||
+                      call->op == RK_OP_TOKEN_ROTATE || call->is_first_token;
     if (!may_remove || reply->status != RK_OK || services->engine->ops->has_host_data)
         return false;
     RK_ASSERT(reply->position_group == 0 && reply->position_index != 0);
-    if (rk_access_publish(services->access, reply->position_index)) return false;
+    if (publish(calls, call, reply->position_index)) return false;
     call->is_unpublished = keep(&calls->unpublished, call, reply);
     call->end_ms = rk_host_now(services->host).boot_ms + RK_PERMISSIONS_TTL_MS;
     if (!call->is_unpublished) fail_change(calls, call);
@@ -89,7 +130,7 @@ void rk_calls_release_published(struct rk_calls *calls)
 {
     rk_list_each_safe (link, &calls->unpublished) {
         struct rk_held_answer *held = RK_CONTAINER(link, struct rk_held_answer, link);
-        if (rk_access_publish(calls->services->access, held->position_index)) {
+        if (publish(calls, held->call, held->position_index)) {
             rk_list_remove(link);
             rk_list_push_back(&calls->held, link);
         } else if (rk_host_now(calls->services->host).boot_ms >= held->call->end_ms) {
