@@ -72,6 +72,7 @@ endforeach()
 rk_library(rk_redis_caches
     SOURCES
         caches/caches.c caches/caches_bus.c caches/caches_clear.c caches/caches_count.c caches/caches_figures.c caches/caches_find.c caches/caches_read.c
+        caches/caches_fence.c
         caches/caches_rules.c caches/caches_scan.c caches/caches_script.c caches/caches_usage.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
         caches/caches_barrier.c caches/caches_eval.c caches/caches_index.c caches/key_index.c
     DEPENDS rk_redis rk_api)

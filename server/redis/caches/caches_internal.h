@@ -176,6 +176,10 @@ struct rk_cache_call {
     uint32_t scan_round;
     uint64_t removed_before; /* this round */
     struct rk_cache_clear clear;
+    struct {
+        uint64_t id;               /* 0: the put is not registered as in flight */
+        struct rk_slice older_put; /* the registration whose key it has fenced last */
+    } fenced;                      /* see caches_fence.c */
     bool has_read_maps; /* the masters have confirmed that there is no further one */
     bool is_confirmed;  /* the replicas of every master have been asked to confirm */
     bool has_forgotten; /* cache.drop: its settings are gone, too */
@@ -277,7 +281,7 @@ struct rk_redis_caches {
     bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier,
         fence, release;
-    uint64_t last_reader; /* the ID of the latest read that asked for a fill token */
+    uint64_t last_reader; /* the latest ID of a read for a fill token, or of a fenced put */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;
@@ -373,6 +377,18 @@ uint64_t rk_cache_reply_number(const struct redisReply *reply, size_t at);      
 struct rk_slice rk_cache_reply_text(const struct redisReply *reply, size_t at); /* or "" */
 /* Whether its first element is this word. */
 bool rk_cache_reply_is(const struct redisReply *reply, const char *word);
+
+/* caches_fence.c */
+/* The key `{tag}`, whose fencing tokens cover the hash tag of the put. Empty without a
+ * fence_name. */
+struct rk_slice rk_cache_tag_key(const struct rk_cache_call *call);
+/* Registers a put that has such a key, and then calls rk_cache_put_send or fails it. */
+void rk_cache_fence_begin(struct rk_cache_call *call);
+/* The put can no longer land. */
+void rk_cache_fence_end(struct rk_cache_call *call);
+/* caches_write.c. tag_fence: the highest token of the tag that caches_fence.c found, or 0.
+ */
+void rk_cache_put_send(struct rk_cache_call *call, uint64_t tag_fence);
 
 /* caches_read.c */
 /* From a copy, without a call; false: it has to go to Redis. */
