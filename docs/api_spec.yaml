@@ -15877,6 +15877,9 @@ components:
         redis_policy_unknown:
           type: "boolean"
           description: "Present if a Redis master does not report its maxmemory-policy."
+        redis_maxmemory_unknown:
+          type: "boolean"
+          description: "Present if a Redis master does not report its maxmemory, and no setting supplies it."
         redis_scripts_lack_info:
           type: "boolean"
           description: "Present if a Redis master allows the INFO command, but not in scripts."

@@ -57,6 +57,13 @@ static void check_redis(struct rk_diagnosis *diagnosis, const json_t *health)
             "noeviction in your provider's settings.",
             "the maxmemory-policy of Redis cannot be read; any policy but noeviction "
             "silently loses messages and locks");
+    if (document_is_true(health, "redis_maxmemory_unknown"))
+        rk_diagnosis_add(
+            diagnosis, "redis", RK_FINDING_WRONG, NULL,
+            "Allow the INFO command. If the server still hides its limit, set "
+            "--redis-maxmemory on every node to the memory limit of one master.",
+            "the maxmemory of Redis is unknown, so caches can take the memory that queues "
+            "and locks need");
     if (document_is_true(health, "redis_scripts_lack_info"))
         rk_diagnosis_add(
             diagnosis, "redis", RK_FINDING_NOTE, NULL,

@@ -24,7 +24,7 @@ rk_redis_embed(lua_mirror mirror store/mirror.lua)
 rk_library(rk_redis
     SOURCES
         client/answer.c client/batch.c client/call.c client/cluster.c client/connect.c client/greet.c client/headroom.c client/impairment.c client/channels.c client/lanes.c client/link.c client/master.c client/pubsub.c client/redis.c client/reply.c
-        client/sentinel.c client/slot.c client/tls.c client/url.c client/wait.c
+        client/replicas.c client/sentinel.c client/slot.c client/tls.c client/url.c client/wait.c
         client/cluster_identity.c client/identity.c client/owner.c
         client/follow.c client/shards.c client/mirror.c ${lua_mirror}
     DEPENDS rk_base rk_pem PkgConfig::REDIS_EVENT PkgConfig::HIREDIS PkgConfig::OPENSSL)

@@ -66,7 +66,8 @@ rukund_library(rk_rukund_metrics
     DEPENDS rk_rukund_sys rk_host)
 rukund_library(rk_rukund_engine
     SOURCES engine/engine_embedded.c engine/engine_redis.c engine/lock_args.c engine/lock_store.c
-        engine/redis_caches.c engine/redis_events.c engine/redis_feed.c engine/redis_health.c
+        engine/redis_caches.c engine/redis_durability.c
+        engine/redis_events.c engine/redis_feed.c engine/redis_health.c
         engine/redis_locks.c engine/redis_metrics.c engine/redis_queues.c engine/redis_routes.c
         engine/search.c
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config rk_store rk_redis_caches)

@@ -300,6 +300,14 @@ uint64_t rk_host_members_version(const struct rk_host *host)
     return rk_node_members_version(host->node);
 }
 
+bool rk_host_has_joined_later(const struct rk_host *host)
+{
+    struct rk_raft_conf_state first;
+    if (!host->loop.is_running) return false;
+    rk_node_first_conf(host->node, &first);
+    return host->loop.number > first.voters.count;
+}
+
 const struct rk_host_metrics *rk_host_metrics(const struct rk_host *host)
 {
     return &host->loop.metrics;

@@ -109,7 +109,6 @@ bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result
 {
     struct rk_cache_call *call = part->call;
     bool is_write = rk_op_info(call->request.op)->is_write;
-    uint32_t wait = is_write ? call->caches->wait : 0;
     part->eval = 0;
     call->open_count--;
     if (result->status != RK_OK) {
@@ -121,19 +120,15 @@ bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result
                            result->status == RK_EFULL ? "" : result->text);
         return false;
     }
-    if (wait == 0 || (result->replicas >= 0 && (uint32_t)result->replicas >= wait))
-        return true;
+    if (!rk_redis_is_unconfirmed(result)) return true;
     call->has_done = true;
     if (result->replicas < 0)
-        rk_cache_call_fail(
-            call, RK_EUNKNOWN, NULL,
-            "the write was applied, but the connection to Redis was lost before "
-            "replication was confirmed; a failover may lose the write");
+        rk_cache_call_fail(call, RK_EUNKNOWN, NULL, RK_REDIS_UNCONFIRMED_TEXT);
     else
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
                            "the write was applied, but only %" PRId32 " of %" PRIu32
                            " replicas acknowledged it; a failover may lose the write",
-                           result->replicas, wait);
+                           result->replicas, result->required_replicas);
     return false;
 }
 

@@ -53,8 +53,11 @@ static void finish_text(struct rk_redis *redis, struct rk_redis_call *call,
 static void finish_reply(struct rk_redis *redis, struct rk_redis_call *call,
                          const struct redisReply *reply, int32_t replicas)
 {
-    struct rk_redis_result result = {
-        .status = RK_OK, .reply = reply, .text = "", .replicas = replicas};
+    struct rk_redis_result result = {.status = RK_OK,
+                                     .reply = reply,
+                                     .text = "",
+                                     .replicas = replicas,
+                                     .required_replicas = call->required_replicas};
     finish(redis, call, &result);
 }
 
@@ -260,21 +263,21 @@ void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
     if (call->slot != CALL_ANY_SLOT) link->is_cluster_down = false;
     if (reply->type == REDIS_REPLY_ERROR) {
         answer_error(link, call, rk_redis_text(reply));
-    } else if (call->wait_replicas == 0) {
+    } else if (call->required_replicas == 0) {
         finish_reply(link->redis, call, reply, -1);
     } else {
         hold(link, call, reply);
     }
 }
 
-void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          int32_t replicas)
+void rk_redis_answer_held(struct rk_redis_link *link, uint64_t sent_number,
+                          int32_t replicas, uint32_t required)
 {
-    uint64_t number = wait->sent_number;
     while (!rk_list_is_empty(&link->held)) {
         struct rk_redis_call *call =
             RK_CONTAINER(rk_list_first(&link->held), struct rk_redis_call, link_in);
-        if (call->sent_number > number) return;
+        if (call->sent_number > sent_number) return;
+        if (required < call->required_replicas) call->required_replicas = required;
         finish_reply(link->redis, call, call->reply, replicas);
     }
 }

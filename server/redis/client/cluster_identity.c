@@ -184,12 +184,15 @@ static void decide(struct rk_redis_link *guide, const struct redisReply *origina
     bool is_read = rk_redis_owner_parse(&owner, &is_present, original);
     if (!is_present) owner = rk_slice_of_string(inquiry->copy_owner);
     enum rk_redis_owner verdict =
-        owner.size != 0 ? redis->io.judge_owner(reason, redis->io.context, owner)
-                        : RK_REDIS_OWNER_UNDECIDED;
+        owner.size != 0 || is_read
+            ? redis->io.judge_owner(reason, redis->io.context, owner, NULL)
+            : RK_REDIS_OWNER_UNDECIDED;
+    bool may_claim = owner.size == 0 && verdict == RK_REDIS_OWNER_US;
+    if (may_claim) verdict = RK_REDIS_OWNER_UNDECIDED;
     bool is_candidate = verdict == RK_REDIS_OWNER_UNDECIDED && inquiry->is_from_url;
     if (is_candidate) rk_redis_identity_propose(redis, &inquiry->ids);
-    if (verdict == RK_REDIS_OWNER_US || (is_candidate && is_read && owner.size == 0 &&
-                                         rk_redis_identity_is_settled(redis))) {
+    if (verdict == RK_REDIS_OWNER_US ||
+        (is_candidate && may_claim && rk_redis_identity_is_settled(redis))) {
         accept_map(guide);
         return;
     }

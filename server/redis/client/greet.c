@@ -28,7 +28,10 @@ bool rk_redis_greet(struct rk_redis_link *link)
     bool is_said = say_auth(link);
     link->kind = redis->url->kind;
     link->headroom = (struct rk_redis_headroom){.is_reading = false};
-    if (!link->role->is_data) link->server.run_id[0] = '\0';
+    link->server.run_id[0] = link->server.fsync[0] = '\0';
+    link->server.is_aof_incomplete = false;
+    link->server.hides_maxmemory = true;
+    rk_redis_link_address(link->server.address, sizeof(link->server.address), link);
     if (is_said && !link->role->is_data &&
         (link == redis->guide || rk_redis_has_partner(link)))
         is_said = rk_redis_link_say(link, CALL_MODE, 1, (const char *const[]){"INFO"});
@@ -50,9 +53,17 @@ bool rk_redis_greet(struct rk_redis_link *link)
 
 bool rk_redis_greet_again(struct rk_redis_link *link)
 {
+    const struct rk_redis *redis = link->redis;
+    bool needs_timeout =
+        rk_redis_is_cluster(redis) && redis->url->wait == RK_REDIS_WAIT_ALL;
+    /* Before Redis 7.0, CONFIG GET takes only one pattern. */
     return rk_redis_link_say(link, CALL_INFO, 1, (const char *const[]){"INFO"}) &&
            rk_redis_link_say(link, CALL_FSYNC, 3,
-                             (const char *const[]){"CONFIG", "GET", "appendfsync"});
+                             (const char *const[]){"CONFIG", "GET", "*append*"}) &&
+           (!needs_timeout ||
+            rk_redis_link_say(
+                link, CALL_NODE_TIMEOUT, 3,
+                (const char *const[]){"CONFIG", "GET", "cluster-node-timeout"}));
 }
 
 /* Valkey 8 renamed the field. */
@@ -113,6 +124,8 @@ static void take_info(struct rk_redis_link *link, const struct redisReply *reply
     struct rk_redis_server *server = &link->server;
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_info(server, rk_redis_text(reply), &link->is_replica, &is_loading);
+    rk_redis_headroom_read_info(link, rk_redis_text(reply));
+    rk_redis_replicas_read_info(link, rk_redis_text(reply));
     enum rk_redis_kind kind = kind_of(rk_redis_text(reply));
     if (is_loading) {
         rk_redis_link_fail(link, "LOADING: Redis is loading its dataset");
@@ -126,16 +139,59 @@ static void take_info(struct rk_redis_link *link, const struct redisReply *reply
     }
 }
 
-/* ["appendfsync", word] */
+/* What a server says while it loads, runs a script or has too many clients passes by
+ * itself. */
+static bool needs_person(struct rk_slice text)
+{
+    static const char *const words[] = {"NOAUTH", "WRONGPASS", "NOPERM", "DENIED", "ERR"};
+    if (rk_slice_has_prefix(text, RK_SLICE_LITERAL("ERR max number of clients")))
+        return false;
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (rk_slice_has_prefix(text, rk_slice_of_string(words[i]))) return true;
+    return false;
+}
+
+static bool is_yes(struct rk_slice word)
+{
+    return rk_slice_is_equal(word, RK_SLICE_LITERAL("yes"));
+}
+
 static void take_fsync(struct rk_redis_link *link, const struct redisReply *reply)
 {
-    struct rk_slice word = RK_SLICE_EMPTY;
-    if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
-        rk_redis_is_text(reply->element[1]))
-        word = rk_redis_text(reply->element[1]);
-    if (word.size >= sizeof(link->server.fsync)) word = RK_SLICE_EMPTY;
-    if (word.size > 0) memcpy(link->server.fsync, word.data, word.size);
-    link->server.fsync[word.size] = '\0';
+    struct rk_redis_server *server = &link->server;
+    struct rk_slice word = rk_redis_field(reply, "appendfsync");
+    /* Any other error passes, as while a script runs for long. */
+    if (reply->type == REDIS_REPLY_ERROR && !needs_person(rk_redis_text(reply))) return;
+    if (word.size >= sizeof(server->fsync)) word = RK_SLICE_EMPTY;
+    if (word.size > 0) memcpy(server->fsync, word.data, word.size);
+    server->fsync[word.size] = '\0';
+    server->skips_fsync_in_rewrite =
+        is_yes(rk_redis_field(reply, "no-appendfsync-on-rewrite"));
+    if (server->run_id[0] == '\0') /* it allows no INFO */
+        server->is_aof = is_yes(rk_redis_field(reply, "appendonly"));
+}
+
+static void take_node_timeout(struct rk_redis_link *link, const struct redisReply *reply)
+{
+    struct rk_slice digits = rk_redis_field(reply, "cluster-node-timeout");
+    if (digits.size != 0) /* it ends with NUL */
+        link->replicas.node_timeout_ms =
+            (uint32_t)strtoul((const char *)digits.data, NULL, 10);
+}
+
+static bool is_set(struct rk_slice info, const char *name)
+{
+    return rk_slice_is_equal(rk_redis_info_field(info, name), RK_SLICE_LITERAL("1"));
+}
+
+/* INFO reports the first rewrite like any other, so the node must have seen the change. */
+static void take_aof(struct rk_redis_server *server, struct rk_slice info)
+{
+    bool is_rewriting =
+        is_set(info, "aof_rewrite_in_progress") || is_set(info, "aof_rewrite_scheduled");
+    server->is_aof_incomplete =
+        (!server->is_aof || server->is_aof_incomplete) && is_rewriting;
+    server->is_aof = is_set(info, "aof_enabled");
 }
 
 /* While it serves: who it is and whose data it follows stay as they were found, since they
@@ -147,7 +203,12 @@ static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *c
     bool is_loading;
     if (call->kind == CALL_FSYNC) {
         take_fsync(link, reply);
+        if (rk_redis_link_judge(link)) rk_redis_drain_queue(link->redis);
         rk_redis_note_facts(link->redis);
+        return;
+    }
+    if (call->kind == CALL_NODE_TIMEOUT) {
+        take_node_timeout(link, reply);
         return;
     }
     if (call->kind == CALL_MEMORY) {
@@ -158,12 +219,11 @@ static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *c
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_info(&fresh, rk_redis_text(reply), &link->is_replica, &is_loading);
     memcpy(link->server.policy, fresh.policy, sizeof(fresh.policy));
-    link->server.maxmemory = fresh.maxmemory;
-    link->server.memory_used = fresh.memory_used;
+    rk_redis_headroom_read_info(link, rk_redis_text(reply));
     link->headroom.read_us = rk_redis_now();
     link->server.key_count = fresh.key_count;
     link->server.replicas = fresh.replicas;
-    link->server.is_aof = fresh.is_aof;
+    take_aof(&link->server, rk_redis_text(reply));
     if (rk_redis_link_judge(link)) rk_redis_drain_queue(link->redis);
     if (!link->is_replica) return;
     rk_redis_ask_guide(link->redis);
@@ -179,26 +239,16 @@ static void take_role(struct rk_redis_link *link, const struct redisReply *reply
         !rk_slice_is_equal(rk_redis_text(reply->element[0]), RK_SLICE_LITERAL("master"));
 }
 
-/* Users who may not ask INFO or CLIENT can do without, and so can old servers. What CONFIG
- * says is for people only. */
+/* Users who may not ask INFO or CLIENT can do without, and so can old servers. Without
+ * CONFIG, impairment.c decides. */
 static bool is_bearable(const struct rk_redis_call *call, struct rk_slice text)
 {
-    if (call->kind == CALL_FSYNC || call->kind == CALL_MODE) return true;
+    if (call->kind == CALL_FSYNC || call->kind == CALL_NODE_TIMEOUT ||
+        call->kind == CALL_MODE)
+        return true;
     if (call->kind == CALL_AUTH || call->kind == CALL_SELECT) return false;
     return rk_slice_has_prefix(text, RK_SLICE_LITERAL("NOPERM")) ||
            rk_slice_has_prefix(text, RK_SLICE_LITERAL("ERR unknown"));
-}
-
-/* What a server says while it loads, runs a script or has too many clients passes by
- * itself. */
-static bool needs_person(struct rk_slice text)
-{
-    static const char *const words[] = {"NOAUTH", "WRONGPASS", "NOPERM", "DENIED", "ERR"};
-    if (rk_slice_has_prefix(text, RK_SLICE_LITERAL("ERR max number of clients")))
-        return false;
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (rk_slice_has_prefix(text, rk_slice_of_string(words[i]))) return true;
-    return false;
 }
 
 static void fail_auth(struct rk_redis_link *link, const char *error)
@@ -241,6 +291,8 @@ void rk_redis_greeted(struct rk_redis_link *link, const struct rk_redis_call *ca
         take_info(link, reply);
     } else if (call->kind == CALL_FSYNC) {
         take_fsync(link, reply);
+    } else if (call->kind == CALL_NODE_TIMEOUT) {
+        take_node_timeout(link, reply);
     } else if (call->kind == CALL_ROLE) {
         take_role(link, reply);
     }

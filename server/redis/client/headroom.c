@@ -31,6 +31,12 @@ uint64_t rk_redis_cache_limit(const struct rk_redis_server *server)
     return server->maxmemory / 10 * 9;
 }
 
+/* Whether its scripts depend on the node's reading. */
+static bool needs_reading(const struct rk_redis_server *server)
+{
+    return server->scripts_lack_info || (server->hides_maxmemory && server->maxmemory != 0);
+}
+
 static bool is_usable(const struct rk_redis_link *link)
 {
     return link != NULL && link->state == LINK_UP && !link->is_leaving;
@@ -60,7 +66,7 @@ bool rk_redis_take_headroom(struct rk_redis *redis, struct rk_slice key, uint64_
     uint64_t age_us = rk_redis_now() - headroom->read_us;
     /* The next reading starts halfway, so that it arrives before it is needed. None would
      * help a write that exceeds half of the allowance, unless its script depends on it. */
-    bool can_help = size <= allowance / 2 || link->server.scripts_lack_info;
+    bool can_help = size <= allowance / 2 || needs_reading(&link->server);
     if (age_us > READING_TTL_US / 2 ||
         (headroom->taken_size + size > allowance / 2 && can_help))
         reading_start(link);
@@ -73,17 +79,15 @@ void rk_redis_note_scripts(struct rk_redis *redis, uint32_t number, bool has_inf
     if (number == 0 || rk_redis_master(redis, number) == NULL) return;
     struct rk_redis_link *link = redis->nodes[number - 1];
     link->headroom.replaces_info = !has_info;
-    if (has_info)
-        link->server.scripts_lack_info = false;
-    else if (is_usable(link))
-        reading_start(link);
+    if (has_info) link->server.scripts_lack_info = false;
+    if ((!has_info || needs_reading(&link->server)) && is_usable(link)) reading_start(link);
 }
 
 size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
                                struct rk_slice key, enum rk_redis_reading kind)
 {
     struct rk_redis_link *link = master_of(redis, key);
-    if (link == NULL || !link->server.scripts_lack_info) return 0;
+    if (link == NULL || !needs_reading(&link->server)) return 0;
     if (is_usable(link) && link->server.maxmemory != 0 &&
         rk_redis_now() - link->headroom.read_us > SCRIPT_READING_TTL_US)
         reading_start(link);
@@ -99,13 +103,19 @@ size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis 
                             link->server.memory_used + pending, link->server.maxmemory);
 }
 
+void rk_redis_headroom_read_info(struct rk_redis_link *link, struct rk_slice info)
+{
+    rk_redis_read_memory(&link->server, info);
+    if (link->server.hides_maxmemory) link->server.maxmemory = link->redis->maxmemory;
+}
+
 void rk_redis_headroom_read(struct rk_redis_link *link, const struct redisReply *reply)
 {
     link->headroom.is_reading = false;
     link->server.scripts_lack_info =
         link->headroom.replaces_info && rk_redis_is_text(reply);
     if (!rk_redis_is_text(reply)) return;
-    rk_redis_read_memory(&link->server, rk_redis_text(reply));
+    rk_redis_headroom_read_info(link, rk_redis_text(reply));
     link->headroom.taken_size -= link->headroom.covered_size;
     link->headroom.read_us = rk_redis_now();
 }

@@ -303,8 +303,12 @@ bool rk_redis_link_send(struct rk_redis_link *link, struct rk_redis_call *call)
     if (call->script != NULL && call->has_text) choose_script_form(link, call);
     call->batch_count = 0;
     if (!rk_redis_batch_join(link, call) && !start_command(link, call)) return false;
-    if (call->wait_replicas > link->wait_most) link->wait_most = call->wait_replicas;
-    if (call->wait_replicas != 0)
+    call->required_replicas = call->wait_replicas == RK_REDIS_WAIT_ALL
+                                  ? rk_redis_replicas_required(link)
+                                  : call->wait_replicas;
+    if (call->required_replicas > link->wait_most)
+        link->wait_most = call->required_replicas;
+    if (call->required_replicas != 0)
         link->wait_slot = call->slot != CALL_ANY_SLOT ? call->slot : link->own_slot;
     note_sent(link, call);
     touch(link);
@@ -376,6 +380,7 @@ void rk_redis_link_is_up(struct rk_redis_link *link)
     redis->stats.connects++;
     redis->stats.links_up++;
     link->facts_us = link->up_us + (uint64_t)redis->url->check_ms * 1000;
+    link->wait_count = 0;
     link->probe_us =
         link->role->is_data && redis->url->wait != 0 ? link->up_us + SECOND_US : UINT64_MAX;
     rest_until(link, link->up_us + idle_us(link));
@@ -399,10 +404,13 @@ static void take_answer(struct rk_redis_link *link, const struct redisReply *rep
         rk_redis_answer(link, call, reply);
         return;
     }
-    if (call->kind == CALL_MARKER || call->kind == CALL_WAIT)
+    if (call->kind == CALL_MARKER || call->kind == CALL_WAIT ||
+        call->kind == CALL_REPLICATION)
         rk_redis_wait_read(link, call, reply);
     else if (call->kind == CALL_SENTINELS)
         rk_redis_sentinels_read(redis, reply);
+    else if (call->kind == CALL_REPLICAS)
+        rk_redis_sentinel_replicas_read(link, reply);
     else if (call->kind == CALL_OWNER && link == redis->guide)
         rk_redis_map_owner_read(link, reply);
     else if (call->kind == CALL_OWNER)
@@ -480,8 +488,7 @@ void rk_redis_link_read(struct rk_redis_link *link)
 /* How long silence may last beyond what is overdue: WAIT holds up what comes behind it. */
 static uint64_t stuck_us(const struct rk_redis_link *link)
 {
-    const struct rk_redis_url *url = link->redis->url;
-    return STUCK_US + (url->wait != 0 ? (uint64_t)url->wait_ms * 1000 : 0);
+    return STUCK_US + (uint64_t)rk_redis_wait_ms(link->redis) * 1000;
 }
 
 /* Bytes that the server's kernel has not acknowledged. */

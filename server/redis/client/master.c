@@ -30,7 +30,6 @@ static void up(struct rk_redis_link *link)
     }
     note_process(link);
     if (link->listener != NULL) rk_redis_link_start(link->listener, 0);
-    rk_redis_link_address(link->server.address, sizeof(link->server.address), link);
     rk_redis_log(redis, RK_REDIS_INFO, "connected to the master %s, %s %s, run id %.8s",
                  link->server.address, link->server.is_valkey ? "Valkey" : "Redis",
                  link->server.version[0] != '\0' ? link->server.version

@@ -87,7 +87,8 @@ static void retry(struct rk_redis_link *link, enum rk_redis_level level, const c
     if (link->role->is_data) rk_redis_ask_guide(link->redis);
 }
 
-/* A single server that has restarted empty cannot be told from another empty one. */
+/* Where judge_owner allows it. A single server that has restarted empty cannot be told
+ * from another empty one. */
 static bool may_claim(const struct rk_redis_link *link)
 {
     const struct rk_redis *redis = link->redis;
@@ -100,9 +101,8 @@ static void judge(struct rk_redis_link *link, struct rk_slice owner)
 {
     struct rk_redis *redis = link->redis;
     char reason[RK_REDIS_TEXT_MAX] = "";
-    enum rk_redis_owner verdict =
-        owner.size == 0 ? RK_REDIS_OWNER_US
-                        : redis->io.judge_owner(reason, redis->io.context, owner);
+    enum rk_redis_owner verdict = redis->io.judge_owner(
+        reason, redis->io.context, owner, link->role->is_data ? &link->server : NULL);
     if (verdict == RK_REDIS_OWNER_OTHER) {
         if (link->role->is_data) rk_redis_identity_reject(redis, reason);
         retry(link, RK_REDIS_ERROR, reason);

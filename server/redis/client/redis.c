@@ -413,6 +413,7 @@ enum rk_status rk_redis_new(struct rk_redis **out, const struct rk_redis_options
     redis->url = options->url;
     redis->io = options->io;
     redis->allows_eviction = options->allows_eviction;
+    redis->maxmemory = options->maxmemory;
     rk_random_init(&redis->random, options->seed);
     rk_heap_init(&redis->timers, timer_before);
     rk_list_init(&redis->idle);

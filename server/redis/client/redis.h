@@ -46,13 +46,16 @@ struct rk_redis_server {
     char version[16];
     char policy[24];      /* maxmemory-policy; "" if it may not be read */
     char fsync[12];       /* appendfsync; "" if it may not be read */
-    uint64_t maxmemory;   /* 0: no bound */
+    uint64_t maxmemory;   /* 0: no limit, or an unknown one */
     uint64_t memory_used; /* that counts towards it */
     uint64_t key_count;   /* of database 0; 0 if it may not be read */
     uint32_t replicas;    /* connected to it */
     bool is_valkey;
     bool scripts_lack_info; /* but connections have it; see rk_redis_note_scripts */
+    bool hides_maxmemory;   /* `maxmemory` is that of rk_redis_options instead */
     bool is_aof;            /* appendonly yes; false, too, if it may not be read */
+    bool is_aof_incomplete; /* it was turned on, and its first rewrite has not finished */
+    bool skips_fsync_in_rewrite; /* no-appendfsync-on-rewrite yes */
 };
 
 enum rk_redis_owner { RK_REDIS_OWNER_US, RK_REDIS_OWNER_OTHER, RK_REDIS_OWNER_UNDECIDED };
@@ -79,11 +82,17 @@ struct rk_redis_io {
     bool (*has_space)(void *context);
     /* Whether data with this `cluster` in rukun:meta may be used, and if not, the reason. A
      * new connection carries no command before that is decided; see identity.h. It must
-     * not call this header. NULL: every server is used. */
+     * not call this header. An empty `owner` asks whether the server may be claimed.
+     * `server` is what it has reported, or NULL. NULL: every server is used. */
     enum rk_redis_owner (*judge_owner)(char reason[RK_REDIS_TEXT_MAX], void *context,
-                                       struct rk_slice owner);
+                                       struct rk_slice owner,
+                                       const struct rk_redis_server *server);
     /* rk_redis_rejection has got a reason. Required with judge_owner. */
     void (*rejected)(void *context);
+    /* Why a master with this configuration must get no commands, or "". Called within
+     * functions of this header, which it must not call. May be NULL. */
+    void (*judge_server)(char reason[RK_REDIS_TEXT_MAX], void *context,
+                         const struct rk_redis_server *server);
 };
 
 struct rk_redis_options {
@@ -93,6 +102,7 @@ struct rk_redis_options {
     const struct rk_redis_url *url; /* borrowed until rk_redis_free */
     const char *client_name;        /* CLIENT SETNAME; NULL: none. Copied */
     uint64_t seed;                  /* of the jitter in pauses */
+    uint64_t maxmemory;             /* of a master that reports none; 0: unknown */
     bool allows_eviction;           /* a master that can evict data still gets commands */
     struct rk_redis_io io;
 };
@@ -101,6 +111,11 @@ struct rk_redis_options {
 #define RK_REDIS_FULL_TEXT                                                                 \
     "Redis is full (OOM); consume or purge messages, delete cache entries, drop "          \
     "unused topics, or raise maxmemory"
+
+/* For an unconfirmed write whose `replicas` is -1. */
+#define RK_REDIS_UNCONFIRMED_TEXT                                                          \
+    "the write was applied, but the connection to Redis was lost or the deadline passed "  \
+    "before replication was confirmed; a failover may lose the write"
 
 struct rk_redis_result {
     /* RK_OK: reply is Redis's answer, never an error reply.
@@ -120,7 +135,16 @@ struct rk_redis_result {
      * then the write is on the master only, and the caller decides what that is worth.
      * -1: not asked for, or the answer to WAIT never came. */
     int32_t replicas;
+    uint32_t required_replicas; /* that had to confirm the write */
 };
+
+/* Whether Redis has executed the command, but a failover could still undo it. */
+static inline bool rk_redis_is_unconfirmed(const struct rk_redis_result *result)
+{
+    return result->status == RK_OK && result->required_replicas != 0 &&
+           result->replicas < (int32_t)result->required_replicas;
+}
+
 typedef void rk_redis_done(void *context, const struct rk_redis_result *result);
 
 /* For both kinds of command. A zeroed one with done set is right for most. */
@@ -135,8 +159,10 @@ struct rk_redis_ask {
     bool is_urgent;    /* for a while, few bulk commands are sent ahead of others */
     bool is_optional;  /* it fails instead of waiting for a missing shard; see shards.h */
     bool is_impatient; /* it fails at the first LOADING, BUSY, MISCONF or NOREPLICAS */
-    uint32_t wait_replicas; /* WAIT for so many replicas before done, 0: none */
-    uint32_t node;          /* 1 to rk_redis_node_count: that master instead of the key's */
+    /* WAIT for so many replicas before done. 0: none. It can be RK_REDIS_WAIT_ALL if the
+     * URL's `wait` is. */
+    uint32_t wait_replicas;
+    uint32_t node; /* 1 to rk_redis_node_count: that master instead of the key's */
     /* The expected size of the reply. Above RK_REDIS_REPLY_SMALL, few such commands are in
      * flight at a time, and later commands overtake those that wait. */
     uint32_t reply_size;
@@ -284,6 +310,10 @@ enum rk_redis_reading {
  * its size. That is 0 if the scripts of the key's master can run INFO. */
 size_t rk_redis_memory_reading(char out[RK_REDIS_READING_SIZE], struct rk_redis *redis,
                                struct rk_slice key, enum rk_redis_reading kind);
+/* The replicas that a write to the master of that number waits for now. */
+uint32_t rk_redis_wait_count(const struct rk_redis *redis, uint32_t number);
+/* How long a WAIT can delay a command; 0 if writes wait for no replica now. */
+uint32_t rk_redis_wait_ms(const struct rk_redis *redis);
 /* Whether keys of one call may have different masters. */
 bool rk_redis_is_cluster(const struct rk_redis *redis);
 bool rk_redis_has_reserves(const struct rk_redis *redis); /* `reserve` in its URL */

@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "redis/client/identity.h"
 #include "redis/client/redis.h"
+#include "redis/client/replicas.h"
 #include "redis/client/reply.h"
 
 #include <netinet/in.h>
@@ -47,9 +48,11 @@ enum call_kind {
     CALL_AUTH,
     CALL_SELECT,
     CALL_INFO,
-    CALL_MODE,   /* INFO, of a guide or a pub/sub connection */
-    CALL_MEMORY, /* INFO memory, for headroom.c */
+    CALL_MODE,        /* INFO, of a guide or a pub/sub connection */
+    CALL_MEMORY,      /* INFO memory, for headroom.c */
+    CALL_REPLICATION, /* INFO replication, for replicas.h */
     CALL_FSYNC,
+    CALL_NODE_TIMEOUT,
     CALL_ROLE,
     CALL_OWNER,  /* see identity.h */
     CALL_NAME,   /* the last of the greeting */
@@ -57,6 +60,7 @@ enum call_kind {
     CALL_WAIT,
     CALL_GUIDE,
     CALL_SENTINELS,
+    CALL_REPLICAS, /* SENTINEL REPLICAS */
 };
 
 enum call_place {
@@ -87,7 +91,8 @@ struct rk_redis_call {
     uint32_t slot;
     uint32_t node;
     uint32_t wait_replicas;
-    uint32_t large_size; /* of the expected reply; 0 if it is small */
+    uint32_t required_replicas; /* what that meant when the call was last sent */
+    uint32_t large_size;        /* of the expected reply; 0 if it is small */
     uint32_t arg_count;
     uint32_t batch_reply_size; /* 0: it is never part of a batch */
     uint32_t batch_count;      /* of the first call of a batch: its calls, which follow in
@@ -202,8 +207,10 @@ struct rk_redis_link {
     uint64_t pinged_us; /* while pushing: when PING left, 0: answered */
     uint64_t facts_us;  /* when its configuration is read again */
     struct rk_redis_headroom headroom;
-    uint32_t wait_most;        /* asked for by commands since the last flush */
-    uint32_t wait_slot;        /* of the last of them */
+    uint32_t wait_most;  /* asked for by commands since the last flush */
+    uint32_t wait_slot;  /* of the last of them */
+    uint32_t wait_count; /* of WAIT commands in flight */
+    struct rk_redis_replicas replicas;
     enum marker_result marker; /* for the WAIT whose response is next */
     struct {
         const struct rk_redis_script *script;
@@ -215,8 +222,9 @@ struct rk_redis_link {
         run_before[sizeof(((struct rk_redis_server *)0)->run_id)]; /* when it was up last */
     bool is_replica;
     bool is_cluster_down; /* its last response to a command with a key said so */
-    bool lacks_replicas;  /* its last WAIT found fewer than the URL requires */
-    uint64_t probe_us;    /* when it next sends a WAIT of its own */
+    bool lacks_replicas;  /* its last WAIT found fewer than are required */
+    bool is_unfit;        /* its configuration can lose data, so it gets no commands */
+    uint64_t probe_us;    /* when it next checks its replicas */
     char impairment[RK_REDIS_TEXT_MAX]; /* see impairment.c; "": none */
     uint32_t own_slot; /* its slot with the lowest tag; CALL_ANY_SLOT: none is known */
     struct rk_redis_link *listener; /* of a master's shard channels; owned, may be NULL */
@@ -249,6 +257,7 @@ struct rk_redis {
     struct rk_redis_io io;
     char *client_name; /* or NULL */
     bool allows_eviction;
+    uint64_t maxmemory; /* see rk_redis_options */
     struct rk_random random;
     struct rk_trust *trust; /* NULL: no TLS */
     struct event *flush_event;
@@ -279,6 +288,7 @@ struct rk_redis {
     uint64_t guide_due_us;       /* when it asks again; 0: when told to */
     struct rk_redis_sentinel sentinels[RK_REDIS_ADDRESSES_MAX];
     uint32_t sentinel_count;
+    uint32_t sentinel_total; /* in the group, as the last one reported; 0: unknown */
     uint32_t guide_failures; /* since a Sentinel last named the master */
     uint32_t *tags;          /* by slot, if rk_redis_has_slots; see rk_redis_slot_key */
 
@@ -351,9 +361,9 @@ void rk_redis_route(struct rk_redis *redis, struct rk_redis_call *call);
 /* The reply to a user's call, which is out of link->sent. */
 void rk_redis_answer(struct rk_redis_link *link, struct rk_redis_call *call,
                      const struct redisReply *reply);
-/* Completes the calls that were held for that WAIT. */
-void rk_redis_answer_wait(struct rk_redis_link *link, const struct rk_redis_call *wait,
-                          int32_t replicas);
+/* Completes the held calls up to that sent_number. */
+void rk_redis_answer_held(struct rk_redis_link *link, uint64_t sent_number,
+                          int32_t replicas, uint32_t required);
 /* The connection on which it was sent is gone. */
 void rk_redis_lose(struct rk_redis *redis, struct rk_redis_call *call, const char *reason);
 /* Its timer: the end of a pause, or its deadline. */
@@ -390,20 +400,22 @@ void rk_redis_link_address(char *out, size_t size, const struct rk_redis_link *l
 bool rk_redis_link_is_lost(const struct rk_redis *redis, const struct rk_redis_link *link);
 
 /* impairment.c */
-bool rk_redis_link_evicts(const struct rk_redis_link *link);
-/* Updates link->impairment from the policy and the replicas, and postpones the waiting
- * calls that it blocks. True: it has changed, so queued calls may be able to leave. */
+/* Updates link->impairment from the configuration and the replicas, and postpones the
+ * waiting calls that it blocks. True: it has changed, so queued calls may be able to leave.
+ */
 bool rk_redis_link_judge(struct rk_redis_link *link);
 /* Whether the master is connected, but too impaired for the call. */
 bool rk_redis_link_blocks(const struct rk_redis_link *link,
                           const struct rk_redis_call *call);
 
 /* wait.c */
-/* Asks for a WAIT if none has told the number of replicas lately. */
+/* Checks the replicas if that is due. */
 void rk_redis_wait_probe(struct rk_redis_link *link, uint64_t now);
 /* Sends one WAIT for all earlier commands. Without memory, link->wait_most stays set. */
 void rk_redis_wait_send(struct rk_redis_link *link);
-/* Takes the reply to CALL_MARKER or CALL_WAIT. */
+/* Acts on a change of link->replicas. */
+void rk_redis_wait_recount(struct rk_redis_link *link);
+/* Takes the reply to CALL_MARKER, CALL_WAIT or CALL_REPLICATION. */
 void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *call,
                         const struct redisReply *reply);
 
@@ -442,7 +454,10 @@ void rk_redis_link_is_up(struct rk_redis_link *link);
 /* Takes what came in: replies to what was sent, and messages. */
 void rk_redis_link_read(struct rk_redis_link *link);
 
-/* headroom.c: takes the reply to CALL_MEMORY. */
+/* headroom.c */
+/* Takes the memory use and its limit from a response to INFO. */
+void rk_redis_headroom_read_info(struct rk_redis_link *link, struct rk_slice info);
+/* Takes the reply to CALL_MEMORY. */
 void rk_redis_headroom_read(struct rk_redis_link *link, const struct redisReply *reply);
 
 /* greet.c */
@@ -493,6 +508,9 @@ extern const struct link_role rk_redis_sentinel_role;
 extern const struct link_role rk_redis_cluster_role;
 /* Takes the reply to CALL_SENTINELS. */
 void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply);
+/* Takes the reply to CALL_REPLICAS. */
+void rk_redis_sentinel_replicas_read(struct rk_redis_link *link,
+                                     const struct redisReply *reply);
 /* Asks anew, soon: what is known seems to be wrong. Nothing for a single server. */
 void rk_redis_ask_guide(struct rk_redis *redis);
 /* Reads one element of a response to CLUSTER SLOTS. False: it is malformed. */

@@ -369,6 +369,7 @@ static uint64_t take_number(struct rk_slice info, const char *name)
 void rk_redis_read_memory(struct rk_redis_server *server, struct rk_slice info)
 {
     server->maxmemory = take_number(info, "maxmemory");
+    server->hides_maxmemory = rk_redis_info_field(info, "maxmemory").size == 0;
     uint64_t used = take_number(info, "used_memory");
     uint64_t uncounted = take_number(info, "mem_not_counted_for_evict");
     server->memory_used = used > uncounted ? used - uncounted : 0;

@@ -66,7 +66,7 @@ struct rk_slice rk_redis_info_field(struct rk_slice info, const char *name);
 /* Fills what INFO tells, leaving address alone; *is_replica and *is_loading as well. */
 void rk_redis_read_info(struct rk_redis_server *server, struct rk_slice info,
                         bool *is_replica, bool *is_loading);
-/* Sets only maxmemory and memory_used, for which INFO memory is enough. */
+/* Sets only the members about memory, for which INFO memory is enough. */
 void rk_redis_read_memory(struct rk_redis_server *server, struct rk_slice info);
 
 static inline struct rk_slice rk_redis_text(const struct redisReply *reply)

@@ -49,9 +49,18 @@ static void discover(struct rk_redis *redis, struct rk_slice host, struct rk_sli
 /* An error is ignored, because the Sentinel user may lack this permission. */
 void rk_redis_sentinels_read(struct rk_redis *redis, const struct redisReply *reply)
 {
-    for (size_t i = 0; reply->type == REDIS_REPLY_ARRAY && i < reply->elements; i++)
+    if (reply->type != REDIS_REPLY_ARRAY) return;
+    redis->sentinel_total = (uint32_t)reply->elements + 1;
+    for (size_t i = 0; i < reply->elements; i++)
         discover(redis, rk_redis_field(reply->element[i], "ip"),
                  rk_redis_field(reply->element[i], "port"));
+}
+
+void rk_redis_sentinel_replicas_read(struct rk_redis_link *link,
+                                     const struct redisReply *reply)
+{
+    rk_redis_replicas_read_sentinel(link, reply);
+    rk_redis_wait_recount(link->redis->nodes[0]);
 }
 
 /* Returns whether the link leads to a discovered Sentinel. */
@@ -95,6 +104,9 @@ static void up(struct rk_redis_link *link)
             (const char *const[]){"SENTINEL", "get-master-addr-by-name", master}) ||
         !rk_redis_link_say(link, CALL_SENTINELS, 3,
                            (const char *const[]){"SENTINEL", "sentinels", master}) ||
+        (link->redis->url->wait == RK_REDIS_WAIT_ALL &&
+         !rk_redis_link_say(link, CALL_REPLICAS, 3,
+                            (const char *const[]){"SENTINEL", "replicas", master})) ||
         !rk_redis_link_shout(link, 2,
                              (const char *const[]){"SUBSCRIBE", "+switch-master"}) ||
         !rk_redis_link_shout(link, 2, (const char *const[]){"SUBSCRIBE", "+sentinel"}))
@@ -139,6 +151,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
     memcpy(master->host, host.data, host.size);
     master->host[host.size] = '\0';
     master->port = (uint16_t)port;
+    master->replicas = (struct rk_redis_replicas){.counted_count = 0};
     rk_redis_owner_note_sentinel(redis, master);
     rk_redis_link_start(master, 0);
     rk_redis_pubsub_move(redis, "another server became the master");

@@ -87,10 +87,10 @@ const char *rk_redis_outage(const struct rk_redis *redis)
     return reason;
 }
 
-const char *rk_redis_eviction(const struct rk_redis *redis)
+const char *rk_redis_unfitness(const struct rk_redis *redis)
 {
     for (uint32_t i = 0; i < redis->node_count; i++)
-        if (!rk_redis_link_evicts(redis->nodes[i])) return "";
+        if (redis->nodes[i]->state != LINK_UP || !redis->nodes[i]->is_unfit) return "";
     return redis->node_count > 0 ? redis->nodes[0]->impairment : "";
 }
 
@@ -113,5 +113,5 @@ struct rk_slice rk_redis_shard_key(char out[RK_REDIS_OWN_KEY_SIZE],
 /* A command can be behind a WAIT. */
 uint32_t rk_redis_patience_ms(const struct rk_redis *redis)
 {
-    return PATIENCE_MS + (redis->url->wait != 0 ? redis->url->wait_ms : 0);
+    return PATIENCE_MS + rk_redis_wait_ms(redis);
 }

@@ -26,8 +26,8 @@ void rk_redis_shard_describe(struct rk_redis_shard *out, const struct rk_redis *
 bool rk_redis_is_missing(const struct rk_redis *redis, struct rk_slice key);
 /* Why no master serves requests, or "" if any does. Lent until the next iteration. */
 const char *rk_redis_outage(const struct rk_redis *redis);
-/* The reason if every master can evict data, or else "". */
-const char *rk_redis_eviction(const struct rk_redis *redis);
+/* The reason if the configuration of every master can lose data, or else "". */
+const char *rk_redis_unfitness(const struct rk_redis *redis);
 /* Whether all masters are connected, and no shard is missing. */
 bool rk_redis_is_whole(const struct rk_redis *redis);
 /* A key with that name on the master. All nodes choose the same one, which changes only

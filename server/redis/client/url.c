@@ -314,6 +314,7 @@ static void set_defaults(struct rk_redis_url *url)
     url->user = url->password = url->sentinel_user = url->sentinel_password = "";
     url->master = url->prefix = url->ca = url->cert = url->key = url->server_name = "";
     url->timeout_ms = RK_REDIS_TIMEOUT_MS;
+    url->wait = RK_REDIS_WAIT_ALL;
     url->wait_ms = RK_REDIS_WAIT_MS;
     url->check_ms = RK_REDIS_CHECK_MS;
 }

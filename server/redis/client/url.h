@@ -31,6 +31,8 @@ enum {
     RK_REDIS_CHECK_MS = 30000, /* unless check-ms says otherwise */
 };
 
+#define RK_REDIS_WAIT_ALL UINT32_MAX /* the URL has no `wait`; see replicas.h */
+
 enum rk_redis_kind { RK_REDIS_SINGLE, RK_REDIS_SENTINEL, RK_REDIS_CLUSTER };
 
 struct rk_redis_address {
@@ -57,7 +59,7 @@ struct rk_redis_url {
     const char *key;    /* "": in the file of cert */
     const char *server_name; /* to expect in certificates; "": the host connected to */
     uint32_t timeout_ms;     /* of a command that names no deadline */
-    uint32_t wait;           /* replicas that a write waits for; 0: none */
+    uint32_t wait;           /* replicas that a write waits for, or RK_REDIS_WAIT_ALL */
     uint32_t wait_ms;        /* how long at most */
     uint32_t check_ms;       /* between two looks at a master's configuration */
     bool has_reserves;       /* see queue_reserve.lua */

@@ -1,11 +1,14 @@
-/* Confirms replication with WAIT.
+/* Confirms replication with WAIT. replicas.h says for how many replicas.
  *
  * Since Redis 7.2, WAIT covers the replication stream only up to the connection's own last
  * write. A retry or a duplicate writes nothing, but its response relies on a write of
  * another connection. A marker write therefore precedes each WAIT.
  *
  * Each WAIT also tells whether the master has enough replicas. An idle or impaired master
- * gets no writes, so its link sends a WAIT of its own as a probe. */
+ * gets no writes, so its link sends a WAIT of its own as a probe.
+ *
+ * With `wait` in the URL, a write fails if its WAIT is short. Otherwise it stays held until
+ * a probe succeeds, the missing replica stops counting, or its deadline passes. */
 #include "redis/client/redis_internal.h"
 
 #include <stdio.h>
@@ -15,6 +18,11 @@ enum { REDIRECTS_MAX = 8, PROBE_PAUSE_US = 250000 };
 /* A full Redis checks only the first write, and accepts a DEL. */
 static const char MARKER[] = "redis.call('DEL',KEYS[1]) redis.call('SET',KEYS[1],'') "
                              "return redis.call('DEL',KEYS[1])";
+
+static bool waits_for_all(const struct rk_redis_link *link)
+{
+    return link->redis->url->wait == RK_REDIS_WAIT_ALL;
+}
 
 static bool is_foreign(const struct rk_redis_link *link, uint32_t slot)
 {
@@ -28,11 +36,22 @@ static bool send_pair(struct rk_redis_link *link, uint32_t replicas, uint32_t sl
     (void)rk_redis_slot_key(key, link->redis, slot, "wait");
     (void)snprintf(count, sizeof(count), "%u", replicas);
     (void)snprintf(ms, sizeof(ms), "%u", link->redis->url->wait_ms);
-    return (!is_foreign(link, slot) ||
-            rk_redis_link_say(link, CALL_SKIP, 1, (const char *const[]){"ASKING"})) &&
-           rk_redis_link_say(link, CALL_MARKER, 4,
-                             (const char *const[]){"EVAL", MARKER, "1", key}) &&
-           rk_redis_link_say(link, CALL_WAIT, 3, (const char *const[]){"WAIT", count, ms});
+    if ((is_foreign(link, slot) &&
+         !rk_redis_link_say(link, CALL_SKIP, 1, (const char *const[]){"ASKING"})) ||
+        !rk_redis_link_say(link, CALL_MARKER, 4,
+                           (const char *const[]){"EVAL", MARKER, "1", key}) ||
+        !rk_redis_link_say(link, CALL_WAIT, 3, (const char *const[]){"WAIT", count, ms}))
+        return false;
+    RK_CONTAINER(link->sent.prev, struct rk_redis_call, link_in)->wait_replicas = replicas;
+    link->wait_count++;
+    return true;
+}
+
+static void probe_by(struct rk_redis_link *link, uint64_t at_us)
+{
+    if (at_us < link->probe_us) link->probe_us = at_us;
+    if (link->probe_us < link->timer.at_us)
+        rk_redis_wake_at(link->redis, &link->timer, link->probe_us);
 }
 
 void rk_redis_wait_send(struct rk_redis_link *link)
@@ -43,26 +62,48 @@ void rk_redis_wait_send(struct rk_redis_link *link)
 void rk_redis_wait_probe(struct rk_redis_link *link, uint64_t now)
 {
     if (now < link->probe_us) return;
-    link->probe_us = now + SECOND_US + (uint64_t)link->redis->url->wait_ms * 1000;
-    if (!link->is_leaving) (void)send_pair(link, link->redis->url->wait, link->own_slot);
+    uint32_t required = rk_redis_replicas_required(link);
+    link->probe_us = now + SECOND_US;
+    if (link->is_leaving) return;
+    /* A server that has hidden its run ID allows no INFO. */
+    if (waits_for_all(link) && link->server.run_id[0] != '\0')
+        (void)rk_redis_link_say(link, CALL_REPLICATION, 2,
+                                (const char *const[]){"INFO", "replication"});
+    if (required != 0 && link->wait_count == 0)
+        (void)send_pair(link, required, link->own_slot);
 }
 
-/* A probe blocks the connection while replicas are missing. Reads run in the pauses. */
-static void count_replicas(struct rk_redis_link *link, long long replicas)
+static void note_lack(struct rk_redis_link *link, bool lacks_replicas)
 {
-    const struct rk_redis_url *url = link->redis->url;
-    if (url->wait == 0) return;
-    bool lacks_replicas = replicas < (long long)url->wait;
-    link->probe_us = link->last_in_us + (lacks_replicas ? PROBE_PAUSE_US : SECOND_US);
-    if (link->probe_us < link->timer.at_us)
-        rk_redis_wake_at(link->redis, &link->timer, link->probe_us);
-    if (lacks_replicas == link->lacks_replicas) return;
     link->lacks_replicas = lacks_replicas;
     if (rk_redis_link_judge(link)) rk_redis_drain_queue(link->redis);
 }
 
+void rk_redis_wait_recount(struct rk_redis_link *link)
+{
+    if (link->state != LINK_UP || !waits_for_all(link)) return;
+    if (link->replicas.is_syncing) probe_by(link, rk_redis_now() + PROBE_PAUSE_US);
+    if (rk_redis_replicas_required(link) != 0) return;
+    note_lack(link, false);
+    rk_redis_answer_held(link, link->sent_number, 0, 0);
+}
+
+/* A probe blocks the connection while replicas are missing. Reads run in the pauses. */
+static void count_replicas(struct rk_redis_link *link, bool lacks_replicas)
+{
+    if (link->redis->url->wait == 0) return;
+    if (lacks_replicas) {
+        link->probe_us = link->last_in_us + PROBE_PAUSE_US;
+        probe_by(link, link->probe_us);
+    }
+    /* Each Sentinel has a vote on the missing replica. */
+    if (lacks_replicas && waits_for_all(link) && !rk_redis_is_cluster(link->redis))
+        rk_redis_ask_guide(link->redis);
+    if (lacks_replicas || link->lacks_replicas) note_lack(link, lacks_replicas);
+}
+
 /* The marker's slot is moving away, so another slot of this master has to serve. */
-static bool send_again(struct rk_redis_link *link)
+static bool send_again(struct rk_redis_link *link, uint32_t replicas)
 {
     if (rk_list_is_empty(&link->held) || !rk_redis_is_cluster(link->redis)) return false;
     struct rk_redis_call *first =
@@ -72,7 +113,7 @@ static bool send_again(struct rk_redis_link *link)
     for (uint32_t i = 0; i < RK_REDIS_SLOTS; i++)
         if (!is_foreign(link, i) && rk_random_below(&link->redis->random, ++own_count) == 0)
             slot = i;
-    return send_pair(link, first->wait_replicas, slot);
+    return send_pair(link, replicas, slot);
 }
 
 static enum marker_result result_of(const struct redisReply *reply)
@@ -84,17 +125,49 @@ static enum marker_result result_of(const struct redisReply *reply)
                                                                 : MARKER_REJECTED;
 }
 
+static void take_count(struct rk_redis_link *link, const struct rk_redis_call *wait,
+                       int32_t replicas)
+{
+    uint32_t required = wait->wait_replicas;
+    if (waits_for_all(link) && rk_redis_replicas_required(link) < required)
+        required = rk_redis_replicas_required(link);
+    bool is_short = replicas < (int32_t)required;
+    count_replicas(link, is_short);
+    if (is_short && waits_for_all(link)) return;
+    if (link->marker == MARKER_WRITTEN)
+        rk_redis_answer_held(link, wait->sent_number, replicas, required);
+    else if (link->marker == MARKER_REJECTED || !send_again(link, wait->wait_replicas))
+        rk_redis_answer_held(link, wait->sent_number, 0, required);
+}
+
 void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *call,
                         const struct redisReply *reply)
 {
-    if (call->kind == CALL_WAIT && reply->type == REDIS_REPLY_INTEGER)
-        count_replicas(link, reply->integer);
-    if (call->kind == CALL_MARKER)
+    if (call->kind == CALL_MARKER) {
         link->marker = result_of(reply);
-    else if (reply->type != REDIS_REPLY_INTEGER)
-        rk_redis_answer_wait(link, call, -1);
-    else if (link->marker == MARKER_WRITTEN)
-        rk_redis_answer_wait(link, call, (int32_t)reply->integer);
-    else if (link->marker == MARKER_REJECTED || !send_again(link))
-        rk_redis_answer_wait(link, call, 0);
+    } else if (call->kind == CALL_REPLICATION) {
+        if (rk_redis_is_text(reply))
+            rk_redis_replicas_read_info(link, rk_redis_text(reply));
+        rk_redis_wait_recount(link);
+    } else {
+        link->wait_count--;
+        if (reply->type == REDIS_REPLY_INTEGER)
+            take_count(link, call, (int32_t)reply->integer);
+        else
+            rk_redis_answer_held(link, call->sent_number, -1, call->wait_replicas);
+    }
+}
+
+uint32_t rk_redis_wait_ms(const struct rk_redis *redis)
+{
+    for (uint32_t i = 0; i < redis->node_count; i++)
+        if (rk_redis_replicas_required(redis->nodes[i]) != 0) return redis->url->wait_ms;
+    return 0;
+}
+
+uint32_t rk_redis_wait_count(const struct rk_redis *redis, uint32_t number)
+{
+    if (number != 0 && number <= redis->node_count)
+        return rk_redis_replicas_required(redis->nodes[number - 1]);
+    return redis->url->wait != RK_REDIS_WAIT_ALL ? redis->url->wait : 0;
 }

@@ -263,9 +263,9 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
     }
 }
 
-static bool is_temporary_failure(const struct rk_redis_result *result, uint32_t wait)
+static bool is_temporary_failure(const struct rk_redis_result *result)
 {
-    if (result->status == RK_OK) return wait != 0 && result->replicas < (int32_t)wait;
+    if (result->status == RK_OK) return rk_redis_is_unconfirmed(result);
     return result->status == RK_EUNAVAILABLE || result->status == RK_EUNKNOWN ||
            result->status == RK_EFULL;
 }
@@ -273,7 +273,6 @@ static bool is_temporary_failure(const struct rk_redis_result *result, uint32_t 
 static void heard(void *context, const struct rk_redis_result *result)
 {
     struct rk_ask *call = context;
-    uint32_t wait = call->awaits_replicas ? call->store->wait : 0;
     call->redis_id = 0;
     rk_arena_reset(&call->store->replies);
     rk_ask_fallback *fallback = call->fallback;
@@ -281,29 +280,27 @@ static void heard(void *context, const struct rk_redis_result *result)
     call->patience_ms = 0;
     call->last_status = result->status;
     if (call->request.op == RK_OP_QUEUE_CONSUME && result->status == RK_OK &&
-        is_temporary_failure(result, wait) && rk_consume_unconfirmed(call, result))
+        is_temporary_failure(result) && rk_consume_unconfirmed(call, result))
         return;
-    if (fallback != NULL && is_temporary_failure(result, wait) && fallback(call)) return;
+    if (fallback != NULL && is_temporary_failure(result) && fallback(call)) return;
     if (call->request.op == RK_OP_QUEUE_CONSUME && result->status == RK_EUNKNOWN &&
         rk_consume_unanswered(call))
         return;
     if (result->status != RK_OK)
         fail_as(call, result);
-    else if (wait != 0 && !call->is_write && result->replicas < (int32_t)wait)
+    else if (!rk_redis_is_unconfirmed(result))
+        call->answered(call, result->reply);
+    else if (!call->is_write)
         rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
                     "fewer than %" PRIu32 " Redis replicas have confirmed the outbox",
-                    wait);
-    else if (wait != 0 && result->replicas < 0)
-        rk_ask_fail(call, RK_EUNKNOWN, NULL,
-                    "the write was applied, but the connection to Redis was lost before "
-                    "replication was confirmed; a failover may lose the write");
-    else if (wait != 0 && (uint32_t)result->replicas < wait)
+                    result->required_replicas);
+    else if (result->replicas < 0)
+        rk_ask_fail(call, RK_EUNKNOWN, NULL, RK_REDIS_UNCONFIRMED_TEXT);
+    else
         rk_ask_fail(call, RK_EUNKNOWN, NULL,
                     "the write was applied, but only %" PRId32 " of %" PRIu32
                     " replicas acknowledged it; a failover may lose the write",
-                    result->replicas, wait);
-    else
-        call->answered(call, result->reply);
+                    result->replicas, result->required_replicas);
 }
 
 /* --- scripts ----------------------------------------------------------------------- */

@@ -53,6 +53,7 @@ struct rk_store_memory {
     bool is_full;                 /* some server rejects cache writes */
     bool has_reserves;            /* messages already hold what they need if they fail */
     bool is_policy_unknown;       /* some server does not say whether it evicts */
+    bool is_limit_unknown;        /* some server does not report its limit */
     bool scripts_lack_info;       /* some server allows INFO, but not in scripts */
 };
 

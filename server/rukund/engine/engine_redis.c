@@ -13,10 +13,10 @@
 
 const char *rk_redis_engine_rejection(const struct rk_redis_engine *engine)
 {
-    const char *eviction = rk_redis_eviction(engine->redis);
+    const char *unfitness = rk_redis_unfitness(engine->redis);
     const char *owner = rk_redis_rejection(engine->redis);
     if (owner[0] != '\0') return owner;
-    return eviction[0] != '\0' ? eviction : rk_store_refusal(engine->store);
+    return unfitness[0] != '\0' ? unfitness : rk_store_refusal(engine->store);
 }
 
 /* --- Redis speaks -------------------------------------------------------------------- */
@@ -47,16 +47,31 @@ static bool has_space(void *context)
 }
 
 static enum rk_redis_owner judge_owner(char reason[RK_REDIS_TEXT_MAX], void *context,
-                                       struct rk_slice owner)
+                                       struct rk_slice owner,
+                                       const struct rk_redis_server *server)
 {
-    const char *cluster = rk_redis_engine_cluster(context);
-    if (cluster[0] != '\0')
-        return rk_store_owner_check(reason, owner, cluster) ? RK_REDIS_OWNER_US
-                                                            : RK_REDIS_OWNER_OTHER;
-    (void)snprintf(
-        reason, RK_REDIS_TEXT_MAX,
-        "this node cannot check whose data Redis contains before it has joined a cluster");
-    return RK_REDIS_OWNER_UNDECIDED;
+    struct rk_redis_engine *engine = context;
+    const char *cluster = rk_redis_engine_cluster(engine);
+    if (owner.size == 0 && (cluster[0] != '\0' || engine->durability.cluster == 0))
+        return rk_redis_durability_may_claim(reason, &engine->durability, cluster, server)
+                   ? RK_REDIS_OWNER_US
+                   : RK_REDIS_OWNER_OTHER;
+    if (cluster[0] == '\0') {
+        (void)snprintf(reason, RK_REDIS_TEXT_MAX,
+                       "this node cannot check whose data Redis contains before it has "
+                       "joined a cluster");
+        return RK_REDIS_OWNER_UNDECIDED;
+    }
+    if (!rk_store_owner_check(reason, owner, cluster)) return RK_REDIS_OWNER_OTHER;
+    rk_redis_durability_note_claim(&engine->durability, cluster);
+    return RK_REDIS_OWNER_US;
+}
+
+static void judge_server(char reason[RK_REDIS_TEXT_MAX], void *context,
+                         const struct rk_redis_server *server)
+{
+    struct rk_redis_engine *engine = context;
+    rk_redis_durability_judge(reason, &engine->durability, server);
 }
 
 /* Cache requests that wait on the node have no command that could fail. */
@@ -197,9 +212,12 @@ static enum rk_status open_engine(struct rk_engine *base)
         .url = &engine->url,
         .client_name = engine->client_name,
         .seed = rk_random_next(base->random),
+        .maxmemory = base->config->redis_maxmemory,
         .io = {engine, rk_redis_engine_log, on_state, on_server, on_facts, has_space,
-               judge_owner, on_rejected},
+               judge_owner, on_rejected, judge_server},
     };
+    if (status == RK_OK)
+        status = rk_redis_durability_init(&engine->durability, base, &engine->url, &error);
     if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
     if (status == RK_OK) status = rk_redis_engine_open_caches(engine);
     if (status == RK_OK) status = rk_redis_engine_open_queues(engine);
@@ -234,8 +252,7 @@ static struct rk_redis_sources sources_of(const struct rk_engine *base)
                                      .caches = engine->caches,
                                      .store = engine->store,
                                      .locks = engine->locks,
-                                     .host = base->host,
-                                     .wait = engine->url.wait};
+                                     .host = base->host};
 }
 
 static void print_durability(struct rk_engine *base, struct rk_buf *out)

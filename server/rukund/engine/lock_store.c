@@ -510,13 +510,11 @@ static void parts_go_on(struct rk_lock_store *store, const struct redisReply *re
 static void write_answered(void *context, const struct rk_redis_result *result)
 {
     struct rk_lock_store *store = context;
-    bool is_short = store->wait != 0 && result->status == RK_OK &&
-                    (result->replicas < 0 || (uint32_t)result->replicas < store->wait);
+    bool is_short = rk_redis_is_unconfirmed(result);
     if (!is_done(store, result)) return;
     store->memory = (enum memory)number_of(result->reply, 2);
     if (is_short)
-        answer(store, RK_EUNKNOWN,
-               "fewer replicas acknowledged the write than wait= in --redis-url requires");
+        answer(store, RK_EUNKNOWN, "too few Redis replicas acknowledged the write");
     else if (store->step == STEP_WRITE)
         answer(store, RK_OK, "");
     else

@@ -11,6 +11,7 @@
 #include "redis/queues/store.h"
 #include "rukund/engine/engine.h"
 #include "rukund/engine/lock_store.h"
+#include "rukund/engine/redis_durability.h"
 #include "rukund/engine/redis_events.h"
 
 struct rk_redis_engine {
@@ -22,6 +23,7 @@ struct rk_redis_engine {
     struct rk_lock_store *locks;
     struct rk_route_audit *routes;
     struct rk_redis_events events;
+    struct rk_redis_durability durability;
     char client_name[RK_NODE_NAME_MAX + 8];
     bool is_verified;  /* Redis has shown since the last connect whose data it holds */
     bool is_verifying; /* cache requests wait for that */

@@ -33,6 +33,7 @@ void rk_redis_sum_memory(struct rk_store_memory *out, const struct rk_redis *red
         out->is_full |=
             server->maxmemory != 0 && server->memory_used > rk_redis_cache_limit(server);
         out->is_policy_unknown |= server->policy[0] == '\0';
+        out->is_limit_unknown |= server->hides_maxmemory && server->maxmemory == 0;
         out->scripts_lack_info |= server->scripts_lack_info;
     }
     if (!is_limited) out->used_size = out->max_size = 0;

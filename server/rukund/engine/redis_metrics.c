@@ -47,11 +47,19 @@ static struct durability durability_now(const struct rk_redis_sources *from)
     return least;
 }
 
+static uint32_t least_wait_count(const struct rk_redis *redis)
+{
+    uint32_t least = rk_redis_wait_count(redis, 1);
+    for (uint32_t i = 2; i <= rk_redis_node_count(redis); i++)
+        if (rk_redis_wait_count(redis, i) < least) least = rk_redis_wait_count(redis, i);
+    return least;
+}
+
 void rk_redis_print_durability(const struct rk_redis_sources *from, struct rk_buf *out)
 {
     struct durability durability = durability_now(from);
-    rk_buf_printf(out, "redis wait=%u aof=%s fsync=%s", from->wait, durability.aof,
-                  durability.fsync);
+    rk_buf_printf(out, "redis wait=%u aof=%s fsync=%s", least_wait_count(from->redis),
+                  durability.aof, durability.fsync);
 }
 
 static void print_durability_metric(const struct rk_redis_sources *from, struct rk_buf *out)
@@ -59,8 +67,8 @@ static void print_durability_metric(const struct rk_redis_sources *from, struct 
     static const char name[] = "rukun_redis_durability_info";
     struct durability durability = durability_now(from);
     rk_metrics_head(out, name);
-    rk_buf_printf(out, "%s{wait=\"%u\",aof=\"%s\",fsync=\"%s\"} 1\n", name, from->wait,
-                  durability.aof, durability.fsync);
+    rk_buf_printf(out, "%s{wait=\"%u\",aof=\"%s\",fsync=\"%s\"} 1\n", name,
+                  least_wait_count(from->redis), durability.aof, durability.fsync);
 }
 
 void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *out)

@@ -17,7 +17,6 @@ struct rk_redis_sources { /* all borrowed */
     struct rk_store *store;
     struct rk_lock_store *locks;
     struct rk_host *host;
-    uint32_t wait; /* replicas that must have a write */
 };
 
 /* What an answered write is worth, one line: the least that any master promises. */

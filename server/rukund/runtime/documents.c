@@ -369,6 +369,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services,
     struct rk_store_memory store = rk_engine_store_memory(engine);
     if (store.is_full) bool_field(out, "redis_full", true);
     if (store.is_policy_unknown) bool_field(out, "redis_policy_unknown", true);
+    if (store.is_limit_unknown) bool_field(out, "redis_maxmemory_unknown", true);
     if (store.scripts_lack_info) bool_field(out, "redis_scripts_lack_info", true);
     if (engine->ops->missing_shards != NULL) {
         member(out, "\"missing_shards\":[");

@@ -587,6 +587,7 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
                    "cluster.info:nodes:inodes_low",
                    "cluster.info:nodes:tls_unusable", "node.health:tls_problem",
                    "node.health:public_metrics", "node.health:redis_policy_unknown",
+                   "node.health:redis_maxmemory_unknown",
                    "node.health:redis_scripts_lack_info", "session.keepalive:last_fence",
                    "session.keepalive:locks", "session.keepalive:locks:fence",
                    "node.health:backlog:lost_segment", "node.health:backlog:problem",

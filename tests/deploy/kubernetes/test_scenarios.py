@@ -447,7 +447,8 @@ def every_pod_serves_sqs_with_the_same_access_key(release):
 @scenario
 def redis_engine(release):
     release.kubernetes.run("redis-server", "--daemonize", "yes", "--protected-mode", "no",
-                           "--appendonly", "yes", "--dir", release.directory)
+                           "--appendonly", "yes", "--appendfsync", "always",
+                           "--dir", release.directory)
     install(release, settings={"engine": "redis", "redis-url": "redis://10.244.0.1:6379"})
     lose_volume(release, 1, 3)
     resize(release, 1)

@@ -266,14 +266,14 @@ class Tap:
     """A way to a Redis that a test can make deaf: while is_muted, what Redis sends to those who
     subscribe is lost, and all connections live. before(data): called with what is about to be
     sent to Redis. before_reply(data): called with each reply to a command, which it can delay.
-    edit(data): returns what Redis receives instead."""
+    edit(data): returns what Redis receives instead, and edit_reply(data) what its client does."""
 
     def __init__(self, redis):
         self.redis = redis
         self.is_muted = False
         self.before = lambda data: None
         self.before_reply = lambda data: None
-        self.edit = lambda data: data
+        self.edit = self.edit_reply = lambda data: data
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.sockets = [self.listener]
@@ -297,7 +297,8 @@ class Tap:
                     of.append(True) if b"SUBSCRIBE" in data else self.before(data)) or True,
                     lambda data: self.edit(data))
                 self._run(self._pass_on, server, client, lambda data, of=subscribers: (
-                    not self.is_muted if of else self.before_reply(data) or True))
+                    not self.is_muted if of else self.before_reply(data) or True),
+                    lambda data: self.edit_reply(data))
         except OSError:
             pass
 

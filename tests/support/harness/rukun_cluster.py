@@ -40,6 +40,9 @@ SPREAD = ["--leader-placement", "spread"]  # for tests that need leaders on ever
 # Tests bootstrap many clusters, so they skip the wait. A variable, unlike a flag, also suits
 # the binaries of earlier releases.
 os.environ.setdefault("RUKUND_BOOTSTRAP_WAIT_MS", "1")
+# Most tests use a Redis without an append-only file, or empty it. Those of the default delete
+# this variable.
+os.environ.setdefault("RUKUND_REDIS_DURABILITY", "unchecked")
 
 
 class Answer:

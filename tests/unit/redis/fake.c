@@ -26,7 +26,7 @@ static bool greet(struct fake_link *link, const char *text)
         fake_write(link, head);
         fake_write(link, info);
         fake_write(link, "\r\n");
-    } else if (strcmp(text, "CONFIG GET appendfsync") == 0) {
+    } else if (strcmp(text, "CONFIG GET *append*") == 0) {
         fake_write(link, link->fake->fsync);
     } else if (strcmp(text, "ROLE") == 0) {
         fake_write(link, "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n");

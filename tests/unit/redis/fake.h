@@ -29,7 +29,7 @@ struct fake {
     uint32_t connects;
     uint32_t commands; /* beside the greeting */
     const char *info;  /* what it answers to INFO, */
-    const char *fsync; /* and to CONFIG GET appendfsync: the reply with its marks */
+    const char *fsync; /* and to CONFIG GET *append*: the reply with its marks */
     fake_command *command;
     void *context;
 };

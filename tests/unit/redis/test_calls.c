@@ -284,7 +284,7 @@ static void test_who_has_it_is_not_known(void **state)
 {
     static struct node node;
     static const char *const texts[] = {
-        [HANGS_UP] = "the write was applied, but the connection to Redis was lost before",
+        [HANGS_UP] = "the write was applied, but the connection to Redis was lost or",
         [TOO_FEW] = "the write was applied, but only 0 of 1 replicas acknowledged it",
     };
     (void)state;

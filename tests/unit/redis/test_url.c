@@ -63,7 +63,7 @@ static void test_defaults(void **state)
     assert_string_equal(url.prefix, "");
     assert_int_equal(url.db, 0);
     assert_int_equal(url.timeout_ms, RK_REDIS_TIMEOUT_MS);
-    assert_int_equal(url.wait, 0);
+    assert_int_equal(url.wait, RK_REDIS_WAIT_ALL);
     assert_int_equal(url.wait_ms, RK_REDIS_WAIT_MS);
     assert_false(url.is_insecure);
     rk_redis_url_fini(&url);

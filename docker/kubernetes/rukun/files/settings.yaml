@@ -45,6 +45,8 @@ tls-peer-key: {"kind": "text"}
 tls-peer-ca: {"kind": "text"}
 engine: {"kind": "choice", "words": ["embedded", "redis"]}
 redis-url: {"kind": "text"}
+redis-durability: {"kind": "choice", "words": ["checked", "unchecked"]}
+redis-maxmemory: {"kind": "uint", "default": "0", "min": "0", "max": "1125899906842624", "unit": "BYTES"}
 redis-local-cache-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "lru-bytes"}
 redis-lock-grace-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS", "deprecated": "redis-hold-ms"}
 log-level: {"kind": "choice", "words": ["debug", "info", "warn", "error"]}

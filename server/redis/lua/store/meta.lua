@@ -10,6 +10,7 @@ if KEYS[2] then redis.call('HLEN', KEYS[1] .. ':undeclared') end -- only a serve
 local fields = {'format', 'cluster', 'history'}
 local given = {ARGV[RK_META_FORMAT], ARGV[RK_META_CLUSTER], ARGV[RK_META_HISTORY]}
 local held = redis.call('HMGET', KEYS[1], unpack(fields))
+if not held[2] and ARGV[RK_META_MUST_EXIST] == '1' then return {'', '', ''} end
 for i, field in ipairs(fields) do
     if not held[i] then
         redis.call('HSET', KEYS[1], field, given[i])

@@ -45,7 +45,8 @@ class World(contextlib.ExitStack):
         if self.engine != "embedded":
             self.redis = self.enter_context(
                 redis_server.Redis(aof=True) if self.engine == "redis" else redis_server.Cluster(
-                    layout=redis_server.Cluster.even_layout(2), node_timeout_ms=86_400_000))
+                    layout=redis_server.Cluster.even_layout(2), node_timeout_ms=86_400_000,
+                    aof=True))
             flags += ["--engine", "redis", "--redis-url", self.redis.url(query="check-ms=1000")]
         self.cluster = self.enter_context(Cluster(self.rukund, size, flags))
         self.nodes = self.cluster.nodes
