@@ -35,6 +35,8 @@ struct rk_cache_part {
     uint64_t position;            /* what the answer says of the key's group */
     uint64_t read_us;             /* when Redis served the read; 0: a copy did */
     uint64_t expires_ms, soft_ms; /* of what was read: see struct rk_lru_copy */
+    uint64_t cursor;              /* of the index's load, at the master of this part */
+    bool is_scanned;              /* that master's scan has finished */
     uint64_t withheld_size;       /* of a value that is left for a later round; 0: none */
 };
 
@@ -126,8 +128,11 @@ struct rk_caches_index {
     uint64_t masters_seen;
     uint64_t run_ms;                        /* the next step of a load, or expires_ms */
     uint32_t page_count, loaded_page_count; /* of SCAN, for `current` and `next` */
-    uint64_t asked_ms;                      /* when a request last needed keys; 0: never */
-    uint64_t use_count;                     /* requests since the last load began */
+    uint32_t step_page_count; /* of the load's last step, if it was at full pace */
+    uint64_t step_ms;         /* when that step began */
+    uint64_t page_us;         /* the least time per page of such a step; 0: unknown */
+    uint64_t asked_ms;        /* when a request last needed keys; 0: never */
+    uint64_t use_count;       /* requests since the last load began */
     /* A new load is due at this time or size, or after so many scans for caches that
      * `current` has given up. */
     uint64_t expires_ms, reload_size;
@@ -451,6 +456,12 @@ void rk_caches_index_scans(struct rk_cache_call *call); /* it scans by itself */
 bool rk_caches_index_takes_changes(const struct rk_redis_caches *caches);
 /* The pages that the call has searched, or that the load has for which it waits. */
 uint32_t rk_caches_index_page_count(const struct rk_cache_call *call);
+/* The load sends a SCAN to so many masters. Returns how many pages each one covers. */
+uint32_t rk_caches_index_load_step(struct rk_redis_caches *caches, uint32_t master_count,
+                                   uint64_t now_ms);
+/* Whether the call should keep waiting for a load of so many pages, and store no rule. */
+bool rk_caches_index_beats_rule(const struct rk_cache_call *call, uint64_t page_count,
+                                uint64_t now_ms);
 /* NULL unless it is loaded and covers the call's cache. */
 const struct rk_key_index *rk_caches_index_of(const struct rk_cache_call *call);
 uint64_t rk_caches_index_size(const struct rk_redis_caches *caches);

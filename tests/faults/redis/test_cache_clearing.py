@@ -115,9 +115,9 @@ def test_concurrent_clears_on_a_small_cluster_write_no_rules() -> None:
 
 
 def test_concurrent_clears_share_their_scripts() -> None:
-    """One client leaves while its request sends the rules of all. Two requests get no task,
-    because the rules of eight take the share of this maxmemory."""
-    store = Cluster(replicas=0, layout=Cluster.even_layout(2), maxmemory="200mb")
+    """One client leaves while its request sends the rules of all. More requests would wait
+    for the index instead."""
+    store = Cluster(replicas=0, layout=Cluster.even_layout(2))
     with (large(store, key_count=260_000) as redis, redis.nodes["n1"].connect(timeout=120) as rpc):
         keys = [f"user/{user}/{number}" for user in range(11) for number in range(30)]
         for number in [rpc.send("cache.put", cache="c", key=key, value=1) for key in keys]:
@@ -127,12 +127,12 @@ def test_concurrent_clears_share_their_scripts() -> None:
         with redis.nodes["n1"].connect() as leaver:
             leaver.send("cache.invalidate", cache="c", prefix="none/", deadline_ms=120_000)
             numbers = [rpc.send("cache.invalidate", cache="c", prefix=f"user/{user}/",
-                                deadline_ms=120_000) for user in range(9)]
-            wait_until(lambda: redis.owners(TASKS)[0]("HLEN", TASKS) == 8, 60)
+                                deadline_ms=120_000) for user in range(6)]
+            wait_until(lambda: redis.owners(TASKS)[0]("HLEN", TASKS) == 7, 60)
         for number in numbers:
             rpc.wait(number)
         assert 16384 <= script_count(redis) - before < 2 * 16384
-        assert found(rpc, keys) == keys[9 * 30:]
+        assert found(rpc, keys) == keys[6 * 30:]
 
 
 def test_the_task_of_a_failed_clear_is_swept_soon() -> None:

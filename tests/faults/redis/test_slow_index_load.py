@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from harness.redis_server import Cluster as RedisCluster
 from harness.redis_server import Redis, Tap, wait_until
 from harness.rukun_cluster import Cluster
 
@@ -40,3 +41,32 @@ def test_only_memory_limits_the_pending_invalidations(redis: Redis, maxmemory: i
         assert [entry["key"] for entry in entries if entry["found"]] == keys[COUNT:]
         wait_until(lambda: not redis("EXISTS", TASKS), 60, "all are swept")
         assert not redis("KEYS", "rukun:*cleared")
+
+
+def calls(master: Redis, command: str) -> int:
+    return int(master.info(f"cmdstat_{command}").split(",")[0].removeprefix("calls="))
+
+
+def test_a_burst_on_a_large_cluster() -> None:
+    """It counts commands, because the time depends on the load of the machine."""
+    keys = [f"user/{user}/home" for user in range(COUNT + 10)]
+    with RedisCluster(layout=RedisCluster.even_layout(3), node_timeout_ms=60_000) as redis:
+        for number, master in enumerate(redis.servers):
+            tag = next(tag for tag in range(99) if redis.owner(redis.slot(tag)) is master)
+            master("DEBUG", "POPULATE", 1_000_000, f"{{{tag}}}other{number}")
+        with Cluster(1, ["--engine", "redis", "--redis-url", redis.url()]) as nodes, \
+                nodes.wait_ready()["n1"].connect(timeout=120) as rpc:
+            for number in [rpc.send("cache.put", key=key, value=1) for key in keys]:
+                rpc.wait(number)
+            sent = []
+            for user in range(COUNT):
+                sent.append(rpc.send("cache.invalidate", prefix=f"user/{user}/",
+                                     deadline_ms=100_000))
+                time.sleep(0.01)
+            for number in sent:
+                rpc.wait(number)
+            for master in redis.servers:
+                assert calls(master, "hset") < 20 * RedisCluster.SLOTS // 3  # rules
+                assert calls(master, "scan") < 1000
+            entries = rpc.call("cache.get", keys=keys, consistency="linearizable")["entries"]
+            assert [entry["key"] for entry in entries if entry["found"]] == keys[COUNT:]
