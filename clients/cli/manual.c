@@ -55,7 +55,7 @@ const struct manual_entry manual_variables[] = {
                          "running command reads it again when the token is rotated."},
     {"RUKUN_CA", "CA certificate file for verifying the nodes. Setting it enables TLS for "
                  "endpoints without a scheme."},
-    {"RUKUN_CERT", "Client certificate file for mTLS."},
+    {"RUKUN_CERT", "Client certificate file for mTLS. It enables TLS, as `RUKUN_CA` does."},
     {"RUKUN_KEY", "Private key file of the client certificate."},
     {"RUKUN_RUKUND", "Path of `rukund`, for `snapshot` and `migrate`. Default: next to "
                      "`rukun`, or else in `PATH`."},

@@ -143,11 +143,11 @@ if importlib.util.find_spec("pytest") is not None:
 
     @pytest.fixture(scope="session")
     def rukun_node() -> Generator[Node, None, None]:
-        """One node for all tests. RUKUN_CA and RUKUN_CLUSTER are unset while it runs, because
-        they would keep the program under test from connecting to the node."""
+        """One node for all tests. The TLS variables and RUKUN_CLUSTER are unset while it runs,
+        because they would keep the program under test from connecting to the node."""
         with Node() as node, pytest.MonkeyPatch.context() as patch:
-            patch.delenv("RUKUN_CA", raising=False)
-            patch.delenv("RUKUN_CLUSTER", raising=False)
+            for name in "RUKUN_CA", "RUKUN_CERT", "RUKUN_KEY", "RUKUN_CLUSTER":
+                patch.delenv(name, raising=False)
             yield node
 
     @pytest.fixture

@@ -27,8 +27,8 @@ static const char *given(const char *option, const char *variable)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-/* One client speaks TLS to all nodes or to none: asked for by an endpoint, or by naming
- * whom to trust where no endpoint says otherwise. */
+/* A client uses TLS for all nodes or for none. The endpoints' scheme decides. Without one,
+ * a CA or a client certificate enables TLS. */
 static enum rk_status trust_take(struct rukun_client *client, const rukun_options *opts,
                                  const bool said[RK_TLS_NO + 1], rukun_error *err)
 {
@@ -40,7 +40,8 @@ static enum rk_status trust_take(struct rukun_client *client, const rukun_option
         return rk_error_set(
             err, RK_EINVAL,
             "endpoints: cannot mix TLS (tls://, https://) and plaintext (tcp://, http://)");
-    if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && trusted.ca == NULL)) return RK_OK;
+    bool has_files = trusted.ca != NULL || trusted.cert != NULL || trusted.key != NULL;
+    if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_files)) return RK_OK;
     struct rk_exit_watch watch;
     rk_exit_prepare();
     if (!rk_exit_hold(&watch))

@@ -33,6 +33,11 @@ static bool take_token(char out[CONNECTION_TOKEN_SIZE], char error[CONNECTION_ER
     return why == NULL;
 }
 
+static bool is_set(const char *variable)
+{
+    return variable != NULL && variable[0] != '\0';
+}
+
 bool connection_settings_init(struct connection_settings *out, const char *endpoints,
                               char error[CONNECTION_ERROR_SIZE])
 {
@@ -54,8 +59,8 @@ bool connection_settings_init(struct connection_settings *out, const char *endpo
         return false;
     }
     if (!take_token(out->token, error)) return false;
-    bool has_ca = files.ca != NULL && files.ca[0] != '\0';
-    if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_ca)) return true;
+    bool has_files = is_set(files.ca) || is_set(files.cert) || is_set(files.key);
+    if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_files)) return true;
     if (rk_trust_new(&out->trust, &files, error) == RK_OK) return true;
     size_t size = strlen(error);
     if (strstr(error, "RUKUN_") == NULL)
@@ -101,7 +106,7 @@ static bool explain(struct connection *connection)
     if (reason == SSL_R_WRONG_VERSION_NUMBER)
         return connection_fail(connection, CONNECTION_BROKEN,
                                "the port does not use TLS: use tcp:// or http:// in "
-                               "RUKUN_ENDPOINTS, or unset RUKUN_CA");
+                               "RUKUN_ENDPOINTS, or unset RUKUN_CA and RUKUN_CERT");
     if (words != NULL && reason != SSL_R_UNEXPECTED_EOF_WHILE_READING) {
         bool is_rejected = rk_trust_is_rejection(reason);
         (void)snprintf(text, sizeof(text), "%s: %s%s",
