@@ -46,10 +46,7 @@ def deadline(seconds: Duration) -> Generator[None, None, None]:
             user = cache.get("user/7")
 
     The time that a call is told to wait comes on top. In asyncio use `asyncio.timeout`."""
-    span = values.milliseconds(seconds, "deadline")
-    if span == 0:
-        raise ValueError(f"deadline: must be greater than 0, got {seconds}")
-    before = _rukun.deadline_use(span)
+    before = _rukun.deadline_use(values.positive(seconds, "deadline"))
     try:
         yield
     finally:
@@ -65,8 +62,9 @@ def _lock_options(wait: Duration | None, lease: Duration | None, min_hold: Durat
         values.milliseconds(wait, "wait")
     losses.check(on_lost)
     return values.options(
-        lease_ms=span(lease, "lease"), min_hold_ms=span(min_hold, "min_hold"),
-        max_hold_ms=span(max_hold, "max_hold"), lock_delay_ms=span(lock_delay, "lock_delay"),
+        lease_ms=values.optional(lease, "lease"), min_hold_ms=span(min_hold, "min_hold"),
+        max_hold_ms=values.optional(max_hold, "max_hold"),
+        lock_delay_ms=span(lock_delay, "lock_delay"),
         on_lost=None if on_lost is None else True, **others)
 
 
@@ -77,6 +75,7 @@ class Client:
     endpoints: "host:port,host:port" or a list of such; by default RUKUN_ENDPOINTS, else
         127.0.0.1:7500 or, where nothing listens there, 7501 to 7503. The rest of the cluster is found from any of them.
         The adapters' URLs work too: "rukun[s]://[:TOKEN@]HOST[:PORT]", separated by semicolons.
+        A namespace other than /0 is an error, because only the adapters apply one.
     cluster: a cluster ID; by default RUKUN_CLUSTER. The client uses only that cluster or a
         restore of it.
     name: what lists show for this client; by default program and pid.
@@ -86,8 +85,9 @@ class Client:
     on_state: called with a `Connection` in that thread when the state or the cluster changes.
     on_call: called with a `CallInfo` after each request, with the caller's context variables.
     ca: for TLS, a file (PEM) with the authorities to trust; by default RUKUN_CA, else those of
-        the system. With it endpoints speak TLS unless they say "tcp://" or "http://".
+        the system.
     cert, key: files with what this client shows to nodes; by default RUKUN_CERT, RUKUN_KEY.
+        With a CA or a certificate, endpoints use TLS unless they say "tcp://" or "http://".
     session_ttl: seconds after which the locks of a dead client are free.
     deadline: seconds that a call may take, its own wait not counted.
     forward: False: nodes are not to pass calls on (for tests).
@@ -121,6 +121,7 @@ class Client:
         self._unowned_sets = UnownedSets()
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
+        values.text(endpoints, "endpoints")  # librukun would connect to this machine instead
         if endpoints is not None and endpoints.lstrip().startswith(urls.SCHEMES):
             endpoints, token_in_url = urls.for_client(endpoints)
             if token is None and token_file is None:
@@ -132,8 +133,8 @@ class Client:
             **{what: None if file is None else os.fspath(file)
                for what, file in (("ca", ca), ("cert", cert), ("key", key),
                                   ("token_file", token_file))},
-            session_ttl_ms=values.milliseconds(session_ttl, "session_ttl"),
-            deadline_ms=values.milliseconds(deadline, "deadline"))
+            session_ttl_ms=values.positive(session_ttl, "session_ttl"),
+            deadline_ms=values.positive(deadline, "deadline"))
         greenlets.adapt()
         self._is_lazy = not connect
         self._opening = process.local_lock()

@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, overload
 
-from . import _rukun, errors, values
+from . import _rukun, errors, losses, values
 from .grants import Grant
 from .handling import waits
 from .lock import Lock
@@ -72,8 +72,10 @@ class Election:
                    on_lost: Callable[[Lock], object] | None) -> Leadership:
         if not isinstance(value, str) or len(value.encode()) > _VALUE_MAX:
             raise ValueError(f"value: expected str of up to {_VALUE_MAX} bytes")
+        losses.check(on_lost)
         leadership = Leadership(self._client, _PREFIX + self._name, wait, values.options(
-            priority=priority or None, on_lost=None if on_lost is None else True), on_lost=on_lost)
+            priority=None if priority == 0 else priority,
+            on_lost=None if on_lost is None else True), on_lost=on_lost)
         leadership._value = value
         return leadership
 

@@ -55,9 +55,10 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
         deliver_at_ms=None if deliver_at is None
         else values.moment(deliver_at, "deliver_at"),
         fence=values.number(fence, "fence"), fence_name=fence_name,
-        publish_id=id, group=group, tenant=tenant, jobset=jobset, priority=priority or None,
+        publish_id=id, group=group, tenant=tenant, jobset=jobset,
+        priority=values.number(priority, "priority", 0) or None,
         delay_ms=values.milliseconds(delay, "delay") or None,
-        ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
+        ttl_ms=values.optional(ttl, "ttl"))
 
 
 class Message:

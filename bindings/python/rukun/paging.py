@@ -94,15 +94,15 @@ def peek(topic: str, dead: bool, limit: int, state: str | None,
             return list(found.values())[:limit]
 
 
-def cancel(id: str) -> Steps[bool]:
+def cancel(topic: str, id: str) -> Steps[bool]:
     try:
-        return bool((yield "queue.delete", {"id": id})["deleted"])
+        return bool((yield "queue.delete", {"topic": topic, "id": id})["deleted"])
     except errors.Gone:
         return False
 
 
-def wait(id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
-    return wait_for("queue.job", {"id": id}, records.ENDED_STATES, timeout)
+def wait(topic: str, id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
+    return wait_for("queue.job", {"topic": topic, "id": id}, records.ENDED_STATES, timeout)
 
 
 def wait_for(operation: str, key: dict[str, Any], states: tuple[str, ...],

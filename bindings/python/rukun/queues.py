@@ -42,6 +42,9 @@ class Queues(Consumer):
     def _visibility(self) -> float:
         return min(queue._visibility() for queue in self._queues)
 
+    def _assume_visibility(self) -> float:
+        return min([queue._assume_visibility() for queue in self._queues])
+
     def _without(self, topics: set[str]) -> Queues:
         if not topics:
             return self

@@ -87,8 +87,9 @@ def set_fields(codec: Codec, topic: str, data: Any = None, *, cron: str | None =
     return {"topic": topic, "data": codec.to_json(data)} | values.options(
         cron=cron, every_ms=None if every is None else values.milliseconds(every, "every"),
         timezone=timezone, missed=missed, overlap=overlap,
-        headers=None if headers is None else dict(headers), priority=priority or None, group=group,
-        tenant=tenant, ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
+        headers=None if headers is None else dict(headers),
+        priority=values.number(priority, "priority", 0) or None, group=group,
+        tenant=tenant, ttl_ms=values.optional(ttl, "ttl"))
 
 
 def next_time(response: Mapping[str, Any]) -> datetime.datetime | None:

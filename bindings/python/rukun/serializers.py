@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import base64
+import contextlib
+import copy
 import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import inspect
+import json
 import re
 import uuid
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, NamedTuple, Protocol, TypeVar
+from collections.abc import Callable
+from typing import Any, Literal, NamedTuple, Protocol, TypeVar, get_origin
 
-from . import _rukun, values
+from . import _rukun, equality, values
 
 T = TypeVar("T")
 
@@ -21,6 +25,8 @@ _TAG = "$rukun"
 _TAGGED_KEYS = {_TAG, "value"}
 _ESCAPED = "dict"
 _MAP = "map"
+_PLAIN = frozenset((type(None), bool, int, float, str, list, tuple, dict))
+_EMPTY_FACTORIES = (list, tuple, set, frozenset, dict)
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _DURATION = re.compile(r"(-?)PT(\d+)(?:\.(\d{1,6}))?S")
 
@@ -45,6 +51,7 @@ class Codec:
             raise TypeError("serializer: expected an object with encode() and decode(), such as "
                             f"rukun.TypedSerializer(), got {serializer!r}")
         self.serializer = serializer
+        self.is_custom = serializer is not None and type(serializer) is not TypedSerializer
 
     def to_json(self, value: Any) -> Any:
         """Returns the value for a JSON field of a request."""
@@ -55,8 +62,23 @@ class Codec:
     def to_key(self, value: Any) -> Any:
         """Returns a JSON value that identifies an argument of a memoized function."""
         if isinstance(self.serializer, TypedSerializer):
-            return _identity(self.to_json(value), value)
+            return _sorted(self.to_json(value))  # the stored form has an arbitrary order
         return self.to_json(value)
+
+    def is_lossless(self, value: Any) -> bool:
+        """Whether the serializer's form of the value has all of it."""
+        if self.serializer is None:
+            return False
+        try:
+            stored = json.dumps(self.to_json(value), allow_nan=False)
+            return equality.is_identical(value, self.from_json(json.loads(stored)))
+        except Exception:  # a custom serializer can raise anything
+            return False
+
+    def has_fields_of(self, kind: type) -> bool:
+        """Whether it is a dataclass or model that is registered with a `TypedSerializer`."""
+        return isinstance(self.serializer, TypedSerializer) and \
+            kind in self.serializer._by_class and equality.has_fields(kind)
 
     def from_json(self, value: Any) -> Any:
         """Returns the object for a JSON field of a response."""
@@ -68,6 +90,13 @@ class Codec:
         """Returns the bytes to store and their encoding."""
         is_raw = isinstance(value, (bytes, bytearray, memoryview))
         return values.encode(value if is_raw else self.to_json(value))
+
+    @staticmethod
+    def value_fields(data: bytes, encoding: int) -> dict[str, Any]:
+        """The result of `encode` as a field of `cache.put`."""
+        if encoding == _rukun.JSON:
+            return {"value": values.decode(data, encoding)}
+        return {"value_base64": base64.b64encode(data).decode()}
 
     def decode(self, data: bytes, encoding: int) -> Any:
         return data if encoding == _rukun.RAW else self.from_json(values.decode(data, encoding))
@@ -86,11 +115,14 @@ class TypedSerializer:
         client = rukun.Client(serializer=rukun.TypedSerializer(Order, Customer))
 
     Such a value is stored as {"$rukun": "UUID", "value": "..."}. Decoding creates only these
-    types and never imports anything. A datetime keeps its UTC offset, but not its zone name."""
+    types and never imports anything. A datetime keeps its UTC offset, but not its zone name.
+
+    A value that would not come back equal raises ValueError when it is written."""
 
     def __init__(self, *classes: type):
         self._by_class = dict(_STANDARD)
         self._by_name = {known.name: known for known in (*_STANDARD.values(), _MAP_TYPE)}
+        self._custom: set[type] = set()  # the application answers for their converters
         for cls in classes:
             self.register(cls)
 
@@ -104,6 +136,7 @@ class TypedSerializer:
             class is a dataclass, a Pydantic model or an enum."""
         if not isinstance(cls, type):
             raise TypeError(f"cannot register {cls!r}: pass a class")
+        is_custom = encode is not None
         if encode is None or decode is None:
             if encode is not None or decode is not None:
                 raise TypeError(f"cannot register {cls.__name__}: pass both encode and decode")
@@ -114,27 +147,60 @@ class TypedSerializer:
             raise ValueError(f"cannot register {cls.__module__}.{cls.__qualname__}: the name "
                              f"{known.name!r} is taken; pass another one with name=")
         self._by_class[cls] = self._by_name[known.name] = known
+        (self._custom.add if is_custom else self._custom.discard)(cls)
         return cls
 
     def encode(self, value: Any) -> Any:
         try:
-            return self._encode(value)
+            kinds: set[type] = set()
+            encoded = self._encode(value, kinds, True)
+            if kinds.issubset(_PLAIN.union(_STANDARD, self._custom)):
+                return encoded
+            if (loss := self._loss(value, encoded)) and any(map(equality.is_model, kinds)):
+                # Pydantic can need the defaults to choose the member of a union.
+                encoded = self._encode(value, kinds, False)
+                loss = self._loss(value, encoded)
         except RecursionError:
             raise ValueError(f"cannot serialize a {type(value).__name__} that contains itself "
                              "or is nested too deeply") from None
+        if loss:
+            raise ValueError(
+                f"cannot serialize this {type(value).__name__}: {loss}; look for a union without a "
+                "discriminator, a subclass, a validator that changes its input again, or a secret, "
+                "excluded or private field, or call register() with encode= and decode=")
+        return encoded
 
-    def _encode(self, value: Any) -> Any:
-        known = self._by_class.get(type(value))
+    def _loss(self, value: Any, encoded: Any) -> str | None:
+        """The text quotes no data, which may be secret."""
+        try:
+            received = self.decode(json.loads(json.dumps(encoded)))
+        except RecursionError:
+            raise
+        except Exception as error:  # a constructor or validator can raise anything
+            return f"reading it would raise {type(error.__cause__ or error).__name__}"
+        if equality.is_equal(value, received, self._custom):
+            return None
+        return "a reader would get a different value"
+
+    def _encode(self, value: Any, kinds: set[type], omits_defaults: bool) -> Any:
+        """Adds the types that it meets to `kinds`."""
+        kinds.add(kind := type(value))
+        known = self._by_class.get(kind)
         if known is None:
             if value is None or isinstance(value, (str, int, float)):
                 return value
             if isinstance(value, (list, tuple)):
-                return [self._encode(item) for item in value]
+                return [self._encode(item, kinds, omits_defaults) for item in value]
             if isinstance(value, dict) and all(map(self._is_text, value)):
-                items = {key: self._encode(item) for key, item in value.items()}
+                items = {key: self._encode(item, kinds, omits_defaults)
+                         for key, item in value.items()}
                 return {_TAG: _ESCAPED, "value": items} if items.keys() == _TAGGED_KEYS else items
             known = _MAP_TYPE if isinstance(value, dict) else _standard_type(value)
-        return {_TAG: known.name, "value": self._encode(known.encode(value))}
+        if omits_defaults and equality.is_model(kind) and kind not in self._custom:
+            content = _dump_model(value, _unset_defaults(value))
+        else:
+            content = known.encode(value)
+        return {_TAG: known.name, "value": self._encode(content, kinds, omits_defaults)}
 
     def _is_text(self, key: Any) -> bool:
         return isinstance(key, str) and type(key) not in self._by_class
@@ -159,12 +225,6 @@ class TypedSerializer:
             raise ValueError(f"cannot deserialize {content!r:.200} as {name}: {error}") from error
 
 
-def _identity(encoded: Any, value: Any) -> Any:
-    """The stored form is no key: it has an arbitrary order, and it masks secrets."""
-    hidden = sorted(_hidden_fields(value))
-    return {_TAG: "hidden", "value": [_sorted(encoded), hidden]} if hidden else _sorted(encoded)
-
-
 def _sorted(encoded: Any) -> Any:
     if isinstance(encoded, list):
         return [_sorted(item) for item in encoded]
@@ -175,26 +235,6 @@ def _sorted(encoded: Any) -> Any:
             isinstance(items["value"], list):
         items["value"].sort(key=repr)
     return items
-
-
-def _hidden_fields(value: Any, path: str = "") -> Iterator[list[str]]:
-    """Yields the path and text of each Pydantic secret and excluded field within the value."""
-    children: Iterable[tuple[Any, Any]] = ()
-    if hasattr(type(value), "get_secret_value"):
-        yield [path, repr(value.get_secret_value())]
-    elif hasattr(type(value), "model_validate_json"):
-        excluded = {name for name, field in type(value).model_fields.items() if field.exclude}
-        yield from ([f"{path}/{name}", repr(item)] for name, item in value if name in excluded)
-        children = value
-    elif dataclasses.is_dataclass(type(value)):
-        children = ((field.name, getattr(value, field.name, None))
-                    for field in dataclasses.fields(value))
-    elif isinstance(value, dict):
-        children = value.items()
-    elif isinstance(value, (list, tuple, set, frozenset)):
-        children = enumerate(value)
-    for name, child in children:
-        yield from _hidden_fields(child, f"{path}/{name}")
 
 
 def _hashable(item: Any) -> Any:
@@ -213,22 +253,62 @@ def _standard_type(value: Any) -> _Type:
 
 def _converters(cls: Any) -> tuple[Callable[[Any], Any], Callable[[Any], Any]]:
     if issubclass(cls, enum.Enum):
-        return lambda member: member.value, cls
-    if hasattr(cls, "model_validate_json"):
-        return _model_converters(cls)
+        return lambda member: member.value, functools.partial(_enum_member, cls)
+    if equality.is_model(cls):
+        return _dump_model, functools.partial(_load_model, cls)
     if dataclasses.is_dataclass(cls):
         return _dataclass_converters(cls)
     raise TypeError(f"cannot register {cls.__name__}: it is not a dataclass, a Pydantic 2 model "
                     "or an enum; call register() with encode= and decode=")
 
 
-def _model_converters(cls: Any) -> tuple[Callable[[Any], Any], Callable[[Any], Any]]:
-    # A field's aliases for reading and writing can differ, so field names are safer. Pydantic
-    # can read by field name from version 2.11.
-    by_name = "by_name" in inspect.signature(cls.model_validate_json).parameters
-    options = {"by_name": True, "by_alias": False} if by_name else {}
-    return (lambda model: model.model_dump(mode="json", round_trip=True, by_alias=not by_name),
-            lambda fields: cls.model_validate_json(values.to_json(fields), **options))
+def _enum_member(cls: Any, stored: Any) -> Any:
+    with contextlib.suppress(ValueError):
+        return cls(stored)
+    return cls(_hashable(stored))
+
+
+@functools.cache
+def _reads_by_name(cls: Any) -> bool:
+    """A field's aliases for reading and writing can differ, so field names are safer. Pydantic
+    can read by field name from version 2.11."""
+    return "by_name" in inspect.signature(cls.model_validate_json).parameters
+
+
+def _dump_model(model: Any, exclude: dict[Any, Any] | None = None) -> Any:
+    cls: Any = type(model)
+    return model.model_dump(mode="json", round_trip=True, exclude=exclude or None,
+                            by_alias=not _reads_by_name(cls))
+
+
+def _load_model(cls: Any, fields: Any) -> Any:
+    options = {"by_name": True, "by_alias": False} if _reads_by_name(cls) else {}
+    return cls.model_validate_json(values.to_json(fields), **options)
+
+
+def _unset_defaults(value: Any) -> dict[Any, Any]:
+    """The fields to omit, so that they are unset for the reader too, as Pydantic's `exclude`."""
+    if getattr(type(value), "__pydantic_root_model__", False):
+        return _unset_defaults(value.root)
+    if equality.is_model(type(value)):
+        found = {name: _is_unset_default(value, name) or _unset_defaults(vars(value).get(name))
+                 for name in type(value).model_fields}
+    elif isinstance(value, (list, tuple, dict)):
+        found = {key: _unset_defaults(item) for key, item in (
+            value.items() if isinstance(value, dict) else enumerate(value))}
+    else:
+        return {}
+    return {key: omitted for key, omitted in found.items() if omitted}
+
+
+def _is_unset_default(model: Any, name: str) -> bool:
+    """A literal stays, because it is the tag of a union. So does a default such as the time."""
+    field = type(model).model_fields[name]
+    if name in model.model_fields_set or get_origin(field.annotation) is Literal:
+        return False
+    default = field.default_factory() if field.default_factory in _EMPTY_FACTORIES else \
+        field.default
+    return equality.is_equal(vars(model).get(name), default)
 
 
 def _dataclass_converters(cls: Any) -> tuple[Callable[[Any], Any], Callable[[Any], Any]]:
@@ -237,13 +317,15 @@ def _dataclass_converters(cls: Any) -> tuple[Callable[[Any], Any], Callable[[Any
     def decode(stored: dict[str, Any]) -> Any:
         # Ignores unknown fields, which a newer version of the program may have written.
         present = [field for field in fields if field.name in stored.keys()]
-        instance = cls(**{field.name: stored[field.name] for field in present if field.init})
-        for field in present:
-            if not field.init:
-                object.__setattr__(instance, field.name, stored[field.name])
+        arguments = {field.name: stored[field.name] for field in present if field.init}
+        instance = cls(**copy.deepcopy(arguments) if hasattr(cls, "__post_init__") else arguments)
+        for field in present:  # The constructor may have changed them a second time.
+            value = stored[field.name]
+            if not (field.init and equality.is_equal(getattr(instance, field.name), value)):
+                object.__setattr__(instance, field.name, value)
         return instance
 
-    return lambda instance: {field.name: getattr(instance, field.name) for field in fields}, decode
+    return equality.fields_of, decode
 
 
 def _format_duration(duration: datetime.timedelta) -> str:

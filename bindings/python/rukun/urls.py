@@ -8,8 +8,6 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
-from . import notices
-
 SCHEMES = ("rukun://", "rukuns://")
 DEFAULT_PORT = 7500
 
@@ -54,11 +52,18 @@ def parse(urls: str | Iterable[str], ssl: object = None) -> Location:
 def for_client(urls: str) -> tuple[str | None, str | None]:
     """Returns the endpoints and the token. `Client` also separates addresses with commas."""
     location = parse(part.strip() for part in re.split("[;,]", urls))
-    if location.prefix:
-        notices.warn_once("rukun: Client does not apply the namespace of its URL; to reach the "
-                          "adapters' topics, caches and locks, start their names with %r",
-                          location.prefix, subject=location.prefix)
+    if is_namespace(location.prefix):
+        raise ValueError(
+            f"endpoints: rukun.Client does not apply the URL's namespace {location.prefix[:-1]!r}, "
+            "so applications that differ only in it would share their data; delete the path, "
+            "which keeps the data, or drain the topics and start the names of topics, caches and "
+            f"locks with {location.prefix!r}")
     return location.options.get("endpoints"), location.options.get("token")
+
+
+def is_namespace(prefix: str) -> bool:
+    """The path /0 comes from a URL for Redis, and was not chosen to separate anything."""
+    return prefix not in ("", "0:")
 
 
 def endpoint(host: str, port: int | None, is_secure: bool) -> str:

@@ -69,6 +69,40 @@ def milliseconds(duration: Duration, name: str) -> int:
     return math.ceil(min(seconds(duration, name), _SECONDS_MAX) * 1000 - 1e-6)
 
 
+def positive(duration: Duration, name: str) -> int:
+    """Milliseconds of a TTL or a time limit. librukun would take 0 for no limit."""
+    if (span := milliseconds(duration, name)) == 0:
+        raise ValueError(f"{name}: must be greater than 0, got {duration}")
+    return span
+
+
+def optional(duration: Duration | None, name: str) -> int | None:
+    """Like `positive`, for an option that None leaves unset."""
+    return None if duration is None else positive(duration, name)
+
+
+def optional_seconds(duration: Duration | None, name: str) -> float | None:
+    return None if duration is None else positive(duration, name) / 1000
+
+
+def function(given: Any, name: str, is_optional: bool = True) -> None:
+    if not (callable(given) or (is_optional and given is None)):
+        raise TypeError(f"{name}: expected a function, got {type(given).__name__}")
+
+
+def event(given: Any, name: str) -> None:
+    if given is not None and not all(hasattr(given, method) for method in ("is_set", "wait")):
+        raise TypeError(f"{name}: expected an Event, got {type(given).__name__}")
+
+
+def text(given: Any, name: str) -> None:
+    """Validates an option for which an empty string must not mean None."""
+    if given is not None and not isinstance(given, str):
+        raise TypeError(f"{name}: expected str, got {type(given).__name__}")
+    if given == "":
+        raise ValueError(f"{name}: must not be empty; pass None for the default")
+
+
 def wait_milliseconds(duration: Duration | None, name: str = "wait") -> int | None:
     """None stays None: for ever."""
     if duration is None or seconds(duration, name) > _SECONDS_MAX:

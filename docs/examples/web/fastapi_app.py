@@ -6,36 +6,29 @@
 # mypy: disable-error-code="import,misc,no-any-return"
 from __future__ import annotations
 
-import contextlib
-from collections.abc import AsyncIterator
 from typing import Any
 
 import rukun.aio
-from fastapi import FastAPI, HTTPException, Request
+from fastapi import FastAPI, Header, HTTPException
+
+client = rukun.aio.Client(rukun.Client(connect=False))  # Connects on first use in each process.
+cache = client.cache("reports")
+app = FastAPI()
 
 
-@contextlib.asynccontextmanager
-async def life(app: FastAPI) -> AsyncIterator[None]:
-    async with await rukun.aio.connect() as app.state.client:
-        yield
-
-
-app = FastAPI(lifespan=life)
+@cache.memoize(ttl=60, name="report")
+async def report(tenant: str, shop: str) -> dict[str, Any]:
+    """The key covers only the arguments, so the tenant must be one of them."""
+    return {"shop": shop, "made": await cache.add(f"made/{tenant}/{shop}", 1)}
 
 
 @app.get("/reports/{shop}")
-async def show(shop: str, request: Request) -> Any:
-    cache = request.app.state.client.cache("reports")
-
-    @cache.memoize(ttl=60, name="report")
-    async def report(shop: str) -> dict[str, Any]:
-        return {"shop": shop, "made": await cache.add(f"made/{shop}", 1)}
-    return await report(shop)
+async def show(shop: str, x_tenant: str = Header("demo")) -> Any:
+    return await report(x_tenant, shop)  # A real application takes the tenant from its login.
 
 
 @app.post("/orders/{number}", status_code=202)
-async def order(number: str, form: dict[str, Any], request: Request) -> dict[str, Any]:
-    client = request.app.state.client
+async def order(number: str, form: dict[str, Any]) -> dict[str, Any]:
     try:
         async with client.lock(f"orders/{number}", wait=5):
             message = await client.queue("orders").publish({"number": number, "of": form},

@@ -453,6 +453,18 @@ class TestScheduler:
         assert self.run(scheduler, seconds=60) == ["good"]
         assert scheduler.schedule["bad"].total_run_count == 1
 
+    @pytest.mark.parametrize("main, task", [("billing", "job"), (None, "other")])
+    def test_another_application_fails(self, main, task):
+        active = self.start(job=60)
+        self.run(active)
+        other = self.start(**{task: 60})
+        other.app.main = main or other.app.main
+        with pytest.raises(ImproperlyConfigured, match="another Celery application.*namespace"):
+            other.tick()
+        active.close()
+        self.run(other)
+        assert task in self.run(other, seconds=60), "it can replace the first one"
+
     def test_no_cluster(self):
         with pytest.raises(ImproperlyConfigured, match="beat_rukun_url"):
             RukunScheduler(Celery(broker="memory://", set_as_current=False))

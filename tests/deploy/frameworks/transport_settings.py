@@ -53,6 +53,19 @@ def test_one_warning_names_the_equivalent(use, settings, name, advice):
     assert name in warning and advice in warning and "secret" not in warning
 
 
+@pytest.mark.parametrize("settings, name", [
+    ({"broker_transport_options": {"global_keyprefix": "a:"}}, "global_keyprefix"),
+    ({"result_backend_transport_options": {"global_keyprefix": "a:"}}, "global_keyprefix"),
+    ({"redis_db": 1}, "redis_db"), ({"redbeat_key_prefix": "a:"}, "redbeat_key_prefix")])
+def test_a_setting_that_separates_applications_needs_a_namespace(place, settings, name):
+    url = f"rukun://{place.cluster.nodes[0].rpc}"
+    with Celery(broker=url, backend=url, set_as_current=False) as app:
+        app.conf.update(settings)
+        with pytest.raises(ValueError, match=f"{name}.* delete the setting.* or drain"):
+            with app.connection() as connection:
+                app.backend, connection.connect(), RukunScheduler(app)
+
+
 def test_settings_that_work_cause_no_warning(use):
     assert use(broker_transport_options={"visibility": 20, "max_retries": 3, "client": {},
                                          "queue_order_strategy": "round_robin"},

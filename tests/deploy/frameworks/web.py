@@ -21,6 +21,10 @@ def body(answer, status):
 with client:
     assert body(client.get("/reports/a"), 200) == {"shop": "a", "made": 1}
     assert body(client.get("/reports/a"), 200) == {"shop": "a", "made": 1}
+    if sys.argv[1].startswith("fastapi"):
+        assert body(client.get("/reports/a", headers={"x-tenant": "b"}), 200)["made"] == 1
+        with rukun.Client() as other:
+            assert other.cache("reports").get("made/b/a") == 1
     first = body(client.post("/orders/7", json={"of": "tea"}), 202)
     assert body(client.post("/orders/7", json={"of": "tea"}), 202) == first
 with rukun.Client() as other:

@@ -8,7 +8,8 @@ import sys
 
 from harness.paths import BUILD, ROOT, TESTS
 
-PACKAGES = ["django", "django-redis", "redis", "cachelib", "flask-caching", "limits", "hiredis"]
+PACKAGES = ["django", "django-redis", "redis", "cachelib", "flask-caching", "limits", "hiredis",
+            "pydantic"]
 PINS = TESTS / "support/pins/pip.txt"
 
 

@@ -1,6 +1,7 @@
 """Each setting for Redis takes effect, or causes one warning at startup."""
 
 import re
+import runpy
 from typing import Any
 
 import django_rukun
@@ -47,6 +48,25 @@ def test_one_warning_names_the_equivalent(url: str, caplog: pytest.LogCaptureFix
     assert name in warning and advice in warning and "secret" not in warning
     assert backend._cache.name == plain._cache.name, "released programs keep their data"
     assert not backend.get("key")
+
+
+@each_adapter
+@pytest.mark.parametrize("path", ["", "/0"])
+def test_a_database_needs_a_namespace(url: str, create: Any, path: str) -> None:
+    shared = url.rpartition("/")[0] + path
+    for query, options in ("?db=1", {}), ("", {"db": 1}):
+        with pytest.raises(Exception, match="'db'.* delete the setting.* or drain"):
+            create(shared + query, options)
+    assert not create(shared + "?db=0", {"db": 0}).get("key")
+    with pytest.raises(ValueError, match="CACHE_REDIS_DB"):
+        flask_cache(shared, {}, CACHE_REDIS_DB=2)
+
+
+def test_an_old_version_of_limits_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits.storage.Storage, "incr",
+                        lambda self, key, expiry, elastic_expiry=False, amount=1: 0)
+    with pytest.raises(ImportError, match="needs version 5"):
+        runpy.run_path(rukun.backends.limits.__file__, run_name="rukun.backends.old_limits")
 
 
 @each_adapter

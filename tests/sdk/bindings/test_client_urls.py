@@ -5,7 +5,8 @@ import rukun
 from test_python_memoize import endpoint, in_loop, name  # noqa: F401
 
 
-@pytest.mark.parametrize("url", ["rukun://{0}", "rukun://{0}/", "rukun://{0}; rukun://{0}"])
+@pytest.mark.parametrize("url", ["rukun://{0}", "rukun://{0}/", "rukun://{0}/0",
+                                 "rukun://{0}; rukun://{0}"])
 def test_it_connects(endpoint, name, url, caplog):  # noqa: F811
     with rukun.Client(url.format(endpoint)) as client:
         client.cache(name).put("k", 1)
@@ -31,6 +32,6 @@ def test_its_parts_become_options(monkeypatch, url, options, expected):
     assert {key: given[key] for key in ("endpoints", "token") if key in given} == expected
 
 
-def test_a_namespace_is_not_ignored_silently(endpoint, name, caplog):  # noqa: F811
-    rukun.Client(f"rukun://{endpoint}/{name}").close()
-    assert f"start their names with '{name}:'" in caplog.text
+def test_a_namespace_is_rejected():
+    with pytest.raises(ValueError, match="namespace 'staging'.*delete the path.*with 'staging:'"):
+        rukun.Client("rukun://a/staging", connect=False)

@@ -17,9 +17,10 @@ def run(coroutine, seconds=20):
 
 
 #: These pass their options on to the blocking class.
-FORWARDING = {"Client.lock", "Client.locks", "Client.semaphore", "Queue.publish_many"}
+FORWARDING = {"Client.lock", "Client.locks", "Client.semaphore"}
 #: Further parameters. A blocking function cannot be cancelled.
-ONLY_IN_AIO = {"memoize": [("timeout", inspect.Parameter.KEYWORD_ONLY, None)]}
+ONLY_IN_AIO = dict.fromkeys(["memoize", "fill"],
+                            [("timeout", inspect.Parameter.KEYWORD_ONLY, None)])
 
 
 def parameters(function):

@@ -1,13 +1,14 @@
-"""Generators that a handler returns, and the ways in which Full can leave a handler."""
+"""Unfinished work that a handler returns, and the ways in which Full can leave a handler."""
 
 import asyncio
 import concurrent.futures
-import functools
+import contextvars
+import inspect
 import itertools
 import threading
-import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
+from multiprocessing.pool import ThreadPool
 from typing import Any
 
 import pytest
@@ -64,59 +65,83 @@ def message(data: int) -> rukun.Message:
     return rukun.Message("next", data)
 
 
-def test_follow_ups_after_the_handlers_own_ack_are_reported(
-        client: rukun.Client, caplog: pytest.LogCaptureFixture) -> None:
-    results = [message(0), [message(0)], (message(n) for n in [0])]
-    assert outcomes(client, lambda job: job.ack(7) or results[job.data], 3) == ["done"] * 3
-    assert [record.levelname for record in caplog.records
-            if "job.ack(result, publish=messages)" in record.getMessage()] == ["ERROR"] * 3
-
-
 class Row:
     def follow_up(self) -> rukun.Message:
         return message(0)
 
 
-@pytest.mark.parametrize("kind", ["threads", "asyncio"])
-def test_a_generator_fails_the_job_only_if_it_has_messages(client: rukun.Client, kind: str) -> None:
-    ignored = [pooled(str), pooled(lambda n: 1 / n), produced(str), (n for n in itertools.count()),
-               (1 / n for n in [0]), (threading.Event().wait() for _ in [0]), map(str, [0]),
-               (client.queue("next").publish(n) for n in [0]), itertools.count(), {"sent": 1}]
-    failing = [pooled(message), produced(message), (message(n) for n in list(range(5000))),
-               (each for each in [message(0)]), (row.follow_up() for row in [Row()])]
-    results = ignored + failing
-    assert outcomes(client, lambda job: results[job.data], len(results), kind) == \
-        ["done"] * len(ignored) + ["dead"] * len(failing)
+class Cursor:
+    def __iter__(self) -> Iterator[Any]:
+        raise AssertionError("the worker must ignore it")
+
+
+def fail(number: int) -> float:
+    return 1 / number
 
 
 @pytest.mark.parametrize("kind", ["threads", "asyncio"])
-def test_the_worker_waits_for_the_tasks_of_a_shared_pool(client: rukun.Client, kind: str) -> None:
+def test_returned_work_is_finished(client: rukun.Client, kind: str) -> None:
     sent: list[int] = []
-
-    def handle(job: Any) -> Iterator[Any]:
-        pool.submit(time.sleep, 0.2)  # The tasks are unfinished when the handler returns.
-        if job.data == 2:
-            tasks = [pool.submit(message, 0)]
-            return (task.result() for task in concurrent.futures.as_completed(tasks))
-        return pool.map((sent.append, message)[job.data], range(2000))
-
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        assert (outcomes(client, handle, 3, kind), len(sent)) == (["done", "dead", "dead"], 2000)
-
-
-def never_runs(job: rukun.Job) -> Iterator[None]:
-    yield
-
-
-class NeverRuns:
-    def __call__(self, job: rukun.Job) -> Iterator[None]:
-        yield
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, ThreadPool(1) as other:
+        done = [pooled(str), map(sent.append, range(2000)), itertools.count(), {"sent": 1},
+                Cursor(), pooled(message), (row.follow_up() for row in [Row()]),
+                pool.submit(message, 0)]
+        dead = [pooled(fail), map(fail, [1] * 2000 + [0]), filter(fail, [0]), pool.submit(fail, 0),
+                [pooled(fail)], {pool.submit(fail, 0): "by future"}, other.imap(fail, [0]),
+                concurrent.futures.as_completed([pool.submit(fail, 0)]), produced(fail),
+                other.map_async(fail, [0]), (message(n) for n in range(5000)),
+                ([message(0)] for _ in range(2))]
+        (done if kind == "asyncio" else dead).append(produced(str))
+        results = done + dead
+        assert outcomes(client, lambda job: results[job.data] if kind == "threads" else
+                        asyncio.sleep(0, results[job.data]), len(results), kind) == \
+            ["done"] * len(done) + ["dead"] * len(dead)
+    assert len(sent) == 2000
 
 
-@pytest.mark.parametrize("handle", [never_runs, NeverRuns(), functools.partial(never_runs),
-                                    functools.wraps(never_runs)(lambda job: never_runs(job))])
-def test_a_handler_whose_body_never_runs_fails(client: rukun.Client, handle: Handler) -> None:
-    assert outcomes(client, handle, 1) == ["dead"]
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+def test_each_job_starts_with_the_context_of_run(client: rukun.Client, kind: str) -> None:
+    tenant, seen = contextvars.ContextVar[str]("tenant"), []
+
+    def handle(job: Any) -> None:
+        seen.append(tenant.get())
+        tenant.set("of an earlier job")
+
+    tenant.set("of the caller")
+    assert outcomes(client, handle, 20, kind) == ["done"] * 20
+    assert set(seen) == {"of the caller"}
+
+
+@pytest.mark.filterwarnings("ignore:coroutine 'Job.snooze' was never awaited")
+def test_a_call_without_await_counts_in_a_worker_and_a_loop(client: rukun.Client) -> None:
+    app, queue = Worker(client), client.queue(uuid.uuid4().hex)
+
+    @app.handler(queue.topic)
+    async def handle(job: Any) -> None:
+        assert inspect.iscoroutinefunction(job.snooze)
+        if job.data == "in a task":
+            asyncio.create_task(job.snooze(600))
+        else:
+            job.snooze(600)
+
+    async def consume() -> None:
+        async for job in rukun.aio.Client(client).queue(queue.topic).consume(wait=0):
+            async with job:
+                await handle(job)
+
+    queue.publish_many(["in a task", "forgotten"])
+    asyncio.run(consume())
+    queue.publish_many(["in a task", "forgotten"])
+    with running(app):
+        wait_until(lambda: queue.info()["delayed"] == 4)
+    assert (queue.stats()["acked"], queue.stats()["failed"]) == (0, 0)
+
+
+def test_a_generator_function_runs(client: rukun.Client) -> None:
+    def handle(job: rukun.Job) -> Iterator[float]:
+        yield fail(job.data)
+
+    assert outcomes(client, handle, 2) == ["dead", "done"]
 
 
 def parts(job: Any) -> list[rukun.Message]:

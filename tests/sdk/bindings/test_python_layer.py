@@ -254,8 +254,8 @@ def test_cache(node, client):
     assert cache.delete("k") is True
     assert cache.add("n", -2, initial=1 << 40) == -(1 << 62)
     assert node.asked("cache.add")[0]["initial"] == 1 << 40
-    with pytest.raises(ValueError):
-        cache.put("k", 1, if_version=0)
+    assert cache.put("k", 1, if_version=0) and node.asked("cache.put")[1]["if_version"] == 0
+    assert cache.delete("k", if_version=0) and node.asked("cache.delete")[1]["if_version"] == 0
 
 
 def test_get_many(node, client):

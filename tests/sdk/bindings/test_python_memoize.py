@@ -2,13 +2,14 @@
 
 import asyncio
 import contextvars
-import dataclasses
 import datetime
 import functools
+import hashlib
 import os
 import subprocess
 import sys
 import threading
+import typing
 import uuid
 
 import pytest
@@ -81,18 +82,11 @@ def test_serialized_arguments_keep_their_type(endpoint, name):
         assert [kind(day), kind(day.isoformat()), kind(value=day)] == ["date", "str", "date"]
 
 
-class Tenant:
-    def __init__(self, title):
-        self.title = title
-        self.connection = object()
+class Tenant(typing.NamedTuple):
+    title: str
 
     def __call__(self):
         return self.title
-
-
-@dataclasses.dataclass
-class Config:
-    titles: list
 
 
 def namesakes():
@@ -108,7 +102,7 @@ def namesakes():
             closure("e", lambda text: text), closure("e", lambda text: text.upper()),
             *(closure({"x": text}, lambda found: found["x"]) for text in "fg"),
             *(closure(Tenant(text), Tenant.__call__) for text in "hi"),
-            *(closure(Config([text]), lambda config: config.titles[0]) for text in "jk"),
+            *(closure({text}, min) for text in "jk"),
             Tenant("l").__call__, Tenant("m").__call__, Tenant("n"), Tenant("o"),
             functools.partial(pick, "p"), functools.partial(pick, "q")]
 
@@ -119,29 +113,56 @@ def test_functions_with_equal_names_do_not_collide(cache):
     assert all(cache.memoize(60)(function).forget() for function in namesakes())
 
 
-class Report:
-    def __call__(self):
-        return self.title
+def test_functions_follow_their_captured_variables(cache):
+    @cache.memoize(60)
+    def countdown(number):
+        nonlocal runs
+        runs += 1
+        return tenant if number == 0 else countdown(number - 1)
+
+    runs, found = 0, []
+    for tenant in "aba":
+        found.append(countdown(1))
+    assert found == list("aba") and runs == 4
 
 
-class Slotted(Report):
-    __slots__ = ("title", "unset")
-
-    def __init__(self, title):
-        self.title = title
+def test_a_decorated_top_level_function_keeps_its_name(cache):
+    assert cache.memoize(60)(decorated)() == cache.get(
+        f"{__name__}.decorated/{hashlib.sha256(b'[[], {}]').hexdigest()}") == 1
 
 
-class WithProperty(Report):
-    title = property(lambda self: self._title)
-
-    def __init__(self, title):
-        self._title = title
+def locked(function, lock=threading.Lock()):
+    return functools.wraps(function)(lambda: lock and function())
 
 
-def test_objects_differ_by_class_slots_and_properties(cache):
-    reports = [*(type(title, (Report,), {"title": title})() for title in "ab"),
-               Slotted("c"), Slotted("d"), WithProperty("e"), WithProperty("f")]
-    assert "".join(cache.memoize(60)(report)() for report in reports) == "abcdef"
+@locked
+def decorated():
+    return 1
+
+
+def test_fill(cache, endpoint, name):
+    answers = iter([(1,), ZeroDivisionError, b"\xff"])
+
+    def load():
+        return 1 / 0 if (answer := next(answers)) is ZeroDivisionError else answer
+
+    assert cache.fill("acme/7", load, ttl=60) == cache.fill("acme/7", load, ttl=60) == [1]
+    assert cache.get("acme/7") == [1] and cache.delete("acme/7")
+    with pytest.raises(ZeroDivisionError):
+        cache.fill("acme/7", load, ttl=60)
+    assert cache.fill("acme/7", load, ttl=60, wait=None) == b"\xff"
+
+    async def test(client):
+        runs = []
+
+        async def once():
+            runs.append(1)
+            return await client.cache(name).get("acme/7")
+
+        assert await asyncio.gather(*(client.cache(name).fill("bolt/7", once, ttl=60)
+                                      for _ in range(5))) == [b"\xff"] * 5
+        assert runs == [1]
+    in_loop(endpoint, test)
 
 
 def test_a_key_function_accepts_every_spelling(cache):
@@ -233,7 +254,7 @@ def test_nested_functions_run_in_their_callers_tasks(endpoint, name, count):
             shared_runs.append(1)
             return "!"
 
-        @cache.memoize(60, key=lambda task: tenant.get(), wait=None)
+        @cache.memoize(60, name="page", key=lambda task: tenant.get(), wait=None)
         async def page(task):
             assert asyncio.current_task() is task and threading.active_count() <= threads
             entered.append(1)
@@ -258,7 +279,7 @@ def test_a_cancelled_caller_passes_the_fill_on(endpoint, name):
         is_slow = contextvars.ContextVar("is_slow", default=False)
         started = asyncio.Event()
 
-        @client.cache(name).memoize(60, wait=None)
+        @client.cache(name).memoize(60, name="read", wait=None)
         async def read(number):
             if is_slow.get():
                 started.set()

@@ -164,13 +164,12 @@ def test_decorated_async_handlers(client, topic):
         wait_until(lambda: counts(client.queue(f"{topic}-done")) == (2, 0))
 
 
-def test_a_returned_generator_fails_the_job(client, topic):
+def test_a_returned_generator_has_follow_ups(client, topic):
     app = Worker(client)
-    app.handler(topic, retries=0)(lambda job: (rukun.Message("next", n) for n in range(2)))
+    app.handler(topic, retries=0)(lambda job: (rukun.Message(topic + "2", n) for n in range(2)))
     client.queue(topic).publish(1)
     with running(app):
-        [dead] = wait_until(lambda: client.queue(topic).peek(dead=True))
-    assert "return a list" in dead["headers"]["rukun-reason"]
+        assert client.queue(topic + "2").take(wait=60)[0].data == 0
 
 
 def test_a_handler_that_raises_keyboard_interrupt(client, topic):

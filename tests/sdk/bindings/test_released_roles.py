@@ -2,15 +2,17 @@
 
 tests/sdk/conformance/test_roles.py has the calls of all SDKs. Never add a rule to these roles."""
 
-import itertools
+import asyncio
 import pathlib
 import sqlite3
 import subprocess
 import threading
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 import rukun
+import rukun.aio
 import rukun.outbox
 import rukun.worker
 from harness.roles import Roles
@@ -25,10 +27,10 @@ def roles() -> Iterator[Roles]:
 
 
 def test_memoize(roles: Roles) -> None:
-    runs = itertools.count(1)
+    runs = [2, 1]
 
     def price() -> int:
-        return next(runs)
+        return runs.pop()
     price.__qualname__ = "<locals>.price"
     prefix = f"memo/{__name__}.<locals>.price#"
     with roles.client(f"cache.get {prefix}", f"cache.put {prefix}") as client:
@@ -59,6 +61,25 @@ def test_worker(roles: Roles) -> None:
         app.handler("work")(lambda job: stop.set())
         assert app.run(stop=stop)
     assert roles.admin.queue("work").stats()["acked"] == 1
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("rules", ["", "info", "extend"])
+def test_consume_without_queue_info_or_extend(roles: Roles, rules: str, is_async: bool) -> None:
+    """A job that cannot be extended keeps the topic's visibility timeout."""
+    topic = f"loop-{rules}-{is_async}"
+    roles.admin.queue(topic).configure(visibility_ms=3_600_000)
+    roles.admin.queue(topic).publish(1)
+
+    async def consume(client: rukun.Client) -> list[Any]:
+        return [await job.ack() or job
+                async for job in rukun.aio.Client(client).queue(topic).consume(wait=0)]
+
+    with roles.client(*(f"queue.{name} {topic}" for name in f"consume ack {rules}".split())) as own:
+        (job,) = asyncio.run(consume(own)) if is_async else [
+            job.ack() or job for job in own.queue(topic).consume(wait=0)]
+    assert (job._keepalive is not None) == bool(rules)
+    assert roles.admin.queue(topic).stats()["acked"] == 1
 
 
 @pytest.mark.parametrize("may_extend", [False, True])

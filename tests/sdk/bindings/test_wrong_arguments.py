@@ -27,6 +27,12 @@ WRONG = {
         TypeError, lambda c: c.cache().memoize(lambda: 1)),
     "ttl: .* got 0": (ValueError, lambda c: c.cache().memoize(ttl=0)),
     "data: expected a list, got str": (TypeError, lambda c: c.queue("t").publish_many("ab")),
+    "data: expected a list, got dict": (TypeError, lambda c: c.queue("t").publish_many({"a": 1})),
+    ".*unexpected keyword argument 'unique'": (
+        TypeError, lambda c: c.queue("t").publish_many([1, 2], unique="u")),
+    "key: with stale_if_error, the limit is 489": (
+        ValueError, lambda c: c.cache().fill("k" * 490, int, 60, stale_if_error=60)),
+    "function: expected a function, got int": (TypeError, lambda c: c.cache().fill("k", 5, 60)),
     "keys: expected a list, got str": (TypeError, lambda c: c.cache().get_many("ab")),
     "keys: expected a list, got bytes": (TypeError, lambda c: c.cache().delete_many(b"ab")),
     "deliver_at: .* in milliseconds": (ValueError, lambda c: c.queue("t").publish(
@@ -37,7 +43,7 @@ WRONG = {
         TypeError, lambda c: c.queue("t").take(wait="5")),
     "endpoints: expected str, got tuple": (TypeError, lambda c: rukun.Client([("h", 1)])),
     "endpoints: expected str or a list of str, got int": (TypeError, lambda c: rukun.Client(5)),
-    "memoize: cannot build .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(c)),
+    "memoize: cannot build .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(object())),
     "key: .* returns str, got int": (TypeError, lambda c: c.cache().memoize(
         ttl=1, key=len)(len)("a")),
     "unknown operation .* mean lock.info": (

@@ -45,7 +45,7 @@ def parse(location: str | Iterable[str], given: Mapping[str, Any]) -> CacheOptio
     ignores = options.pop("IGNORE_EXCEPTIONS", setting("DJANGO_REDIS_IGNORE_EXCEPTIONS", False))
     name = options.pop("cache", "django")
     limit = store.check_limit(options.pop("max_value_bytes", None))
-    client = {**place.options, **checks.client_options(options, _LOGGER)}
+    client = {**place.options, **checks.client_options(options, place.prefix, _LOGGER)}
     return CacheOptions(client.pop("endpoints", None), client,
                         place.prefix + name if place.prefix else name, limit, bool(ignores),
                         is_shared)

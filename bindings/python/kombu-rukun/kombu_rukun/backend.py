@@ -83,9 +83,9 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
     def __init__(self, app: Any, url: str | None = None, **arguments: Any) -> None:
         url = url or "rukun://"
         super().__init__(app=app, url=url, **arguments)
-        settings.check_backend(app.conf)
         options = connection_options(app.conf, url)
         location = locate(url, options)
+        settings.check_backend(app.conf, location.prefix)
         self.store = Store(shared_client(location), f"{location.prefix}celery-results",
                            worker.is_working)
         self.retry_policy = {**BaseBackend.retry_policy, **options.get("retry_policy", {})}

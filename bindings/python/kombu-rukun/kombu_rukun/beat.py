@@ -4,7 +4,10 @@ The active copy sends a due task and then records the run under its fencing toke
 are derived from the record of the previous run. If a copy fails between the two steps, its
 successor sends the same message again, and the broker drops it.
 
-A record that does not fit stays in memory, and is stored as soon as there is space."""
+A record that does not fit stays in memory, and is stored as soon as there is space.
+
+Two applications in one namespace would share the election, and only one would get its tasks. The
+active copy therefore records its application, and a copy of another one fails."""
 
 from __future__ import annotations
 
@@ -32,6 +35,7 @@ logger = logging.getLogger("celery.beat")
 _CAMPAIGN_SECONDS = 1.0
 _RETRY_SECONDS = 1.0
 _NAMES_KEY = "names"
+_APPLICATION_KEY = "application"
 
 
 class _Superseded(Exception):
@@ -86,13 +90,14 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
     max_interval = 5
 
     def __init__(self, app: Any, *arguments: Any, **named: Any) -> None:
-        settings.check_beat(app.conf)
         location, self._is_broker_fenced = _locate(app.conf)
+        settings.check_beat(app.conf, location.prefix)
         self._name = f"{location.prefix}celery-beat"
         self._client = rukun.Client(**location.options)
         self._store = Store(self._client, self._name)
         self._leadership: rukun.Lock | None = None
         self._is_standby = False
+        self._is_loaded = False  # since this copy has become active
         #: What the cache has for each entry that was loaded.
         self._records: dict[str, Entry | None] = {}
         #: The records that are newer than those, because they did not fit.
@@ -111,6 +116,8 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
         try:
             if self._leadership is None and not self._campaign():
                 return 0
+            if not self._is_loaded:
+                self._load()
             self._store_pending()
             return min([self.max_interval, *map(self._run_if_due, list(self.schedule.values()))])
         except (rukun.LockLost, rukun.StaleFence, _Superseded) as error:
@@ -144,14 +151,37 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
             self._leadership = self._client.election(self._name).campaign(
                 f"{socket.gethostname()}:{os.getpid()}", wait=_CAMPAIGN_SECONDS)
         except (rukun.LockTimeout, rukun.LockHeld):
+            self._check_application()
             if not self._is_standby:
                 logger.info("beat: standing by, another copy leads the election %r", self._name)
             self._is_standby = True
             return False
         logger.info("beat: active with fencing token %d", self._leadership.fence)
-        self._is_standby = False
+        self._is_standby = self._is_loaded = False
         self._records.clear()
         return True
+
+    def _application(self) -> dict[str, Any]:
+        """Celery adds its own entries to every schedule."""
+        tasks = {entry.task for entry in self.schedule.values()}
+        return {"name": None if self.app.main == "__main__" else self.app.main,
+                "tasks": sorted(task for task in tasks if not task.startswith("celery."))}
+
+    def _check_application(self) -> None:
+        """A new version of an application keeps its name, and knows one of the scheduled tasks."""
+        stored = self._store.value(_APPLICATION_KEY, self._store.entry(_APPLICATION_KEY))
+        if stored is None:
+            return
+        active, own = json.loads(stored), self._application()
+        has_other_tasks = active["tasks"] and own["tasks"] and not any(
+            task in own["tasks"] or task in self.app.tasks for task in active["tasks"])
+        if active["name"] != own["name"] or has_other_tasks:
+            raise ImproperlyConfigured(
+                f"the beat of another Celery application ({active['name']!r}, with the tasks "
+                f"{active['tasks'][:3]}) leads the election {self._name!r}, so this schedule would "
+                "never run; give each application a namespace in the path of broker_url or "
+                "beat_rukun_url, as in rukun://HOST:7500/shop, or stop that beat if this one "
+                "replaces it")
 
     def _resign(self) -> None:
         leadership, self._leadership = self._leadership, None
@@ -197,7 +227,9 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
     def _load(self) -> None:
         """Reads the records of the schedule's entries, and deletes those of removed entries."""
         keys = {_entry_key(name): entry for name, entry in self.schedule.items()}
-        stored = self._store.entries([_NAMES_KEY, *keys])
+        stored = self._store.entries([_APPLICATION_KEY, _NAMES_KEY, *keys])
+        self._write(_APPLICATION_KEY, stored.get(_APPLICATION_KEY),
+                    json.dumps(self._application()).encode())
         known = json.loads(self._store.value(_NAMES_KEY, stored.get(_NAMES_KEY)) or "[]")
         self._write(_NAMES_KEY, stored.get(_NAMES_KEY), json.dumps(sorted(keys)).encode())
         self._store.delete([key for key in known if key not in keys])
@@ -210,6 +242,7 @@ class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
                 if "last_run_at" not in self.app.conf.beat_schedule.get(entry.name, ()):
                     entry.last_run_at = entry.default_now()  # Time on standby does not count.
                 self._record(entry.name, _record_of(entry))
+        self._is_loaded = True
 
     def _adopt(self, entry: Any, record: dict[str, Any]) -> None:
         if entry.name in self._unstored and record["runs"] < entry.total_run_count:

@@ -1,7 +1,8 @@
 """Warns once about each setting that means something else with Rukun than with Redis.
 
 The settings cannot simply take effect: programs that have them would lose their queues, or
-reverse their order, in an upgrade."""
+reverse their order, in an upgrade. One that keeps applications apart on Redis is an error, unless
+`prefix`, the URL's namespace, already does that."""
 
 from __future__ import annotations
 
@@ -9,7 +10,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from rukun import notices, urls
-from rukun.backends.settings import ADDRESS, FAILOVER, NAMESPACE, REMOVE, TOKEN, warn
+from rukun.backends.settings import ADDRESS, FAILOVER, NAMESPACE, REMOVE, TOKEN, report, warn
 
 LOGGER = "kombu_rukun.settings"
 
@@ -79,39 +80,36 @@ _BEAT_ADVICE = {
     "redbeat_lock_timeout": 'set {"client": {"session_ttl": SECONDS}} in beat_rukun_options '
                             "instead",
 }
-_CELERY_DEFAULTS = {"redis_socket_timeout": 120.0}
-
-
-def _warn(setting: str, advice: str) -> None:
-    warn(setting, advice, LOGGER)
+_CELERY_DEFAULTS = {"redis_socket_timeout": 120.0, "redbeat_key_prefix": "redbeat:",
+                    "redbeat_lock_key": "redbeat::lock"}
 
 
 def _check_keys(setting: str, given: Mapping[str, Any], supported: Collection[str],
-                advice: Mapping[str, str]) -> None:
+                advice: Mapping[str, str], prefix: str) -> None:
     for name, value in given.items():
         if name not in supported and value is not None and value != _FULFILLED.get(name):
-            _warn(f"{name!r} in {setting}", advice.get(name, REMOVE))
+            report(f"{name!r} in {setting}", advice.get(name, REMOVE), value, prefix, LOGGER)
 
 
-def _check_conf(conf: Any, advice: Mapping[str, str]) -> None:
+def _check_conf(conf: Any, advice: Mapping[str, str], prefix: str) -> None:
     for name in advice:
         if (value := conf.get(name)) and value != _CELERY_DEFAULTS.get(name):
-            _warn(name, advice[name])
+            report(name, advice[name], value, prefix, LOGGER)
 
 
 def _check_tls(setting: str, ssl: object) -> None:
     for key in ssl if isinstance(ssl, Mapping) else ():
         if key.removeprefix("ssl_") not in (*urls.TLS_FILES, *urls.TLS_CHECKS):
-            _warn(f"{key!r} in {setting}", "it reads only ca_certs, certfile and keyfile")
+            warn(f"{key!r} in {setting}", "it reads only ca_certs, certfile and keyfile", LOGGER)
 
 
-def check_broker(options: Mapping[str, Any], ssl: object) -> None:
-    _check_keys("broker_transport_options", options, _BROKER_OPTIONS, _OPTION_ADVICE)
+def check_broker(options: Mapping[str, Any], ssl: object, prefix: str) -> None:
+    _check_keys("broker_transport_options", options, _BROKER_OPTIONS, _OPTION_ADVICE, prefix)
     _check_tls("broker_use_ssl", ssl)
 
 
 def check_queue(arguments: Mapping[str, Any]) -> None:
-    _check_keys("a queue's arguments", arguments, _QUEUE_ARGUMENTS, _ARGUMENT_ADVICE)
+    _check_keys("a queue's arguments", arguments, _QUEUE_ARGUMENTS, _ARGUMENT_ADVICE, "")
 
 
 def check_priority(priority: int) -> None:
@@ -123,12 +121,13 @@ def check_priority(priority: int) -> None:
             "the level of the logger %s to ERROR", priority, _PRIORITIES, LOGGER, logger=LOGGER)
 
 
-def check_backend(conf: Any) -> None:
+def check_backend(conf: Any, prefix: str) -> None:
     options = conf.result_backend_transport_options or {}
-    _check_keys("result_backend_transport_options", options, _BACKEND_OPTIONS, _OPTION_ADVICE)
+    _check_keys("result_backend_transport_options", options, _BACKEND_OPTIONS, _OPTION_ADVICE,
+                prefix)
     _check_tls("the option 'ssl' of the result backend", options.get("ssl"))
-    _check_conf(conf, _BACKEND_ADVICE)
+    _check_conf(conf, _BACKEND_ADVICE, prefix)
 
 
-def check_beat(conf: Any) -> None:
-    _check_conf(conf, _BEAT_ADVICE)
+def check_beat(conf: Any, prefix: str) -> None:
+    _check_conf(conf, _BEAT_ADVICE, prefix)

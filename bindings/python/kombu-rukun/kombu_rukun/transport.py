@@ -21,7 +21,7 @@ _DEADLINE = 5.0
 _BARE_HOST = re.compile(r"[^:/?@]+")
 
 
-def _for_failover(url: str, known: Any) -> str:
+def _for_failover(url: str, known: Any, prefix: str) -> str:
     """kombu parses an alternate URL only in an outage, and then fails for good if the URL has
     spaces around it, or a parameter that a connection does not take."""
     base, _, query = url.strip().partition("?")
@@ -30,13 +30,15 @@ def _for_failover(url: str, known: Any) -> str:
         if name in known or name.startswith("ssl_"):
             kept.append((name, value))
         else:
-            checks.warn(f"{name!r} in the URL", checks.advice_for(name), settings.LOGGER)
+            checks.report(f"{name!r} in the URL", checks.advice_for(name), value, prefix,
+                          settings.LOGGER)
     return f"{base}?{urlencode(kept)}" if kept else base
 
 
 def _prepare_failover(connection: Any) -> None:
     given = getattr(connection, "alt", [])
-    usable = [_for_failover(url, connection._initial_params) for url in given]
+    prefix = urls.parse(url.strip() for url in given).prefix
+    usable = [_for_failover(url, connection._initial_params, prefix) for url in given]
     if usable != given:
         connection.alt, connection.cycle = usable, connection.failover_strategy(usable)
         next(connection.cycle)
@@ -94,9 +96,10 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         params = self.client
         if params is None:
             raise rukun.Closed("the connection is closed; open a new one")
-        settings.check_broker(params.transport_options, params.ssl)
         is_secure = bool(params.ssl) or params.transport_cls == "rukuns"
         alternates = urls.parse(params.alt, params.ssl or is_secure)
+        prefix = alternates.prefix or urls.prefix(params.virtual_host)
+        settings.check_broker(params.transport_options, params.ssl, prefix)
         options = dict(alternates.options, deadline=params.connect_timeout or _DEADLINE)
         if params.hostname:
             # After a failover to an alternate without a scheme, all its text is the host name.
@@ -109,8 +112,7 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         if params.password:
             options["token"] = urls.token(params.userid, params.password)
         options.update(params.transport_options.get("client", {}))
-        return Broker(options, alternates.prefix or urls.prefix(params.virtual_host),
-                      params.transport_options)
+        return Broker(options, prefix, params.transport_options)
 
     def establish_connection(self) -> Any:
         previous, self._brokers[process.current()] = self.existing_broker, self._connect()

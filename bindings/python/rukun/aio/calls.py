@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import functools
 import inspect
 import json
@@ -278,6 +279,12 @@ def _start_thread(function: Callable[[], R]) -> asyncio.Future[R]:
     # Python aborts the process if a sub-interpreter exits while it has a daemon thread.
     threading.Thread(target=run, name="rukun-aio", daemon=not _rukun.in_subinterpreter()).start()
     return asyncio.wrap_future(future)
+
+
+def off_loop(function: Callable[[], R]) -> asyncio.Future[R]:
+    """Runs blocking code of the application in a thread, with the task's context variables."""
+    context = contextvars.copy_context()
+    return _start_thread(lambda: context.run(function))
 
 
 async def in_thread(function: Callable[..., R], *arguments: Any,

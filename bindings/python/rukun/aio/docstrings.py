@@ -8,8 +8,8 @@ import inspect
 def inherit(own: type, blocking: type) -> None:
     """A member that has a docstring keeps it, followed by that of its blocking counterpart."""
     _extend(own, blocking.__doc__)
-    for name, member in vars(own).items():
-        counterpart = inspect.getattr_static(blocking, name, None)
+    for name in vars(own):
+        member, counterpart = getattr(own, name), inspect.getattr_static(blocking, name, None)
         if not name.startswith("_") and _has_docstring(member) and _has_docstring(counterpart):
             _extend(member, inspect.getdoc(getattr(blocking, name)))
 

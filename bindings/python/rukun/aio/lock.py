@@ -132,7 +132,7 @@ class Lock:
 
     async def extend(self, lease: Duration | None = None) -> None:
         await self._calls.run(_rukun.lock_extend_start, self._inner._held(),
-                              0 if lease is None else values.milliseconds(lease, "lease"))
+                              values.optional(lease, "lease") or 0)
 
     async def upgrade(self, wait: Duration | None = None) -> None:
         handle = self._inner._held()

@@ -12,7 +12,7 @@ from ..handling import follow_ups, waits
 from ..handling.limits import Limits
 from ..handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Step, Steps, Wait
 from ..job import log
-from .calls import awaited, until_over
+from .calls import until_over
 from .limiter import Limiter
 
 if TYPE_CHECKING:
@@ -223,13 +223,24 @@ class Runner:
                 messages = await self._call_handler(job)
             else:
                 messages = await self._call_with_timeout(job, timeout)
-            if messages:
+            if messages and job._is_acked_alone:
+                await self._publish_after_ack(job, messages)
+            elif messages:
                 await job.ack(publish=messages)
         except Exception as error:
             if not job._keeps_ack(error):
                 raise
         if (request := job._resume_ack()) is not None:
             await job._settle(job._calls.run, request)
+
+    @staticmethod
+    async def _publish_after_ack(job: Job, messages: list[Any]) -> None:
+        requests = follow_ups.publishes(job, messages)
+        while count := len(requests):
+            with follow_ups.publishing(job, requests):
+                await job._send(job._calls.finish, requests[0])
+            if len(requests) == count:
+                await asyncio.sleep(follow_ups.RETRY_SECONDS)
 
     async def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
         """The handler gets its own task, because it may ignore its cancellation."""
@@ -269,11 +280,7 @@ class Runner:
         assert own is not None
         job._interrupt = own.cancel
         try:
-            result = await awaited(self._handle(job))
-            for task in follow_ups.unfinished_tasks(result):
-                while not task.done():
-                    await asyncio.sleep(runner.SETTLING_CHECK_SECONDS)
-            return follow_ups.find(job, self._handle, result, created)
+            return follow_ups.find(job, await job._conclude(lambda: self._handle(job)), created)
         except asyncio.CancelledError as error:
             if not (self._is_cancelling or job.is_lost):
                 await together()  # asyncio.run() may cancel this task before the one of `run`

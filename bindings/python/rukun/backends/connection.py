@@ -21,7 +21,7 @@ def open_cache(url: str, name: str, options: dict[str, Any]) -> Cache:
         raise ValueError("the URL must start with rukun:// or rukuns://")
     location = settings.locate(url)
     lazy: dict[str, Any] = {
-        **location.options, **settings.client_options(options), "connect": False}
+        **location.options, **settings.client_options(options, location.prefix), "connect": False}
     return Client(**lazy).cache(location.prefix + name)
 
 

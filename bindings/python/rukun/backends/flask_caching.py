@@ -6,6 +6,7 @@ from typing import Any
 
 from flask_caching.backends.base import BaseCache  # type: ignore[import]
 
+from .. import urls
 from . import cachelib, settings
 
 
@@ -24,5 +25,6 @@ class RukunCache(cachelib.RukunCache, BaseCache):  # type: ignore[misc]
                              "rukun:// URL")
         for name, value in config.items():
             if name.startswith("CACHE_REDIS_") and value not in (None, ""):
-                settings.warn(name, settings.advice_for(name.removeprefix("CACHE_REDIS_")))
+                settings.report(name, settings.advice_for(name.removeprefix("CACHE_REDIS_")), value,
+                                urls.parse(options.get("url", "")).prefix)
         return cls(*args, **options)

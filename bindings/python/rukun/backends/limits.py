@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-import importlib
+import inspect
 import math
 import time
 from typing import Any
 
+import limits.storage  # type: ignore[import]
 from limits.errors import ConfigurationError  # type: ignore[import]
-from limits.storage import Storage  # type: ignore[import]
 
 from .. import _rukun, entries, errors
 from ..cache import Cache
@@ -20,13 +20,14 @@ from .store import Store
 from .windows import MovingWindow, SlidingWindow
 
 
-def _base_class(name: str) -> Any:
-    """These base classes apply `wrap_exceptions`. Older versions of `limits` lack some."""
-    return getattr(importlib.import_module("limits.storage"), name, type(name, (), {}))
+def _check_version() -> None:
+    """Before version 5, `limits` passes `incr` an argument that is now the amount."""
+    if "elastic_expiry" in inspect.signature(limits.storage.Storage.incr).parameters:
+        raise ImportError(f"rukun.backends.limits needs version 5 or later of limits, but found "
+                          f"{limits.__version__}; run pip install --upgrade 'limits>=5'")
 
 
-_MovingWindowSupport = _base_class("MovingWindowSupport")
-_SlidingWindowSupport = _base_class("SlidingWindowCounterSupport")
+_check_version()
 
 
 def _checked(expiry: int) -> int:
@@ -35,7 +36,8 @@ def _checked(expiry: int) -> int:
     return expiry
 
 
-class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # type: ignore
+class RukunStorage(limits.storage.Storage, limits.storage.MovingWindowSupport,  # type: ignore[misc]
+                   limits.storage.SlidingWindowCounterSupport):  # type: ignore[misc]
     """Keeps the windows in `cache`. Other options go to `rukun.Client`.
 
     A client's next request can reach another process, so all reads are linearizable."""

@@ -1,7 +1,8 @@
 """Reads the URL and the options of an adapter, which may have been written for Redis.
 
 Each setting either takes effect, or causes one warning that names Rukun's equivalent. Most cannot
-simply take effect, because programs that have them would lose their data in an upgrade."""
+simply take effect, because programs that have them would lose their data in an upgrade. One that
+keeps applications apart on Redis is an error, unless the URL's namespace already does that."""
 
 from __future__ import annotations
 
@@ -47,6 +48,18 @@ def warn(setting: str, advice: str, logger: str = "rukun") -> None:
                       logger=logger)
 
 
+def report(setting: str, advice: str, value: object, prefix: str, logger: str = "rukun") -> None:
+    """Warns of a setting without effect, or raises ValueError if ignoring it would mix data.
+
+    prefix: that of the URL's namespace."""
+    if advice == NAMESPACE and value not in (0, "0", "") and not urls.is_namespace(prefix):
+        raise ValueError(
+            f"{setting} has no effect with Rukun, so applications that differ only in it would "
+            "share their data; delete the setting, which keeps the data, or drain the queues and "
+            "give each application a namespace in the URL's path, as in rukun://HOST:7500/staging")
+    warn(setting, advice, logger)
+
+
 def advice_for(name: str) -> str:
     if name in _CLIENT_OPTIONS - {"serializer", "cluster"}:
         return "pass it as an option of the client instead"
@@ -63,10 +76,11 @@ def locate(location: str | Iterable[str], ssl: object = None,
            logger: str = "rukun") -> urls.Location:
     """Like `urls.parse`, which ignores the query of a URL."""
     parts = split(location)
+    place = urls.parse(parts, ssl)
     for part in parts:
-        for name, _ in parse_qsl(part.partition("?")[2], keep_blank_values=True):
-            warn(f"{name!r} in the URL", advice_for(name), logger)
-    return urls.parse(parts, ssl)
+        for name, value in parse_qsl(part.partition("?")[2], keep_blank_values=True):
+            report(f"{name!r} in the URL", advice_for(name), value, place.prefix, logger)
+    return place
 
 
 def locate_endpoints(location: str | Iterable[str], logger: str) -> urls.Location:
@@ -89,8 +103,9 @@ def _is_for_client(name: str, value: object) -> bool:
     return True
 
 
-def client_options(given: Mapping[str, Any], logger: str = "rukun") -> dict[str, Any]:
-    """Returns the options that `Client` takes, and warns about the others."""
+def client_options(given: Mapping[str, Any], prefix: str,
+                   logger: str = "rukun") -> dict[str, Any]:
+    """Returns the options that `Client` takes, and reports the others."""
     options, timeouts = {}, []
     for name, value in given.items():
         if _is_for_client(name, value):
@@ -98,5 +113,5 @@ def client_options(given: Mapping[str, Any], logger: str = "rukun") -> dict[str,
         elif name.lower() in ("socket_timeout", "socket_connect_timeout"):
             timeouts += [value] if value else []
         elif value not in (None, "", {}, []):
-            warn(f"the option {name!r}", advice_for(name), logger)
+            report(f"the option {name!r}", advice_for(name), value, prefix, logger)
     return {"deadline": max(timeouts), **options} if timeouts else options

@@ -22,7 +22,7 @@ import os
 import socket
 import sys
 import threading
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from .. import aio, errors, runner, schedule, termination, values
@@ -143,6 +143,7 @@ class Worker:
 
         topics: serves only these. Default: all that have a handler.
         retries, backoff: for the handlers that do not set their own."""
+        values.event(stop, "stop")
         names = list(self._handlers) if topics is None else values.texts(topics, "topics")
         if not self._handlers:
             raise ValueError('the worker has no handlers; add one with @app.handler("topic")')
@@ -154,7 +155,7 @@ class Worker:
             values.seconds(self.shutdown_timeout, "shutdown_timeout")
         defaults = _retry_settings(retries, backoff, None)
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
-                                values.seconds(self.visibility, "visibility"), event,
+                                values.positive(self.visibility, "visibility") / 1000, event,
                                 {name: self._handlers[name].limits for name in names}, grace=grace,
                                 fatal=FATAL, hung_handlers_max=self.hung_handlers_max)
         declarations = Declarations(self.client, {
@@ -193,19 +194,20 @@ class Worker:
         with _django_connections():
             if not handler.is_async:
                 return handler.function(job)
-            result = handler.function(aio.Job._view(job, self.aio._calls))
-        if not inspect.isawaitable(result):
+            view = aio.Job._view(job, self.aio._calls)
+            result = handler.function(view)
+        if not (inspect.isawaitable(result) or job._settlements):
             return result
-        return self._loop.run(self._await(job, result))
+        return self._loop.run(self._await(view, result))
 
-    async def _await(self, job: Job, result: Awaitable[Any]) -> Any:
+    async def _await(self, job: aio.Job, result: Any) -> Any:
         task, loop = asyncio.current_task(), asyncio.get_running_loop()
         assert task is not None
         job._interrupt = functools.partial(loop.call_soon_threadsafe, task.cancel)
         if job._timeout is not None:  # the loop was blocked
             task.cancel()
         try:
-            return await result
+            return await job._conclude(lambda: result)
         except asyncio.CancelledError:
             if not self._has_unfinished_jobs:
                 job.check()

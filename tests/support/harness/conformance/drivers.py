@@ -29,6 +29,8 @@ PATIENCE = float(os.environ.get("RUKUN_TEST_PATIENCE", 40))
 EXTENSIONS = frozenset("""
     memoize hashed_keys runtime main_thread shutdown_timeout declarations cancel_with_job
     bad_options thread_pools panics thread_exceptions handler_tasks timed_polls
+    deferred_iterators deferred_promises unawaited_calls returned_follow_ups
+    consume_keepalive own_topic zero_options certificate_tls
 """.split())
 CAPABILITIES = EXTENSIONS | frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel

@@ -11,7 +11,9 @@ LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError",
          "empty_fill": "None is a value",
          "run_on_error": "a worker reports to the logger"}
 OFFERS = {"memoize", "hashed_keys", "runtime", "main_thread", "cancel_with_job",
-          "handler_tasks"}
+          "handler_tasks", "unawaited_calls",
+          "deferred_iterators", "deferred_promises", "returned_follow_ups", "consume_keepalive",
+          "own_topic", "zero_options", "certificate_tls"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import json
 import sys
+from collections.abc import Callable
 from typing import Any
 
 import rukun.aio
@@ -90,6 +91,12 @@ class TaskCommands(Commands):
             stop.set()
         await self.queue(command).run(handle, stop=stop, **self.run_options(command))
         return {"stopped": stop.is_set()}
+
+    def defer(self, kind: str, work: Callable[[], Any]) -> Any:
+        if kind == "promises":
+            return [asyncio.ensure_future(work())]
+        loop = asyncio.get_running_loop()  # The iterator would deadlock in the loop's thread.
+        return (asyncio.run_coroutine_threadsafe(work(), loop).result() for _ in range(1))
 
     async def cache_fill(self, command: Fields) -> Fields:
         async def compute(first: Any = None, second: Any = None) -> Any:

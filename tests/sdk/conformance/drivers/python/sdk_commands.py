@@ -98,6 +98,14 @@ class WaitForSet(NamedTuple):
     submit: tuple[Fields, ...] = ()
 
 
+class Deferred(NamedTuple):
+    kind: str
+
+
+class Unawaited(NamedTuple):
+    method: str
+
+
 def resumed(message: Fields) -> Any:
     """What a callback returns after this `resume`."""
     time.sleep(message.get("busy_ms", 0) / 1000)
@@ -113,6 +121,10 @@ def resumed(message: Fields) -> Any:
         return WaitFor(**message["wait_for"])
     if "wait_for_set" in message:
         return WaitForSet(**message["wait_for_set"])
+    if "deferred" in message:
+        return Deferred(message["deferred"])
+    if "unawaited" in message:
+        return Unawaited(message["unawaited"])
     if "on_full" in message:
         return OwnAck(message)
     if "publish" in message:
@@ -146,6 +158,9 @@ class Commands:
 
     open_client: Callable[..., Any]
     new_event: Callable[[], Any]
+    _callback: Callable[..., Any]
+    #: Returns unfinished work of a kind, which calls the function.
+    defer: Callable[[str, Callable[[], Any]], Any]
 
     def __init__(self) -> None:
         self.clients: dict[int, Any] = {}
@@ -302,6 +317,11 @@ class Commands:
         """Does what a `resume` has asked of a handler, and returns the handler's result."""
         if isinstance(result, OwnAck):
             return await result.run(job)
+        if isinstance(result, Deferred):
+            return self.defer(result.kind, lambda: self._callback(command, self.job_fields(job)))
+        if isinstance(result, Unawaited):
+            getattr(job, result.method)(*[600] * (result.method in ("snooze", "nack")))
+            return None
         if isinstance(result, WaitForSet):
             for own in result.submit:
                 jobset = self._jobset(command | result._asdict() | own)

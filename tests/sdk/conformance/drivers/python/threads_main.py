@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import json
 import queue
 import sys
 import threading
+from collections.abc import Callable
 from typing import Any
 
 import rukun
@@ -91,6 +93,14 @@ class ThreadCommands(Commands):
             stop.set()
         self.queue(command).run(handle, stop=stop, **self.run_options(command))
         return {"stopped": stop.is_set()}
+
+    def defer(self, kind: str, work: Callable[[], Any]) -> Any:
+        if kind == "iterator":
+            return (work() for _ in range(1))
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        futures = [pool.submit(work)]
+        pool.shutdown(wait=False)
+        return futures
 
     async def cache_fill(self, command: Fields) -> Fields:
         def compute(first: Any = None, second: Any = None) -> Any:
