@@ -6,11 +6,17 @@ import signal
 import subprocess
 import sys
 import time
+import unittest
+from collections.abc import Callable
+from typing import Any
+from unittest import mock
 
 import django
+import rukun
 from django.conf import settings
 from django.core.management import call_command
 from django.db import transaction
+from django.test import TestCase
 
 OPTIONS = {"namespace": os.environ["NAMESPACE"], "deadline": 60, "max_attempts": 2}
 BACKEND = "django_rukun.tasks.RukunBackend"
@@ -23,8 +29,10 @@ settings.configure(
                "enqueue_on_commit": True, "dead_letter_failures": True}}})
 django.setup()
 
+from django_rukun import attempt, records  # noqa: E402
 from django_rukun.tasks import current_job  # noqa: E402
 from django_tasks import task, task_backends  # noqa: E402
+from django_tasks.exceptions import TaskResultDoesNotExist  # noqa: E402
 
 queue = task_backends["default"].client.queue(task_backends["default"].topic("default"))
 notes: list[str] = []
@@ -40,13 +48,6 @@ def require(text: str) -> int:
     return notes.index(text)
 
 
-@task(takes_context=True)
-def fail_after_commit(context) -> None:
-    while task_backends["default"].records.get(context.task_result.id).precedes_commit:
-        time.sleep(0.01)
-    raise ValueError("the rows were missing")
-
-
 @task
 def stop_the_worker() -> None:
     assert not current_job.get().is_stopping
@@ -60,8 +61,29 @@ def burst(backend: str = "default") -> None:
     call_command("rukun_worker", "--burst", "--backend", backend)
 
 
-def start_worker() -> subprocess.Popen:
-    return subprocess.Popen([sys.executable, __file__, "burst"])
+def burst_in_another_process(mode: str = "burst") -> None:
+    subprocess.run([sys.executable, __file__, mode], check=True)
+
+
+def impatient_burst() -> None:
+    attempt._COMMIT_SECONDS_MAX = 0
+    burst()
+
+
+def until(condition: Callable[[], object]) -> None:
+    """test_django.py limits the time."""
+    while not condition():
+        time.sleep(0.01)
+
+
+def run_all() -> None:
+    until(lambda: burst() or not (queue.info()["ready"] + queue.info()["delayed"]))
+
+
+def exists(result: Any) -> bool:
+    with contextlib.suppress(TaskResultDoesNotExist):
+        return bool(note.get_result(result.id))
+    return False
 
 
 def on_commit() -> None:
@@ -94,33 +116,99 @@ def redrive() -> None:
 
 
 def default_failures() -> None:
-    """Only an attempt that starts before the commit leaves a dead letter."""
+    """A task that fails after its commit leaves no dead letter."""
     results = [require.enqueue("outside")]
     with contextlib.suppress(ZeroDivisionError), transaction.atomic():
         transaction.on_commit(lambda: 1 / 0)
         results.append(require.enqueue("committed"))
         with transaction.atomic(using="other"):
             results.append(require.enqueue("committed twice"))
+    burst()
+    assert [require.get_result(each.id).status for each in results] == ["FAILED"] * 3
+    assert queue.info()["dead"] == 0
+
+
+def waits_for_the_commit() -> None:
+    """Its snoozes outnumber max_attempts."""
     with transaction.atomic():
         with transaction.atomic(using="other"):
-            early = require.enqueue("committed only in one database")
-        assert start_worker().wait() == 0
-    assert [line["message"]["id"] for line in queue.peek(dead=True)] == [early.id]
-    assert queue.redrive() == 1
-    burst()
-    assert [require.get_result(each.id).status for each in [*results, early]] == ["FAILED"] * 4
-    assert len(require.get_result(early.id).errors) == 2 and queue.info()["dead"] == 0
+            result = note.enqueue("committed")
+        (line,) = queue.peek()
+        until(lambda: burst_in_another_process() or queue.status(line["message_id"]).attempts > 2)
+        assert note.get_result(result.id).status == "READY"
+    run_all()
+    assert notes == ["committed"]
 
 
-def commit_during_a_task() -> None:
+def rollbacks() -> None:
     with transaction.atomic():
-        early = fail_after_commit.enqueue()
-        worker = start_worker()
-        while fail_after_commit.get_result(early.id).status == "READY":
-            time.sleep(0.01)
-    assert worker.wait() == 0 and queue.redrive() == 1
+        with transaction.atomic():
+            gone = [note.enqueue("first savepoint")]
+            transaction.set_rollback(True)
+        note.enqueue("kept")
+        with transaction.atomic():
+            gone.append(note.enqueue("second savepoint"))
+            transaction.set_rollback(True)
+    with transaction.atomic():
+        with transaction.atomic(using="other"):
+            gone.append(note.enqueue("committed only in one database"))
+        transaction.set_rollback(True)
+    until(lambda: not any(map(exists, gone)))
+    assert queue.info()["ready"] == 1
+    with mock.patch.object(rukun.Queue, "cancel", side_effect=rukun.Forbidden("no queue.delete")):
+        with transaction.atomic():
+            left = note.enqueue("left to the worker")
+            transaction.set_rollback(True)
+        until(lambda: not exists(left))
     burst()
-    assert len(fail_after_commit.get_result(early.id).errors) == 2 and queue.info()["dead"] == 0
+    assert notes == ["kept"] and queue.info()["dead"] == queue.info()["delayed"] == 0
+
+
+def late_commit() -> None:
+    with transaction.atomic():
+        result = note.enqueue("revived")
+        burst_in_another_process("impatient_burst")
+        assert note.get_result(result.id).errors[0].exception_class is records.NotCommitted
+        assert queue.info()["dead"] == 1
+    assert note.get_result(result.id).status == "READY" and queue.info()["dead"] == 0
+    burst()
+    assert notes == ["revived"]
+
+
+def commit_and_crash() -> None:
+    with transaction.atomic():
+        note.enqueue("redriven")
+        os._exit(0)
+
+
+def crashed_producer() -> None:
+    burst_in_another_process("commit_and_crash")
+    impatient_burst()
+    assert notes == [] and queue.redrive() == 1
+    burst()
+    assert notes == ["redriven"]
+
+
+def outage_at_the_commit() -> None:
+    with transaction.atomic():
+        results = [note.enqueue(text) for text in "ab"]
+        outage = mock.patch.object(records.Records, "_write", side_effect=rukun.Unavailable("down"))
+        outage.start()
+    outage.stop()
+    run_all()
+    assert sorted(notes) == ["a", "b"] and all(map(exists, results))
+
+
+def in_a_test_case() -> None:
+    class Tests(TestCase):
+        def runTest(self) -> None:
+            with self.captureOnCommitCallbacks() as callbacks, transaction.atomic():
+                note.enqueue("in a test")
+            assert callbacks == []
+
+    assert unittest.TextTestRunner().run(unittest.TestSuite([Tests()])).wasSuccessful()
+    burst()
+    assert notes == ["in a test"]
 
 
 def shutdown() -> None:

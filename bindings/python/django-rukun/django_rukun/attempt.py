@@ -15,12 +15,15 @@ import rukun.aio
 from rukun.entries import is_too_large
 
 from .framework import base, normalize_json, signals
-from .records import Record, log
+from .records import NotCommitted, Record, log
 from .tasks import RukunBackend, WorkerLost
 
 _RETRY_SECONDS = 1.0
-#: How long after its publication a task waits for its transaction to commit.
+#: Until a task is this old, its worker waits for the commit instead of snoozing the task.
 _COMMIT_SECONDS = 0.5
+#: At this age, a task without a recorded commit becomes a dead letter.
+_COMMIT_SECONDS_MAX = 600.0
+_SNOOZE_SECONDS_MIN, _SNOOZE_SECONDS_MAX = 0.1, 5.0
 #: Replaces arguments that leave no space for the result.
 _NO_ARGUMENTS = "[[], {}]"
 
@@ -28,8 +31,9 @@ _NO_ARGUMENTS = "[[], {}]"
 class Verdict(NamedTuple):
     """How the worker settles the message."""
 
-    action: Literal["ack", "retry", "reject", "release"]
+    action: Literal["ack", "retry", "reject", "release", "snooze"]
     reason: str | BaseException | None = None
+    delay: float = 0
 
 
 class Attempt:
@@ -48,21 +52,27 @@ class Attempt:
         except (AttributeError, TypeError, ValueError) as error:
             return Verdict("reject", f"the message is not a Django task: {error}")
         try:
+            if record.precedes_commit and (verdict := self._check_commit(record)) is not None:
+                return verdict
+        except rukun.Error as error:
+            log.warning("cannot read whether task %s is committed: %s", record.id, error)
+            self._stopping.wait(_RETRY_SECONDS)
+            return Verdict("release")
+        try:
             task = record.load_task(self._backend.alias)
         except Exception as error:  # during a deploy, another worker may already have the task
             log.exception("cannot load task %s", record.task)
-            if self._attempts_left(record) > 0:
+            if self._attempts_left > 0:
                 return Verdict("retry", error)
             return self._give_up(record, error)
         try:
-            if self._attempts_left(record) < 0:
+            if self._attempts_left < 0:
                 raise WorkerLost(f"{record.task} did not finish in {self._backend.max_attempts} "
                                  "attempts because its worker stopped; check the workers' logs "
                                  "and memory limits")
         except WorkerLost as error:
             return self._give_up(record, error, task)
         try:
-            self._await_commit(record)
             started = self._update(record, self._start)
         except rukun.Error as error:
             log.warning("cannot record the start of task %s: %s", record.id, error)
@@ -73,26 +83,46 @@ class Attempt:
             started = self._start(self._backend.records.get(record.id) or record)
         return Verdict("ack") if started is None else self._execute(task, started)
 
-    def _attempts_left(self, record: Record) -> int:
-        """Counts the attempts after this one. A redrive does not reset the delivery number."""
-        left = self._backend.max_attempts - self._job.attempt
-        if left > 0 or self._job.attempt == 1:
-            return left
-        left += (self._backend.records.get(record.id) or record).attempts_before_redrive
-        with contextlib.suppress(rukun.Error):  # the number also counts requeued deliveries
-            status = self._backend.client.queue(self._job.topic).job(self._job.message_id)
-            left = max(left, self._backend.max_attempts - 1 - status["failures"])
-        return left
+    @property
+    def _attempts_left(self) -> int:
+        """Counts the attempts after this one. Snoozes use none, and a redrive restores them."""
+        return self._backend.max_attempts - 1 - self._job.failures
 
-    def _await_commit(self, record: Record) -> None:
-        """An idle worker would otherwise race with the producer, which records the commit a moment
-        after it has happened."""
+    def _check_commit(self, record: Record) -> Verdict | None:
+        """Returns None if the task may start."""
+        stored = self._await_commit(record)
+        if stored.is_discarded:
+            with contextlib.suppress(rukun.Forbidden):  # the record also expires
+                self._backend.records.delete(record.id)
+            return Verdict("ack")
+        # A worker of 0.7.0 can have run it before the commit.
+        if not stored.precedes_commit or stored.status == "SUCCESSFUL":
+            return None
+        # A dead letter that returns without a failure was redriven, which vouches for the commit.
+        if stored.has_missed_commit and self._job.failures == 0:
+            return None
+        age = time.time() - record.enqueued_at
+        if age >= _COMMIT_SECONDS_MAX or stored.has_missed_commit:
+            error = NotCommitted(
+                f"{record.task} did not run, because no commit of its transaction was recorded "
+                f"within {_COMMIT_SECONDS_MAX:.0f} s; if the transaction has committed, redrive it")
+            dead = self._update(record, lambda latest: self._dead(latest, error) if
+                                latest.precedes_commit and not latest.is_discarded else None)
+            if dead is not None:
+                return Verdict("reject", error)
+        return Verdict("snooze", delay=min(max(age / 4, _SNOOZE_SECONDS_MIN), _SNOOZE_SECONDS_MAX))
+
+    def _await_commit(self, record: Record) -> Record:
+        """Returns the stored record. An idle worker gets a task before its producer can record
+        even a prompt commit."""
         left = min(record.enqueued_at - time.time(), 0) + _COMMIT_SECONDS
         until, pause = time.monotonic() + left, 0.002
-        with contextlib.suppress(rukun.Error):  # the update that follows handles it
-            while record.precedes_commit and (left := until - time.monotonic()) > 0:
-                time.sleep(min(pause, left))
-                record, pause = self._backend.records.get(record.id) or record, pause * 2
+        while True:
+            stored = self._backend.records.get(record.id) or record
+            if not stored.precedes_commit or (left := until - time.monotonic()) <= 0:
+                return stored
+            time.sleep(min(pause, left))
+            pause *= 2
 
     def _start(self, stored: Record) -> Record | None:
         if stored.finished_at is not None and not stored.is_dead:
@@ -104,7 +134,7 @@ class Attempt:
         return dataclasses.replace(
             stored, status="RUNNING", started_at=stored.started_at or now, last_attempted_at=now,
             finished_at=None, worker_ids=[*stored.worker_ids, self._worker_id],
-            delivery=self._job.id, is_dead=False)
+            delivery=self._job.id, is_dead=False, precedes_commit=False)
 
     def _execute(self, task: Any, record: Record) -> Verdict:
         result = record.to_result(task)
@@ -116,7 +146,7 @@ class Attempt:
                 record, status="SUCCESSFUL", finished_at=time.time(), return_value=value))
         except BaseException as error:
             # Receivers of task_finished read the exception from sys.exc_info().
-            if self._backend.dead_letter_failures or record.precedes_commit:
+            if self._backend.dead_letter_failures:
                 self._finish(task, self._dead(record, error))
                 return Verdict("reject", error)
             self._finish(task, record.failed(error))
@@ -144,8 +174,7 @@ class Attempt:
         def replace(stored: Record) -> Record | None:
             is_superseded = stored.delivery != record.delivery and \
                 len(stored.worker_ids) >= len(record.worker_ids)
-            return None if is_superseded else dataclasses.replace(
-                record, precedes_commit=record.precedes_commit and stored.precedes_commit)
+            return None if is_superseded else record
 
         try:
             return self._update(record, replace) is not None

@@ -5,7 +5,6 @@ message is sufficient to run the task, so a lost entry never loses a task."""
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import datetime
 import json
@@ -28,11 +27,18 @@ log = logging.getLogger("django_rukun")
 TTL_MAX = 365 * 86400.0
 #: An unfinished record must outlast a backlog, but not stay forever after its queue is purged.
 _UNFINISHED_TTL = 30 * 86400.0
-#: Django does not report a rollback, so the record of an uncommitted task expires instead.
+#: Of a task that `enqueue_on_commit` has not published yet.
 _UNCOMMITTED_TTL = 600.0
 _TRACEBACK_MAX = 16000
 
 _configured: weakref.WeakKeyDictionary[rukun.Client, set[str]] = weakref.WeakKeyDictionary()
+
+
+class NotCommitted(Exception):
+    """The error of a task whose transaction was not recorded as committed in time."""
+
+
+_NOT_COMMITTED = f"{__name__}.{NotCommitted.__name__}"
 
 
 @dataclasses.dataclass
@@ -58,9 +64,12 @@ class Record:
     delivery: str = ""
     #: The message is in the dead-letter queue, and runs again if it is redriven.
     is_dead: bool = False
+    #: Only workers up to 0.7.0 read it.
     attempts_before_redrive: int = 0
     #: It was published inside a transaction. The stored record loses this mark at the commit.
     precedes_commit: bool = False
+    #: Its transaction has rolled back, and the producer may not delete the message.
+    is_discarded: bool = False
 
     @classmethod
     def from_json(cls, stored: dict[str, Any]) -> Record:
@@ -70,9 +79,15 @@ class Record:
 
     def to_json(self) -> dict[str, Any]:
         stored = dataclasses.asdict(self)
-        if not self.precedes_commit:
-            del stored["precedes_commit"]  # other tasks keep the released format
+        for name in "precedes_commit", "is_discarded":
+            if not stored[name]:
+                del stored[name]  # other tasks keep the released format
         return stored
+
+    @property
+    def has_missed_commit(self) -> bool:
+        """Whether it became a dead letter without running, because no commit was recorded."""
+        return self.is_dead and self.errors[-1]["exception_class_path"] == _NOT_COMMITTED
 
     def failed(self, error: BaseException) -> Record:
         """Returns a copy that has ended with this error."""
@@ -144,18 +159,26 @@ class Records:
             log.warning("enqueuing task %s without a record: %s", record.id, error)
             return 0
 
-    def note_commit(self, created: Record, version: int) -> None:
+    def note_commit(self, created: Record, version: int, revive: Callable[[], None]) -> None:
         """Clears `precedes_commit`. It reads the record only if a worker has already changed it,
-        because a producer's role may lack cache.get."""
-        stored: Record | None = created
-        with contextlib.suppress(rukun.Forbidden):
-            while stored is not None and stored.precedes_commit:
-                try:
-                    self._write(dataclasses.replace(stored, precedes_commit=False),
-                                self._ttl(stored), False, if_version=version)
-                    return
-                except rukun.VersionMismatch:
-                    stored, version = self._read(created.id)
+        because a producer's role may lack cache.get.
+
+        revive: publishes the task again, if it has become a dead letter meanwhile."""
+        stored = created
+        while stored.precedes_commit:
+            if stored.has_missed_commit:
+                revive()
+                stored = created
+            try:
+                self._write(dataclasses.replace(stored, precedes_commit=False), self._ttl(stored),
+                            True, if_version=version)
+                return
+            except rukun.VersionMismatch:
+                found, version = self._read(created.id)
+                stored = found or created
+
+    def note_rollback(self, created: Record) -> None:
+        self._write(dataclasses.replace(created, is_discarded=True), self._ttl(created), True)
 
     def delete(self, id: str) -> None:
         self._client.cache(self._name).delete(id)

@@ -12,6 +12,7 @@ from __future__ import annotations
 import bisect
 import contextlib
 import contextvars
+import dataclasses
 import datetime
 import functools
 import json
@@ -29,8 +30,8 @@ from django.db import connections  # type: ignore[import]
 from rukun import reserve
 from rukun.backends import settings
 
+from . import commits
 from .clients import shared_client
-from .commits import after_commit
 from .framework import BaseTaskBackend, exceptions, normalize_json, signals
 from .records import TTL_MAX, Record, Records
 
@@ -73,14 +74,16 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
     def __init__(self, alias: str, params: dict[str, Any]):
         super().__init__(alias, params)
         self._client_options = dict(self.options)
-        self._endpoints = self._client_options.pop("endpoints", None)
+        self._endpoints = self._client_options.pop("endpoints", None) or None
         self.namespace: str = self._client_options.pop("namespace", f"django-tasks:{alias}")
         self.result_ttl = self._number("result_ttl", 86400, 1, TTL_MAX)
         self.visibility = self._number("visibility", 30, 1, 86400)
         self.max_attempts = int(self._number("max_attempts", 5, 1, _ATTEMPTS_MAX))
         self.enqueue_on_commit = self._flag("enqueue_on_commit")
         self.dead_letter_failures = self._flag("dead_letter_failures")
-        self._client_options = settings.client_options(self._client_options, "django_rukun")
+        self._client_options = settings.client_options(
+            self._client_options, f"{self.options['namespace']}:" if "namespace" in self.options
+            else "", "django_rukun")
 
     def _flag(self, name: str) -> bool:
         given = self._client_options.pop(name, False)
@@ -120,8 +123,7 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
         uncommitted = {connection.alias for connection in connections.all(initialized_only=True)
                        if connection.in_atomic_block}
         if not (uncommitted and self.enqueue_on_commit):
-            record.precedes_commit = bool(uncommitted)
-            self._publish(record, result, uncommitted)
+            self._publish(record, result, commits.real_transactions(uncommitted))
             return result
 
         def on_commit(alias: str) -> None:
@@ -136,34 +138,53 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
         return result
 
     def _publish(self, record: Record, result: Any, uncommitted: set[str]) -> None:
+        record.precedes_commit = bool(uncommitted)
         version = self.records.create(record, _is_in_task())
         try:
-            self._send(record)
+            message_id = self._send(record)
         except rukun.Error as error:
             # During an outage the deletion would take another deadline. The record expires.
             if error.outcome == "not_done" and not isinstance(error, rukun.Unavailable):
                 with contextlib.suppress(rukun.Error):
                     self.records.delete(record.id)
             raise
-        after_commit(uncommitted, lambda: self.records.note_commit(record, version))
+        if uncommitted:
+            revive = functools.partial(self._revive, record, message_id)
+            commits.follow(uncommitted, lambda: self.records.note_commit(record, version, revive),
+                           functools.partial(self._discard, record, message_id))
         signals.task_enqueued.send(type(self), task_result=result)
 
-    def _send(self, record: Record) -> None:
+    def _send(self, record: Record, publish_id: str | None = None) -> str:
+        """Returns the ID of the message."""
         topic = self.topic(record.queue)
         priority = bisect.bisect_right(_PRIORITY_STEPS, record.priority)
         due = record.run_after if (record.run_after or 0) > time.time() else None
         try:
-            self.client.queue(topic).publish(record.to_json(), priority=priority, deliver_at=due)
+            return self.client.queue(topic).publish(record.to_json(), id=publish_id,
+                                                    priority=priority, deliver_at=due)
         except rukun.Full as error:
             if not _is_in_task():
                 raise
             timing = {} if due is None else {"deliver_at": math.ceil(due * 1000)}
-            reserve.retry(error, self.client.call, "queue.publish", topic=topic,
-                          data=record.to_json(), priority=priority, **timing)
+            return str(reserve.retry(error, self.client.call, "queue.publish", topic=topic,
+                                     data=record.to_json(), priority=priority, **timing)["id"])
+
+    def _revive(self, record: Record, dead_letter: str) -> None:
+        """A redrive would need another permission, and could overtake the worker's reject."""
+        self._send(dataclasses.replace(record, precedes_commit=False), f"{record.id}/committed")
+        with contextlib.suppress(rukun.Forbidden):  # a redrive then finds the task finished
+            self.client.queue(self.topic(record.queue)).cancel(dead_letter)
+
+    def _discard(self, record: Record, message_id: str) -> None:
+        try:
+            self.client.queue(self.topic(record.queue)).cancel(message_id)
+            self.records.delete(record.id)
+        except rukun.Forbidden:  # a worker deletes it instead
+            self.records.note_rollback(record)
 
     def get_result(self, result_id: str) -> Any:
         is_valid = isinstance(result_id, str) and _ID.fullmatch(result_id)
         record = self.records.get(result_id) if is_valid else None
-        if record is None:
+        if record is None or record.is_discarded:
             raise exceptions.TaskResultDoesNotExist(result_id)
         return record.to_result(record.load_task(self.alias))

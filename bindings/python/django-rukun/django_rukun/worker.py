@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import os
 import socket
 import threading
@@ -61,7 +62,7 @@ class _Runner(Runner):
             log.warning("cannot consume tasks, retrying: %s", error)
             return error
         for job in jobs:  # max_attempts usually ends a task before the topic's own limit does
-            job.last_attempt |= job.alone and job.attempt >= self._attempts_max
+            job.last_attempt |= job.alone and job.failures + 1 >= self._attempts_max
         if self._is_burst and not jobs and not fetch.skipped:
             if was_idle:
                 self._scheduler.stop()
@@ -99,9 +100,13 @@ class Worker:
         self._stop.set()
 
     async def _process(self, job: rukun.aio.Job) -> None:
-        verdict = await asyncio.wrap_future(self._pool.submit(lambda: self._attempt(job)))
+        context = contextvars.copy_context()
+        verdict = await asyncio.wrap_future(self._pool.submit(
+            lambda: context.run(self._attempt, job)))
         if verdict.action == "release":
             await job.release()
+        elif verdict.action == "snooze":
+            await job.snooze(verdict.delay)
         elif verdict.action == "retry":
             await job.nack(reason=verdict.reason)
         elif verdict.action == "reject":
@@ -121,5 +126,3 @@ class Worker:
         except BaseException as error:  # such as SystemExit from a module that a task imports
             log.exception("cannot process message %s", job.message_id)
             return Verdict("retry", error)
-        finally:
-            current_job.set(None)
