@@ -15,10 +15,12 @@ import re
 from collections.abc import Callable, Iterator
 
 PYTHON = "bindings/python/rukun/"
-#: The copies of the logic, and the drivers that run them. Only Python has handling/follow_ups.py.
+#: The copies of the logic, and the drivers that run them. Only Python has handling/follow_ups.py
+#: and handling/returned.py.
 COPIES = {
     "python,asyncio": [PYTHON + name for name in (
-        "handling/[!f]*.py", "memoize.py", "memoize_stale.py", "jobsets/submission.py",
+        "handling/[!fr]*.py", "handling/results.py",
+        "memoize.py", "memoize_stale.py", "jobsets/submission.py",
         "jobsets/retention.py", "runner.py", "aio/runner.py", "aio/memoize.py")],
     "lua,openresty": [f"bindings/lua/rukun/{name}.lua"
                       for name in ("handlers", "memoize", "stale", "submission")],

@@ -1,7 +1,6 @@
 """Each setting for Redis takes effect, or causes one warning at startup."""
 
 import re
-import runpy
 from typing import Any
 
 import django_rukun
@@ -62,11 +61,11 @@ def test_a_database_needs_a_namespace(url: str, create: Any, path: str) -> None:
         flask_cache(shared, {}, CACHE_REDIS_DB=2)
 
 
-def test_an_old_version_of_limits_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_old_version_of_limits_is_rejected(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits.storage.Storage, "incr",
                         lambda self, key, expiry, elastic_expiry=False, amount=1: 0)
-    with pytest.raises(ImportError, match="needs version 5"):
-        runpy.run_path(rukun.backends.limits.__file__, run_name="rukun.backends.old_limits")
+    with pytest.raises(limits.errors.ConfigurationError, match="needs version 5"):
+        ADAPTERS["limits"](url, {})
 
 
 @each_adapter

@@ -5,13 +5,14 @@
 
 from __future__ import annotations
 
+import importlib
 import inspect
 import math
 import time
 from typing import Any
 
-import limits.storage  # type: ignore[import]
 from limits.errors import ConfigurationError  # type: ignore[import]
+from limits.storage import Storage  # type: ignore[import]
 
 from .. import _rukun, entries, errors
 from ..cache import Cache
@@ -20,14 +21,20 @@ from .store import Store
 from .windows import MovingWindow, SlidingWindow
 
 
+def _base_class(name: str) -> Any:
+    """These base classes apply `wrap_exceptions`. Older versions of `limits` lack some."""
+    return getattr(importlib.import_module("limits.storage"), name, type(name, (), {}))
+
+
+_MovingWindowSupport = _base_class("MovingWindowSupport")
+_SlidingWindowSupport = _base_class("SlidingWindowCounterSupport")
+
+
 def _check_version() -> None:
-    """Before version 5, `limits` passes `incr` an argument that is now the amount."""
-    if "elastic_expiry" in inspect.signature(limits.storage.Storage.incr).parameters:
-        raise ImportError(f"rukun.backends.limits needs version 5 or later of limits, but found "
-                          f"{limits.__version__}; run pip install --upgrade 'limits>=5'")
-
-
-_check_version()
+    """Before version 5, `limits` passes `incr` another argument in the place of the amount."""
+    if hasattr(Storage, "incr") and "elastic_expiry" in inspect.signature(Storage.incr).parameters:
+        raise ConfigurationError("Rukun's storage needs version 5 or later of limits; run "
+                                 "pip install --upgrade 'limits>=5'")
 
 
 def _checked(expiry: int) -> int:
@@ -36,8 +43,7 @@ def _checked(expiry: int) -> int:
     return expiry
 
 
-class RukunStorage(limits.storage.Storage, limits.storage.MovingWindowSupport,  # type: ignore[misc]
-                   limits.storage.SlidingWindowCounterSupport):  # type: ignore[misc]
+class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # type: ignore
     """Keeps the windows in `cache`. Other options go to `rukun.Client`.
 
     A client's next request can reach another process, so all reads are linearizable."""
@@ -46,6 +52,7 @@ class RukunStorage(limits.storage.Storage, limits.storage.MovingWindowSupport,  
 
     def __init__(self, uri: str = "rukun://", wrap_exceptions: bool = False, *,
                  cache: str = "limits", key_prefix: str | None = None, **options: Any) -> None:
+        _check_version()
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
         try:
             self._prefix = "" if key_prefix is None else entries.check_prefix(f"{key_prefix}:")
