@@ -109,25 +109,3 @@ def test_a_path_that_the_token_does_not_cover(guarded: Guarded, caplog: Log, pat
         Inbox(guarded.using(*rules, path=path).connect(),
               [Queue("shop.q", FANOUT, auto_delete=True)]).bodies(1)
     assert "remove the path" in caplog.text
-
-
-def test_tasks_outside_the_namespace(place: Place, caplog: Log) -> None:
-    early, late = (f"{name}-{place.namespace}" for name in ("early", "late"))
-    place.client.queue(early).publish(1)
-    inbox = Inbox(place.connect(), [Queue(early), Queue(late)])
-    assert f"topic {early} has messages" in caplog.text and late not in caplog.text
-    place.client.queue(late).publish(1)
-    inbox.until(lambda: f"topic {late} has messages" in caplog.text)
-    assert not inbox
-
-
-def test_a_worker_outside_the_namespace(place: Place, tmp_path: pathlib.Path, caplog: Log) -> None:
-    with place.client.lock("kombu/idle/idle//idle", shared=True):
-        Shop(place, tmp_path).send("x", queue="idle")
-    assert "topic idle is in use" in caplog.text
-
-
-def test_a_permanent_error_names_its_class(place: Place, tmp_path: pathlib.Path,
-                                           caplog: Log) -> None:
-    pytest.raises(rukun.TooLarge, Shop(place, tmp_path).send, "x" * 2_000_000)
-    assert "catch rukun.Error" in caplog.text

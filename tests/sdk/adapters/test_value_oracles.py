@@ -85,12 +85,16 @@ PLACES = [as_argument, as_keyword, captured, assigned_later, as_default, in_a_pa
           in_a_callable_object, in_a_wrapper, in_a_memoized_function]
 
 
+async def echo(key: str) -> str:
+    return key
+
+
 @pytest.fixture(params=["blocking", "asyncio"])
 def key_of(request: pytest.FixtureRequest) -> Iterator[Callable[..., str | None]]:
     """Returns the key that `forget` deletes, or None if memoize rejects the value."""
     def key(client: rukun.Client, place: Any, value: Any) -> str | None:
         cache: Any = (client if request.param == "blocking" else rukun.aio.Client(client)).cache()
-        cache.delete = str if request.param == "blocking" else functools.partial(asyncio.sleep, 0)
+        cache.delete = str if request.param == "blocking" else echo
         try:
             found = place(cache.memoize(60), value)
             return str(loop.run_until_complete(found) if inspect.iscoroutine(found) else found)

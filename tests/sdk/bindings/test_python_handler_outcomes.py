@@ -93,8 +93,7 @@ def test_returned_work_is_finished(client: rukun.Client, kind: str) -> None:
                 ([message(0)] for _ in range(2))]
         (done if kind == "asyncio" else dead).append(produced(str))
         results = done + dead
-        assert outcomes(client, lambda job: results[job.data] if kind == "threads" else
-                        asyncio.sleep(0, results[job.data]), len(results), kind) == \
+        assert outcomes(client, lambda job: results[job.data], len(results), kind) == \
             ["done"] * len(done) + ["dead"] * len(dead)
     assert len(sent) == 2000
 
