@@ -111,12 +111,12 @@ def test_cancelling_ends_the_call_and_only_that(node):
 
 def test_what_comes_as_it_is_cancelled_is_given_back(node):
     """The call ends well in the same moment in which its task is cancelled."""
-    node.answers |= {"queue.consume": deliver([delivery(1)]), "queue.nack": {"ok": True},
+    node.answers |= {"queue.consume": deliver([delivery(1)]), "queue.return": {"ok": True},
                      "lock.acquire": node.grant}
 
     async def main():
         async with await rukun.aio.connect(node.address) as client:
-            for call, undone in ((client.queue("t").take, "queue.nack"),
+            for call, undone in ((client.queue("t").take, "queue.return"),
                                  (client.lock("a").acquire, "lock.release")):
                 task = asyncio.ensure_future(call())
                 await asyncio.sleep(0)  # it is on its way in a thread
@@ -151,7 +151,8 @@ def test_run(node):
     def consume(fields):
         return {"messages": batches.pop(0)} if batches else SILENCE
     node.answers |= {"queue.consume": consume, "queue.ack": {"ack": True},
-                     "queue.nack": {"ok": True}, "queue.extend": {"ok": True}}
+                     "queue.nack": {"ok": True}, "queue.extend": {"ok": True},
+                     "queue.return": {"ok": True}}
     begun = []
 
     async def main():
@@ -174,7 +175,8 @@ def test_run(node):
     run(main())
     assert sorted(begun) == ["d1", "d2", "d3"]
     assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
-    assert sorted(fields["id"] for fields in node.asked("queue.nack")) == ["d2", "d3"]
+    assert [fields["id"] for fields in node.asked("queue.nack")] == ["d2"]
+    assert [fields["id"] for fields in node.asked("queue.return")] == ["d3"]
 
 
 def test_memoize(node):
@@ -206,11 +208,11 @@ def test_memoize(node):
 def test_what_came_before_its_task_went_on_is_given_back(node):
     """The loop knows of the result already, or hears of it in the turn of the cancellation."""
     node.answers |= {"queue.consume": lambda fields: {"messages": [delivery(1)]},
-                     "queue.nack": {"ok": True}, "lock.acquire": node.grant}
+                     "queue.return": {"ok": True}, "lock.acquire": node.grant}
 
     async def main():
         async with await rukun.aio.connect(node.address) as client:
-            for call, undone in ((client.queue("t").take, "queue.nack"),
+            for call, undone in ((client.queue("t").take, "queue.return"),
                                  (client.lock("a").acquire, "lock.release")):
                 for is_known in (True, False):
                     before = len(node.asked(undone))

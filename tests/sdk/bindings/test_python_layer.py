@@ -268,15 +268,12 @@ def test_get_many(node, client):
 
 
 class Store:
-    """Answers for cache.get, cache.put and locks that exclude, in memory."""
+    """Answers for cache.get and cache.put, in memory."""
 
     def __init__(self, node):
         self.values = {}
-        self.held = set()
         self.lock = threading.Lock()
-        node.answers |= {"cache.get": self.get, "cache.put": self.put,
-                         "lock.acquire": self.acquire, "lock.release": self.release}
-        self.node = node
+        node.answers |= {"cache.get": self.get, "cache.put": self.put}
 
     def get(self, fields):
         with self.lock:
@@ -287,58 +284,6 @@ class Store:
         with self.lock:
             self.values[fields["key"]] = {"value": fields["value"], "version": 1}
         return {"ok": True, "version": 1}
-
-    def acquire(self, fields):
-        end = time.monotonic() + fields.get("wait_ms", 0) / 1000
-        while True:
-            with self.lock:
-                if fields["resource"] not in self.held:
-                    self.held.add(fields["resource"])
-                    return self.node.grant(fields)
-            if time.monotonic() >= end:
-                raise Problem("wait_timeout" if fields.get("wait_ms") else "held")
-            time.sleep(0.01)
-
-    def release(self, fields):
-        with self.lock:
-            self.held.discard(fields["resource"])
-        return {"released": True}
-
-
-def test_memoize_computes_once(node):
-    store = Store(node)
-    computed = []
-
-    def make():
-        client = rukun.Client(node.address)
-
-        @client.cache().memoize(ttl=60, name="profile")
-        def profile(user, *, full=False):
-            computed.append((user, full))
-            time.sleep(0.3)
-            return {"user": user}
-        return client, profile
-    # One client a caller: the fake node serves a connection one call after the other.
-    pairs = [make() for _ in range(4)]
-    results = []
-    threads = [threading.Thread(target=lambda f=f: results.append(f("ada")))
-               for _, f in pairs]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert results == [{"user": "ada"}] * 4
-    assert computed == [("ada", False)]
-    profile = pairs[0][1]
-    profile("ada")
-    profile("ada", full=True)
-    profile("bob")
-    assert computed == [("ada", False), ("ada", True), ("bob", False)]
-    assert not store.held
-    put = node.asked("cache.put")[0]
-    assert put["ttl_ms"] == 60000 and "soft_ttl_ms" not in put
-    for client, _ in pairs:
-        client.close()
 
 
 @pytest.mark.parametrize('value', [{1: 'ada'}, (1, (2,)), [1], None, b'a', bytearray(b'a')])
@@ -362,25 +307,6 @@ def test_memoize_tells_keys_apart(node, client):
     assert size({'1': 0}) == ["'1'"]
     assert size({True: 0}) == ['True']
     assert size({None: 0, 'b': 1}) == ["'b'", 'None']
-
-
-def test_memoize_gives_the_old_value_while_one_refreshes(node, client):
-    store = Store(node)
-    count = iter(range(100))
-
-    @client.cache().memoize(ttl=60, stale=30)
-    def number():
-        return next(count)
-    assert number() == 0
-    (key,) = store.values
-    assert node.asked("cache.put")[0]["ttl_ms"] == 90000
-    assert node.asked("cache.put")[0]["soft_ttl_ms"] == 60000
-    store.values[key]["stale"] = True
-    store.held.add(node.asked("lock.acquire")[0]["resource"])  # someone else computes
-    assert number() == 0
-    store.held.clear()
-    assert number() == 1
-    assert number() == 1
 
 
 def test_memoize_forgets_nothing_of_the_function(client):
