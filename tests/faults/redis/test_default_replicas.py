@@ -22,7 +22,8 @@ def test_a_planned_sentinel_failover() -> None:
         node, old = nodes.wait_ready()["n1"], group.master()
         with ordering(node) as accepted:
             group.order_failover(is_careful=False)
-            group.wait_failover(old)
+            new = group.wait_failover(old)
+            wait_until(lambda: f"connected to the master {new.address}" in node.log_text(), 30)
             await_more(accepted)
         assert accepted <= stored(node)
 
@@ -74,7 +75,6 @@ def test_the_sentinel_user_needs_to_list_replicas() -> None:
 def test_a_cluster_master_dies_while_its_replica_lags() -> None:
     with Cluster(aof=True, node_timeout_ms=3000) as redis, nodes_on(redis.url()) as nodes:
         node = nodes.wait_ready()["n1"]
-        await_count(node, 1)
         with ordering(node) as accepted:
             master = next(one for one in redis.masters() if one("KEYS", "q:{orders}*"))
             replica = next(one for one in redis.servers
