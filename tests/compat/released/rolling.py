@@ -248,10 +248,11 @@ def start_redis(stack, kind):
     released ACL."""
     if kind == "redis-cluster":
         group = stack.enter_context(redis_server.Cluster(
-            layout=redis_server.Cluster.even_layout(3), node_timeout_ms=15000, maxmemory="1gb"))
+            layout=redis_server.Cluster.even_layout(3), node_timeout_ms=15000, maxmemory="1gb",
+            aof=True))
         return released_user(group.servers, group.url()), group.owner(group.slot("app:rukun:meta"))
     if kind == "redis-sentinel":
-        group = stack.enter_context(redis_server.Sentinels(down_after_ms=30000))
+        group = stack.enter_context(redis_server.Sentinels(down_after_ms=30000, aof=True))
         return released_user(group.data, group.url()), group.master()
     server = stack.enter_context(redis_server.Redis(aof=True))
     return server.url(query="prefix=app:"), server

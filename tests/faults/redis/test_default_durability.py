@@ -164,3 +164,17 @@ def test_a_hidden_maxmemory_needs_the_setting(scripts_have_info: bool) -> None:
                 "/cache/put", {"key": f"page/{number}", "value": "x" * 30_000}).status != 200)
             assert 300 < count < (16 << 20) // 30_000
             fill(node)
+
+
+def test_an_empty_master_can_be_added() -> None:
+    with Cluster(layout=Cluster.even_layout(2), node_timeout_ms=15_000, aof=True) as redis, \
+            nodes_on(redis.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        fill(node)
+        added = redis.spare()
+        redis.add_master(added)
+        for key in "rukun:meta", "orders":
+            redis.move_slot(redis.slot(key), added)
+        assert publish(node, "late", deadline_ms=10_000).status == 200
+        node.restart()
+        assert stored(nodes.wait_ready()["n1"]) == ORDERS | {"late"}

@@ -64,6 +64,7 @@ def test_the_mark_of_another_process_proves_nothing(world: World) -> None:
     index, _, nodes = world
     job = call(nodes["n1"], "queue.publish", topic="lost", data=1)["id"]
     number = index("HGET", INDEX, "lost")
+    # Without its token, a scan that is still running cannot mark the index again.
     index("EVAL", "redis.call('HSET', KEYS[1], 'complete', 'run other') "
-          "redis.call('HDEL', KEYS[1], ARGV[1])", 1, NUMBERS, number)
+          "redis.call('HDEL', KEYS[1], ARGV[1], 'scan')", 1, NUMBERS, number)
     assert call(nodes["n2"], "queue.delete", id=job)["deleted"]
