@@ -214,6 +214,12 @@ void rk_redis_replicas_describe(char out[RK_REDIS_TEXT_MAX],
                        "Redis at %.120s has too few responding replicas for wait=%u; "
                        "restore or add a replica",
                        master->server.address, url->wait);
+    else if (master->replicas.is_wait_rejected)
+        (void)snprintf(
+            out, RK_REDIS_TEXT_MAX,
+            "Redis at %.80s has replicas, but rejects WAIT; allow that command, or "
+            "add wait=0 to the URL, with which a failover can lose writes",
+            master->server.address);
     else
         (void)snprintf(
             out, RK_REDIS_TEXT_MAX,

@@ -39,6 +39,7 @@ struct rk_redis_replicas {
     uint32_t node_timeout_ms; /* cluster-node-timeout; 0: unknown */
     bool is_syncing;          /* a replica is connected, but not online yet */
     bool is_unlisted;         /* the last Sentinel has rejected SENTINEL REPLICAS */
+    bool is_wait_rejected;    /* the last WAIT was denied, or is unknown to the server */
 };
 
 uint32_t rk_redis_replicas_required(const struct rk_redis_link *master);

@@ -125,6 +125,13 @@ static enum marker_result result_of(const struct redisReply *reply)
                                                                 : MARKER_REJECTED;
 }
 
+static bool is_rejection(const struct redisReply *reply)
+{
+    return reply->type == REDIS_REPLY_ERROR &&
+           (rk_slice_has_prefix(rk_redis_text(reply), RK_SLICE_LITERAL("ERR")) ||
+            rk_slice_has_prefix(rk_redis_text(reply), RK_SLICE_LITERAL("NOPERM")));
+}
+
 static void take_count(struct rk_redis_link *link, const struct rk_redis_call *wait,
                        int32_t replicas)
 {
@@ -151,6 +158,8 @@ void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *
         rk_redis_wait_recount(link);
     } else {
         link->wait_count--;
+        link->replicas.is_wait_rejected = is_rejection(reply);
+        if (link->replicas.is_wait_rejected && waits_for_all(link)) note_lack(link, true);
         if (reply->type == REDIS_REPLY_INTEGER)
             take_count(link, call, (int32_t)reply->integer);
         else

@@ -117,6 +117,17 @@ def test_a_replica_of_a_single_server(query: str, least_s: int) -> None:
         assert publish(node, 2, deadline_ms=3000).status == 200
 
 
+def test_a_server_that_rejects_wait() -> None:
+    with Redis(aof=True) as master, Redis(replicaof=f"127.0.0.1 {master.port}"), \
+            nodes_on(master.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        master("ACL", "SETUSER", "default", "-wait")
+        await_reason(node, "add wait=0 to the URL")
+        assert publish(node, 1, deadline_ms=500)["outcome"] == "not_done"
+        master("ACL", "SETUSER", "default", "+wait")
+        assert publish(node, 2, deadline_ms=5000).status == 200
+
+
 def test_a_resynchronization_pauses_no_write() -> None:
     with Redis(aof=True) as master, nodes_on(master.url()) as nodes, \
             Redis(key_load_delay=3_000_000) as replica:
