@@ -55,6 +55,7 @@ static const struct option client_options[] = {
     OPTION(rukun_options, cert, TEXT),
     OPTION(rukun_options, key, TEXT),
     OPTION(rukun_options, token_file, TEXT),
+    OPTION(rukun_options, stale_reads, BOOLEAN),
     OPTION(rukun_options, lazy, BOOLEAN),
     OPTION(rukun_options, must_connect, BOOLEAN),
     OPTION(rukun_options, on_state, HOOK),

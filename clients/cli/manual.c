@@ -183,6 +183,7 @@ static const struct manual_entry details[] = {
      "roles, SQS queues and SNS topics. "
      "To Redis, it names a backup to write for the new nodes. From Redis, it "
      "names a backup from `rukund recover`. "
+     "`--drop-definitions` leaves them behind instead. "
      "`--groups N` sets the number of Raft groups in the new backup. `--dry-run` "
      "writes nothing."},
     {NULL, NULL},

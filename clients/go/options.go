@@ -35,6 +35,7 @@ type config struct {
 	sessionName   string // also has the process and the host
 	injectHeaders func(context.Context, map[string]string)
 	lazy          bool
+	staleReads    bool
 	onState       func(StateChange)
 	onCall        func(context.Context, CallInfo)
 	patience      time.Duration // see cluster.Config
@@ -85,6 +86,10 @@ func WithName(name string) Option { return func(c *config) { c.name = name } }
 // WithLazyConnect makes Connect return without contacting the cluster, so that a program can start
 // during an outage. The client connects in the background, and calls wait as in any other outage.
 func WithLazyConnect() Option { return func(c *config) { c.lazy = true } }
+
+// WithStaleReads lets a node serve cache reads from its own copy. They then need no quorum, and can
+// miss the writes of other clients. They still reflect all that this client has written or read.
+func WithStaleReads() Option { return func(c *config) { c.staleReads = true } }
 
 func newConfig(options []Option) (config, error) {
 	c := config{

@@ -8,7 +8,8 @@ rk_library(rk_host
         shard/lock_store/keeper.c shard/lock_store/keeper_run.c shard/lock_store/lock_load.c
         shard/requests/calls.c shard/requests/deadlines.c shard/requests/dispatch.c
         shard/requests/parked.c shard/requests/pool.c shard/requests/proposals.c
-        shard/requests/read_index.c shard/requests/reads.c shard/requests/undo.c
+        shard/requests/read_index.c shard/requests/read_lease.c shard/requests/reads.c
+        shard/requests/undo.c
         shard/resources/account.c shard/resources/admission.c shard/resources/compaction.c
         shard/resources/crowd.c shard/resources/eviction.c shard/resources/large.c
         shard/resources/pile.c shard/resources/rejections.c shard/resources/spill.c

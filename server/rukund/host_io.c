@@ -62,6 +62,12 @@ static void on_work_done(void *context, void *work)
     rk_host_work_done(worker->host, work);
 }
 
+static uint64_t io_boot_ms(void *context)
+{
+    (void)context;
+    return rk_clock_read_ms(CLOCK_BOOTTIME);
+}
+
 static bool io_prefault(void *context, struct rk_prefault *prefault,
                         struct rk_prefault_need need)
 {
@@ -213,6 +219,7 @@ enum rk_status rk_worker_open_host(struct rk_worker *worker)
                             .log = rk_worker_log,
                             .job_ended = rk_worker_job_ended,
                             .fatal = io_fatal,
+                            .boot_ms = io_boot_ms,
                             .is_spent = rk_worker_is_spent,
                             .prefault = io_prefault,
                             .store_claim = io_store_claim,

@@ -110,7 +110,7 @@ static void run_slices(struct rk_worker *worker)
 }
 
 /* Polls again, so that requests that arrived meanwhile share the same sync and frames.
- * Responses that are ready, such as those to reads with a position, leave before each
+ * Responses that are ready, such as those to reads under a lease, leave before each
  * further poll. Their clients can then send more requests within this iteration. */
 static void read_input(struct rk_worker *worker, bool is_busy)
 {

@@ -90,6 +90,7 @@ class Client:
         With a CA or a certificate, endpoints use TLS unless they say "tcp://" or "http://".
     session_ttl: seconds after which the locks of a dead client are free.
     deadline: seconds that a call may take, its own wait not counted.
+    stale_reads: True: cache reads need no quorum, and can miss the writes of other clients.
     forward: False: nodes are not to pass calls on (for tests).
     serializer: converts messages, cache values and job results that are not plain JSON. See
         `rukun.TypedSerializer`.
@@ -115,7 +116,7 @@ class Client:
                  token_file: str | os.PathLike[str] | None = None,
                  on_state: Callable[[Connection], object] | None = None,
                  on_call: Callable[[CallInfo], object] | None = None,
-                 cluster: str | None = None):
+                 cluster: str | None = None, stale_reads: bool = False):
         self._hooks = Hooks(token if callable(token) else None, on_state, on_call)
         self._codec = Codec(serializer)
         self._unowned_sets = UnownedSets()
@@ -129,7 +130,7 @@ class Client:
         self._options = values.options(
             endpoints=endpoints, name=name, token=None if callable(token) else token,
             forward=forward, lazy=not connect or connect == "background",
-            must_connect=not connect, cluster=cluster,
+            must_connect=not connect, cluster=cluster, stale_reads=stale_reads,
             **{what: None if file is None else os.fspath(file)
                for what, file in (("ca", ca), ("cert", cert), ("key", key),
                                   ("token_file", token_file))},

@@ -280,6 +280,10 @@ rk_grant_expire(struct rk_machine *machine, struct rk_apply *apply, struct rk_gr
 /* Its history ends: what was asked for the time after it still holds. Settle after. */
 RK_MUST_CHECK enum rk_status
 rk_grant_retire(struct rk_machine *machine, struct rk_apply *apply, struct rk_grant *grant);
+/* Closes its locks for as long as its holder can still rely on them, if the machine's state
+ * is age_ms old. lock.break reopens them. */
+RK_MUST_CHECK enum rk_status rk_grant_outlast(struct rk_machine *machine,
+                                              struct rk_grant *grant, uint64_t age_ms);
 /* Answers the wait's request and removes it. Settle after. */
 RK_MUST_CHECK enum rk_status rk_wait_finish(struct rk_machine *machine,
                                             struct rk_apply *apply, struct rk_wait *wait,

@@ -540,6 +540,20 @@ static uint64_t hold_left(const struct rk_grant *grant, uint64_t now)
     return end > now ? end - now : 0;
 }
 
+enum rk_status rk_grant_outlast(struct rk_machine *machine, struct rk_grant *grant,
+                                uint64_t age_ms)
+{
+    uint64_t now = machine->time_ms;
+    /* Keepalives leave no record, so a session can have lived until any later moment. */
+    uint64_t left_ms = hold_left(grant, grant->terms.lease_ms != 0 ? now + age_ms : now);
+    if (left_ms == 0 || rk_grant_is_void(grant)) return RK_OK;
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < grant->hold_count; i++)
+        status = close_until_broken(machine, grant->holds[i].lock, now,
+                                    left_ms + grant->terms.lock_delay_ms);
+    return status;
+}
+
 enum rk_status rk_locks_show_holders(struct rk_apply *apply, struct rk_lock *const *locks,
                                      uint32_t lock_count, const struct rk_owner *except,
                                      struct rk_reply *reply)

@@ -58,8 +58,11 @@ static enum rk_status apply_birth(struct rk_machine *machine, struct rk_apply *a
 
 static enum rk_status apply_fence_floor(struct rk_machine *machine, struct rk_apply *apply)
 {
-    if (machine->fence < apply->request->fence_floor)
-        machine->fence = apply->request->fence_floor;
+    uint64_t floor = apply->request->fence_floor;
+    if (machine->group != 0 && machine->version >= RK_SAFE_DEFAULTS_VERSION)
+        continue_numbers(machine, floor);
+    else if (machine->fence < floor)
+        machine->fence = floor;
     apply->reply->ok = true;
     return RK_OK;
 }

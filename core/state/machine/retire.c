@@ -53,6 +53,19 @@ static enum rk_status end_objects(struct rk_machine *machine, struct rk_apply *a
     return status;
 }
 
+enum rk_status rk_machine_close_held_locks(struct rk_machine *machine, uint64_t age_ms)
+{
+    if (machine->version < RK_SAFE_DEFAULTS_VERSION) return RK_OK;
+    enum rk_status status = RK_OK;
+    rk_list_each (link, &machine->objects) {
+        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (status == RK_OK && object->kind == RK_OBJECT_GRANT)
+            status = rk_grant_outlast(machine, RK_CONTAINER(object, struct rk_grant, object),
+                                      age_ms);
+    }
+    return status;
+}
+
 enum rk_status rk_machine_retire(struct rk_machine *machine)
 {
     const struct rk_command command = {.stamp_ms = machine->time_ms};

@@ -160,7 +160,8 @@ static enum rk_status group_verify(const struct rk_backup_reader *backup, uint32
     found.segment_count = totals.segment_count;
     found.segment_bytes = totals.segment_bytes;
     found.machine_version = rk_machine_version(machine);
-    status = rk_machine_retire(machine);
+    status = rk_machine_close_held_locks(machine, 0);
+    if (status == RK_OK) status = rk_machine_retire(machine);
     if (status == RK_OK) status = reload(machine, group);
     rk_machine_free(machine);
     if (status != RK_OK)
@@ -474,8 +475,10 @@ static enum rk_status group_convert(struct rk_files_restore *restore,
                                restore->snapshot_dir, rk_storage_reason(status));
     status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
-    status = rk_machine_retire(machine);
-    uint64_t skipped = rk_machine_skip(machine, backup_age_ms(backup, floor));
+    uint64_t age_ms = backup_age_ms(backup, floor);
+    status = rk_machine_close_held_locks(machine, age_ms);
+    if (status == RK_OK) status = rk_machine_retire(machine);
+    uint64_t skipped = rk_machine_skip(machine, age_ms);
     id->index = restored_index(part->index, skipped, floor);
     if (status != RK_OK)
         rk_storage_fail(error, status, "out of memory");

@@ -192,8 +192,8 @@ void rk_node_serves(struct rk_node *node, struct rk_group *group)
 {
     rk_node_birth_propose(rk_node_group(node, group));
     rk_node_version_check(rk_node_group(node, group));
-    if (rk_machine_can_serve(rk_group_machine(group)))
-        rk_node_fence_floor_propose(rk_node_group(node, group));
+    rk_node_fence_floor_propose(rk_node_group(node, group),
+                                rk_machine_version(rk_group_machine(group)));
 }
 
 /* --- what others see ----------------------------------------------------------------- */

@@ -147,9 +147,8 @@ uint64_t rk_node_time_floor(const struct rk_node *node);
 uint64_t rk_node_index_floor(const struct rk_node *node);
 
 /* fence_floor.c */
-/* The group must have RK_MACHINE_VERSION_SERVED, or an earlier proposal must raise it to
- * that. */
-void rk_node_fence_floor_propose(struct rk_node_group *group);
+/* `version` is the group's machine version once its earlier proposals are applied. */
+void rk_node_fence_floor_propose(struct rk_node_group *group, uint32_t version);
 
 /* birth.c */
 void rk_node_birth_beat(struct rk_node *node);

@@ -382,6 +382,7 @@ void rk_group_leader_check(struct rk_group *group)
     uint64_t term = rk_raft_term(group->raft);
     uint64_t leader = rk_raft_leader(group->raft);
     if (term == group->term && leader == group->leader) return;
+    rk_read_lease_reset(group);
     bool was_leader = group->leader == loop->number;
     bool is_leader = leader == loop->number;
     bool has_changed = leader != group->leader || (is_leader && term != group->term);

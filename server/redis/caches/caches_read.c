@@ -73,7 +73,7 @@ static bool may_copy(const struct rk_redis_caches *caches, const struct rk_reque
     *after_us = 0;
     if (!caches->is_live || !caches->is_verified) return false;
     if (request->consistency == RK_CONSISTENCY_LOCAL) return true;
-    if (request->consistency == RK_CONSISTENCY_LINEARIZABLE) return false;
+    if (request->consistency != RK_CONSISTENCY_POSITION) return false;
     if (position->history != caches->history) return false;
     uint32_t group = caches->io.group(caches->io.context, key);
     for (uint32_t i = 0; i < position->count; i++)

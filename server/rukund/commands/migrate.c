@@ -22,22 +22,24 @@
 static const char usage_text[] =
     "usage: rukund migrate FILE --to REDIS-URL [OPTIONS]\n"
     "       rukund migrate REDIS-URL --to FILE [OPTIONS]\n"
-    "options: [--definitions FILE] [--groups N] [--dry-run] [-o json]\n"
+    "options: [--definitions FILE | --drop-definitions] [--groups N] [--dry-run] [-o json]\n"
     "\n"
     "Copies data between a backup (see rukun snapshot save) and Redis.\n"
     "To Redis: the target prefix or database must be empty.\n"
     "From Redis: stop all nodes first. FILE must not exist.\n"
     "\n"
     "Subscriptions, dead_topic settings, schedules, quotas, tokens, roles and the\n"
-    "definitions of SQS queues and SNS topics are not in Redis. They move only with\n"
-    "--definitions.\n"
-    "To Redis, it names a backup to write, which the new nodes restore.\n"
+    "definitions of SQS queues and SNS topics are not in Redis. --definitions moves\n"
+    "them, and --drop-definitions leaves them behind.\n"
+    "To Redis, --definitions names a backup to write, which the new nodes restore.\n"
     "From Redis, it names a backup that rukund recover made from an old node.\n";
 
 struct move {
     const char *from, *to;
     const char *definitions; /* a backup with group 0, or NULL */
     uint64_t groups;         /* of the file to write */
+    bool may_drop;           /* the definitions */
+    bool has_definitions;    /* the backup that is read has some */
     bool is_dry;
     bool is_json;
     struct rk_offline offline;
@@ -133,6 +135,16 @@ static enum rk_status write_with(struct move *move, const char *path,
 static enum rk_status check_is_new(const char *path, struct rk_storage_error *error)
 {
     return path != NULL ? rk_backup_file_check_new(path, error) : RK_OK;
+}
+
+static enum rk_status check_definitions(const struct move *move, const char *why)
+{
+    if (move->definitions != NULL || move->may_drop) return RK_OK;
+    return rk_storage_fail(move->error, RK_EINVAL,
+                           "%s tokens, roles, subscriptions, schedules, quotas or SQS "
+                           "queues; move them with --definitions FILE, or leave them behind "
+                           "with --drop-definitions",
+                           why);
 }
 
 /* --- from a backup to Redis ----------------------------------------------------------- */
@@ -235,10 +247,15 @@ static int complain(enum rk_status status, const char *text)
     }
 }
 
-static void index_note(void *context, const struct rk_restore_group *found)
+static void group_note(void *context, const struct rk_restore_group *found)
 {
     struct move *move = context;
+    static const char *const kinds[] = {"token",    "role",       "quota",
+                                        "schedule", "definition", "route_source"};
     if (found->index > move->index_max) move->index_max = found->index;
+    for (int i = 0; i < RK_RESTORE_KINDS; i++)
+        for (size_t k = 0; found->kinds[i].count != 0 && k < sizeof(kinds) / sizeof(*kinds); k++)
+            move->has_definitions |= strcmp(found->kinds[i].name, kinds[k]) == 0;
 }
 
 static enum rk_status entry_try(void *trial, const struct rk_content *content)
@@ -270,10 +287,12 @@ static enum rk_status to_redis(struct move *move, struct rk_storage_error *error
 {
     struct rk_offline *offline = &move->offline;
     const struct rk_restore_report report = {
-        .group = index_note, .context = move, .progress = &move->printer.progress};
+        .group = group_note, .context = move, .progress = &move->printer.progress};
     /* The file first: what is damaged is to be known before anything is written. */
     enum rk_status status = rk_restore_verify(rk_fs_posix(), move->from, &report, error);
     if (status == RK_OK) status = check_is_new(move->definitions, error);
+    if (status == RK_OK && move->has_definitions)
+        status = check_definitions(move, "the backup has");
     if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->to, "rukun-migrate");
     if (status == RK_OK && !move->is_dry) status = check_versions(move, error);
@@ -357,6 +376,7 @@ static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
     struct rk_export *export = NULL;
     const struct rk_export_io io = {move, content_export, record_export};
     enum rk_status status = check_is_new(move->to, error);
+    if (status == RK_OK) status = check_definitions(move, "the old nodes may have");
     if (status == RK_OK && move->definitions != NULL)
         status = rk_restore_verify(rk_fs_posix(), move->definitions, NULL, error);
     if (status != RK_OK) return status;
@@ -410,6 +430,8 @@ static bool parse(struct move *move, int argc, char *const *argv)
             move->definitions = argv[++i];
         else if (strcmp(argv[i], "--groups") == 0 && i + 1 < argc)
             move->groups = number_of(argv[++i]);
+        else if (strcmp(argv[i], "--drop-definitions") == 0)
+            move->may_drop = true;
         else if (strcmp(argv[i], "--dry-run") == 0)
             move->is_dry = true;
         else if (strcmp(argv[i], "-o") == 0 && i + 1 < argc && is_output_form(argv[i + 1]))
@@ -419,6 +441,7 @@ static bool parse(struct move *move, int argc, char *const *argv)
         else
             return false;
     }
+    if (move->may_drop && move->definitions != NULL) return false;
     return move->from != NULL && move->to != NULL && is_url(move->from) != is_url(move->to);
 }
 

@@ -82,6 +82,9 @@ static enum rk_status group_replay(void *context, struct rk_machine **out, uint6
         status =
             rk_replay_run(recovery->sources.replays[choice->log], recovery->machine, group,
                           recovery->before[group], recovery->applying, &pages, error);
+    if (status == RK_OK && choice->is_lost && group == 0 &&
+        rk_salvage_require_tokens(recovery->machine) != RK_OK)
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory");
     if (status == RK_OK)
         status = rk_salvage_machine(&recovery->salvage, recovery->machine, error);
     if (segments->write_status != RK_OK) {
@@ -121,8 +124,9 @@ static enum rk_status lost_report(struct rk_replay *replay, uint32_t group,
                  group,
                  group == 0
                      ? "all tokens, roles, subscriptions, schedules, quotas, SQS "
-                       "definitions and the audit log; without a token, the restored "
-                       "cluster needs no authentication"
+                       "definitions and the audit log\n"
+                       "  the restored cluster requires a token: start it with "
+                       "--admin-token-file, create an admin token, and revoke " RK_SALVAGE_TOKEN
                      : "all topics and cache entries of this group");
     return rk_replay_topics(replay, group, topic_show, &shown, error);
 }

@@ -1,6 +1,8 @@
 #include "rukund/commands/salvage.h"
 
+#include "base/assert.h"
 #include "rukund/sys/log.h"
+#include "state/tokens.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -114,5 +116,37 @@ enum rk_status rk_salvage_machine(struct rk_salvage *salvage, struct rk_machine 
                            0);
     }
     rk_buf_fini(&image);
+    return status;
+}
+
+static enum rk_status request_apply(struct rk_machine *machine,
+                                    const struct rk_request *request)
+{
+    struct rk_buf encoded;
+    rk_buf_init(&encoded);
+    rk_request_encode(&encoded, request);
+    enum rk_status status = rk_segments_apply(machine, &encoded);
+    rk_buf_fini(&encoded);
+    return status;
+}
+
+enum rk_status rk_salvage_require_tokens(struct rk_machine *machine)
+{
+    char hash[2 * RK_TOKEN_HASH_SIZE]; /* of no known secret */
+    memset(hash, '0', sizeof(hash));
+    struct rk_request version, token;
+    rk_request_init(&version, RK_OP_MACHINE_VERSION);
+    version.number = RK_MACHINE_VERSION_SERVED;
+    RK_SET(&version, NUMBER);
+    rk_request_init(&token, RK_OP_TOKEN_CREATE);
+    token.name = RK_SLICE_LITERAL(RK_SALVAGE_TOKEN);
+    token.role = RK_SLICE_LITERAL("admin");
+    token.hash = rk_slice_of(hash, sizeof(hash));
+    RK_SET(&token, NAME);
+    RK_SET(&token, ROLE);
+    RK_SET(&token, HASH);
+    enum rk_status status = request_apply(machine, &version);
+    if (status == RK_OK) status = request_apply(machine, &token);
+    RK_ASSERT(status != RK_OK || rk_machine_token_count(machine) == 1);
     return status;
 }

@@ -25,4 +25,9 @@ enum rk_status rk_salvage_page(void *context, struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_salvage_machine(struct rk_salvage *salvage,
                                                 struct rk_machine *machine,
                                                 struct rk_storage_error *error);
+
+#define RK_SALVAGE_TOKEN "lost-tokens"
+/* Gives the empty machine that replaces a lost group 0 an admin token whose secret nobody
+ * knows, so that the restored cluster requires authentication. */
+RK_MUST_CHECK enum rk_status rk_salvage_require_tokens(struct rk_machine *machine);
 #endif

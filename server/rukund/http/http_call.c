@@ -187,6 +187,9 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
                         position);
         return false;
     }
+    /* The header exists only to allow a read from the node's own copy. */
+    if (position != NULL && request->consistency == RK_CONSISTENCY_DEFAULT)
+        request->consistency = RK_CONSISTENCY_POSITION;
     if (forward != NULL) {
         bool is_on = strcasecmp(forward, "on") == 0 || strcasecmp(forward, "true") == 0;
         bool is_off = strcasecmp(forward, "off") == 0 || strcasecmp(forward, "false") == 0;

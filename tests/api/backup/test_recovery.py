@@ -157,7 +157,7 @@ def test_with_redis_the_backup_brings_the_roles(fresh, tmp_path):
         poison(node, "assertion", "/role/set", name="bad", rules=["cache.get fault:assertion"])
         crash_again(node)
         shell(advice(node)[0]["command"], tmp_path)
-        rukun("migrate", old, "--to", tmp_path / "redis.backup")
+        rukun("migrate", old, "--drop-definitions", "--to", tmp_path / "redis.backup")
         said = rukun("migrate", tmp_path / "redis.backup", "--to", new)
         floor = re.search(r"--min-fencing-token (\d+)", said)[1]
         node = restored(fresh, tmp_path / "rukun-recovered.backup",

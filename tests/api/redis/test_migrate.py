@@ -225,14 +225,14 @@ def check_back(redis, folder):
         ok(old["n1"], "/lock/acquire", resource="job", owner="o", min_hold_ms=HOUR)
         ok(old["n1"], "/lock/release", resource="job", owner="o")
         shown = content(old["n1"])
-        assert "n1 is connected" in rukun("migrate", url, "--to", backup, code=1)
+        assert "n1 is connected" in rukun("migrate", url, "--drop-definitions", "--to", backup, code=1)
     unlist(redis, "work/dead")
-    assert "would be migrated" in rukun("migrate", url, "--to", backup, "--dry-run")
+    assert "would be migrated" in rukun("migrate", url, "--drop-definitions", "--to", backup, "--dry-run")
     assert not backup.exists()
-    said = rukun("migrate", url, "--to", backup, "--groups", "4")
+    said = rukun("migrate", url, "--drop-definitions", "--to", backup, "--groups", "4")
     assert "10 topics" in said and list(folder.glob("backup*")) == [backup], said
     assert "sound" in rukun("snapshot", "verify", backup)
-    assert "already exists" in rukun("migrate", url, "--to", backup, code=1)
+    assert "already exists" in rukun("migrate", url, "--drop-definitions", "--to", backup, code=1)
     with Redis() as other:
         rukun("migrate", backup, "--to", url_of(other))
         assert sorted((line[0][2], *line[5:7])
@@ -275,7 +275,7 @@ def test_packed_messages_go_to_a_backup_in_publish_order(redis, tmp_path):
         shown = listed(old["n1"])
     assert len(shown[0]) == 899 and shown[1:] == (900, 1)
     assert redis("HLEN", "m:q:{t}:state") < 150 and redis("EXISTS", "m:q:{t}:summary") == 1
-    rukun("migrate", url_of(redis), "--to", tmp_path / "backup")
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "backup")
     with restored(tmp_path / "new", tmp_path / "backup") as new:
         assert listed(new["n1"]) == shown
 
@@ -295,7 +295,7 @@ def test_the_items_of_tables_go_to_a_backup(redis, tmp_path):
             ok(node, "/queue/publish", topic="t", messages=half, fence=5, fence_name="f")
         wait_until(lambda: redis("KEYS", "m:q:{t}:table:mark:*"))
     assert redis("HLEN", "m:q:{t}:table:id:0") > 1200
-    rukun("migrate", url_of(redis), "--to", tmp_path / "backup")
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "backup")
     redis("FLUSHALL")
     rukun("migrate", tmp_path / "backup", "--to", url_of(redis))
     assert sorted(redis("KEYS", "m:q:{t}:id:*")) == sorted(f"m:q:{{t}}:id:{name}" for name in names)
@@ -319,7 +319,7 @@ def test_there_and_back_again(redis, saved, tmp_path):
     with on_redis(redis, tmp_path / "between", size=1) as between:
         between.wait_ready()
         assert content(between["n1"]) == shown
-    rukun("migrate", url_of(redis), "--to", tmp_path / "again")
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "again")
     rukun("migrate", tmp_path / "again", "--to", url_of(redis, "n:"))
     before = states(redis, "m:")
     assert states(redis, "n:") == before
@@ -355,7 +355,7 @@ def test_histories_of_jobs_end_with_their_ids(redis, tmp_path):
         node = old.wait_ready()["n1"]
         ok(node, "/queue/configure", topic="t", keep_ms=HOUR)
         do_job(node, "t")
-    assert "1 job histories (keep_ms)" in rukun("migrate", url_of(redis), "--to", tmp_path / "f")
+    assert "1 job histories (keep_ms)" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f")
 
 
 @pytest.mark.slow
@@ -365,9 +365,9 @@ def test_a_cache_that_never_evicts_there_and_back(redis, tmp_path):
         for cache in "kept", "dropped":
             ok(node, "/cache/configure", cache=cache, policy="none")
         ok(node, "/cache/drop", cache="dropped")
-    rukun("migrate", url_of(redis), "--to", tmp_path / "first")
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "first")
     assert "inactive" not in rukun("migrate", tmp_path / "first", "--to", url_of(redis, "n:"))
-    rukun("migrate", url_of(redis, "n:"), "--to", tmp_path / "second")
+    rukun("migrate", url_of(redis, "n:"), "--drop-definitions", "--to", tmp_path / "second")
     with restored(tmp_path / "new", tmp_path / "second") as new:
         assert ok(new["n1"], "/cache/stats", cache="kept")["policy"] == "none"
         assert ok(new["n1"], "/cache/stats", cache="dropped")["policy"] == "s3fifo"
@@ -389,7 +389,7 @@ def test_each_setting_there_and_back(redis, tmp_path):
         rukun("snapshot", "save", tmp_path / "first", cluster=old)
     said = rukun("migrate", tmp_path / "first", "--to", url_of(redis))
     assert "1 job histories (keep_ms)" in said
-    rukun("migrate", url_of(redis), "--to", tmp_path / "second", "--groups", "3")
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "second", "--groups", "3")
     rukun("migrate", tmp_path / "second", "--to", url_of(redis, "n:"))
     first, second = (redis("HGETALL", f"{prefix}:cache:carried") for prefix in "mn")
     assert dict(zip(first[::2], first[1::2]))["policy c"] == "lru" and len(first) == 4
@@ -403,13 +403,13 @@ def test_each_setting_there_and_back(redis, tmp_path):
 
 
 def test_what_is_not_there_is_named(redis, tmp_path):
-    assert "no Rukun data" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=2)
+    assert "no Rukun data" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f", code=2)
     redis("HSET", "m:rukun:meta", "format", "99", "cluster", "c", "history", "5")
-    assert "format 99" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
+    assert "format 99" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f", code=1)
     redis("HSET", "m:rukun:meta", "format", "1", "cluster", "(migration not finished)")
-    assert "incomplete" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
+    assert "incomplete" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f", code=1)
     for count in "0", "4x", "-1", "":
-        said = rukun("migrate", url_of(redis), "--to", tmp_path / "f", "--groups", count, code=2)
+        said = rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f", "--groups", count, code=2)
         assert "groups" in said and not list(tmp_path.iterdir())
 
 

@@ -257,7 +257,7 @@ def test_a_migration_stops_before_it_reaches_another_server(tmp_path: pathlib.Pa
                 address.redis = other
                 own("CLIENT", "KILL", "TYPE", "normal")
         address.before = move
-        done = subprocess.run([RUKUND, "migrate", address.url(), "--to", tmp_path / "out"],
+        done = subprocess.run([RUKUND, "migrate", address.url(), "--drop-definitions", "--to", tmp_path / "out"],
                               capture_output=True, text=True, timeout=120)
         assert done.returncode != 0 and "start again" in done.stderr, done
         assert commands(other) <= CHECKS

@@ -22,9 +22,14 @@ struct write {
     int64_t number; /* of a counter */
 };
 
-struct key {
-    uint64_t floor; /* the highest version that a finished call showed */
+struct floor {
+    uint64_t version;
     bool is_absent; /* it was a removal */
+};
+
+struct key {
+    struct floor acknowledged; /* the highest version of a finished write */
+    struct floor shown;        /* likewise of any finished call */
     int64_t count_floor;
     uint64_t adds, adds_ok;
 };
@@ -63,12 +68,15 @@ static uint64_t write_new(struct sim *sim, uint32_t key)
     return caches->count++;
 }
 
-static void raise_floor(struct sim *sim, uint32_t key, uint64_t version, bool is_absent)
+static void raise_floor(struct floor *floor, uint64_t version, bool is_absent)
 {
-    struct key *at = &sim->caches->keys[key];
-    if (version <= at->floor) return;
-    at->floor = version;
-    at->is_absent = is_absent;
+    if (version > floor->version) *floor = (struct floor){version, is_absent};
+}
+
+static void acknowledge(struct key *key, uint64_t version, bool is_absent)
+{
+    raise_floor(&key->acknowledged, version, is_absent);
+    raise_floor(&key->shown, version, is_absent);
 }
 
 /* The write turns out to have this version: no other one has it, none stands between a
@@ -140,7 +148,7 @@ static void put_done(struct sim_client *client, struct sim_op *op, enum op_outco
         rk_fill_token_parse(&token, op->request.fill_token) == RK_OK)
         write->after = token.index;
     version_learn(sim, op->number, reply->version);
-    raise_floor(sim, op->place, reply->version, false);
+    acknowledge(&sim->caches->keys[op->place], reply->version, false);
     if (client->seen[op->place] < reply->version) client->seen[op->place] = reply->version;
     sim->counts.puts++;
 }
@@ -151,7 +159,7 @@ static void put(struct sim_client *client, uint32_t key, bool is_compared)
     struct sim_op *op = op_new(client, RK_OP_CACHE_PUT, put_done);
     op->place = key;
     op->number = write_new(sim, key);
-    op->floor = sim->caches->keys[key].floor;
+    op->floor = sim->caches->keys[key].shown.version;
     op->request.key = op_text(op, "k%u", key);
     op->request.value.bytes = op_text(op, "%" PRIu64, op->number);
     op->request.value.encoding = RK_ENCODING_RAW;
@@ -184,7 +192,7 @@ static void delete_done(struct sim_client *client, struct sim_op *op,
         sim_fail(sim, "a delete of k%u gives version %" PRIu64 " after %" PRIu64, op->place,
                  reply->version, op->floor);
     version_learn(sim, op->number, reply->version);
-    raise_floor(sim, op->place, reply->version, true);
+    acknowledge(&sim->caches->keys[op->place], reply->version, true);
 }
 
 static void delete_one(struct sim_client *client, uint32_t key)
@@ -193,8 +201,8 @@ static void delete_one(struct sim_client *client, uint32_t key)
     struct sim_op *op = op_new(client, RK_OP_CACHE_DELETE, delete_done);
     op->place = key;
     op->number = write_new(sim, key);
-    op->floor = sim->caches->keys[key].floor;
-    op->extra = sim->caches->keys[key].is_absent;
+    op->floor = sim->caches->keys[key].shown.version;
+    op->extra = sim->caches->keys[key].shown.is_absent;
     sim->caches->writes[op->number].is_delete = true;
     op->request.key = op_text(op, "k%u", key);
     op_send(op);
@@ -249,7 +257,8 @@ static void read_check(struct sim_client *client, const struct sim_op *op, uint3
     struct sim *sim = client->sim;
     char text[32] = "";
     uint32_t place = op->place + at;
-    bool is_session = op->request.position.history != 0;
+    bool is_session = op->request.consistency == RK_CONSISTENCY_POSITION;
+    bool has_position = op->request.position.history != 0;
     sim->counts.reads++;
     if (!entry->found) {
         if (!op->were_absent[at]) absent_check(client, place, op->floors[at], "a read");
@@ -269,7 +278,7 @@ static void read_check(struct sim_client *client, const struct sim_op *op, uint3
                  client->name, entry->version, place, op->floors[at],
                  is_session ? " for its position" : "");
     version_learn(sim, number, entry->version);
-    if (!is_session) raise_floor(sim, place, entry->version, false);
+    if (!has_position) raise_floor(&sim->caches->keys[place].shown, entry->version, false);
     if (client->seen[place] < entry->version) client->seen[place] = entry->version;
 }
 
@@ -298,14 +307,16 @@ static void get(struct sim_client *client, uint32_t key, uint32_t count, bool is
 {
     struct sim *sim = client->sim;
     struct sim_op *op = op_new(client, RK_OP_CACHE_GET, get_done);
-    bool is_session = client->history != 0 && sim_chance(sim, 40);
+    bool has_position = client->history != 0 && sim_chance(sim, 70);
+    bool is_session = has_position && sim_chance(sim, 40);
     op->place = key;
     for (uint32_t i = 0; i < count; i++) {
         const struct key *at = &sim->caches->keys[key + i];
         op->keys[i] = op_text(op, "k%u", key + i);
-        /* With a position only as new as what this client has seen. */
-        op->floors[i] = is_session ? client->seen[key + i] : at->floor;
-        op->were_absent[i] = !is_session && at->is_absent;
+        /* A stale read is only as new as what this client has seen. */
+        const struct floor *floor = has_position ? &at->acknowledged : &at->shown;
+        op->floors[i] = is_session ? client->seen[key + i] : floor->version;
+        op->were_absent[i] = !is_session && floor->is_absent;
     }
     op->request.key = count == 1 ? op->keys[0] : RK_SLICE_EMPTY;
     if (is_fill) {
@@ -320,6 +331,10 @@ static void get(struct sim_client *client, uint32_t key, uint32_t count, bool is
         RK_SET(&op->request, KEYS);
     }
     if (is_session) {
+        op->request.consistency = RK_CONSISTENCY_POSITION;
+        RK_SET(&op->request, CONSISTENCY);
+    }
+    if (has_position) {
         op->request.position.history = client->history;
         op->request.position.items = op->positions;
         op->request.position.count = sim->config.groups + 1;

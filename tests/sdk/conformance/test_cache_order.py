@@ -33,6 +33,17 @@ def test_only_the_first_read_after_a_grant_is_linearizable(sdk: Sdk, grant: str)
         assert "position" not in first.request and "position" in second.request
 
 
+@needs("rpc")
+@pytest.mark.parametrize("stale_reads", [False, True])
+def test_a_read_allows_a_stale_copy_only_by_the_option(sdk: Sdk, stale_reads: bool) -> None:
+    proxy, entry = sdk.proxy(), {"cache": sdk.name("cache"), "key": "k"}
+    client = sdk.connect(proxy, stale_reads=stale_reads)
+    client.do("cache.put", **entry, value=7)
+    assert client.do("cache.get", **entry)["value"] == 7
+    (read,) = proxy.exchanges("cache.get")
+    assert read.request.get("consistency") == ("position" if stale_reads else None)
+
+
 class Shop:
     """The clients of one SDK, and the values that they must read."""
 

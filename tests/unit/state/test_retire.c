@@ -86,6 +86,45 @@ static struct world *lock_world(void)
     return world;
 }
 
+static bool is_granted(struct rk_machine *machine, struct rk_arena *arena, const char *name)
+{
+    struct rk_request request = ask_acquire(name, "new", RK_MODE_EXCLUSIVE, 0);
+    apply_to(machine, &request, 0);
+    request = ask_named(RK_OP_LOCK_INFO, name, NULL, 0);
+    struct rk_reply reply;
+    assert_int_equal(
+        rk_machine_query(machine, &request, rk_machine_time(machine), arena, &reply),
+        RK_OK);
+    return reply.holder_count == 1;
+}
+
+static void test_held_locks_stay_closed(void **state)
+{
+    (void)state;
+    const uint64_t ages_ms[] = {0, 86400000};
+    for (size_t i = 0; i < 2; i++) {
+        struct world *world = lock_world();
+        world_raise(world, RK_MACHINE_VERSION);
+        struct rk_machine *retired = copy_of(world->machine);
+        assert_int_equal(rk_machine_close_held_locks(retired, ages_ms[i]), RK_OK);
+        assert_int_equal(rk_machine_retire(retired), RK_OK);
+        struct rk_machine *machine = copy_of(retired);
+        struct rk_request request = ask(RK_OP_BIRTH);
+        request.history = 4711;
+        RK_SET(&request, HISTORY);
+        apply_to(machine, &request, 0);
+        /* A lease has run out in an old backup, but a session may have been kept alive. */
+        assert_int_equal(is_granted(machine, &world->arena, "a"), ages_ms[i] != 0);
+        assert_false(is_granted(machine, &world->arena, "s"));
+        request = ask_named(RK_OP_LOCK_BREAK, "s", NULL, 0);
+        apply_to(machine, &request, 0);
+        assert_true(is_granted(machine, &world->arena, "s"));
+        rk_machine_free(machine);
+        rk_machine_free(retired);
+        world_close(world);
+    }
+}
+
 static void test_clients_locks_and_sessions_go(void **state)
 {
     (void)state;
@@ -227,6 +266,7 @@ static int bench_teardown(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_held_locks_stay_closed),
         cmocka_unit_test(test_clients_locks_and_sessions_go),
         cmocka_unit_test(test_every_copy_retires_to_the_same),
         cmocka_unit_test(test_memory_may_run_out_anywhere),

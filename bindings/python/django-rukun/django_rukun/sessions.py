@@ -36,13 +36,16 @@ def decides_session(method: str, key: object) -> bool:
 def read(store: Store, name: str) -> Any:
     """A visitor's next request can reach another process, which must see the login or logout.
 
-    Django takes an error for a missing session, and deletes the cookie. Without a quorum, a node's
-    own copy is therefore the better result. Both reads share one deadline."""
+    Django takes an error for a missing session, and deletes the cookie. With `stale_reads`, a node's
+    own copy therefore serves while there is no quorum. Both reads share one deadline."""
+    options = store.cache._client._options
+    if not options["stale_reads"]:
+        return store.get(name, True)
     began = time.monotonic()
     try:
         return retries.call_with_fallback(True, lambda: store.get(name, True))
     except OUTAGES:
         _rukun.deadline_use(own_ms := _rukun.deadline_use(0))
-    whole = (own_ms or store.cache._client._options["deadline_ms"]) / 1000
+    whole = (own_ms or options["deadline_ms"]) / 1000
     with rukun.deadline(max(whole - (time.monotonic() - began), min(whole, _LOCAL_READ_SECONDS))):
         return store.get(name)

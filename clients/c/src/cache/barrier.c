@@ -18,6 +18,7 @@ void rk_barrier_call_begin(struct rk_call *call, const struct rk_request *reques
     if (call->op != RK_OP_CACHE_GET || request->consistency == RK_CONSISTENCY_LOCAL ||
         request->position.history != 0)
         return;
+    call->may_be_stale = call->client->has_stale_reads && !RK_HAS(request, CONSISTENCY);
     if (call->group >= RK_GROUPS_MAX || calls->covered[call->group] < calls->grant_count)
         call->barrier = calls->grant_count;
 }

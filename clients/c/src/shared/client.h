@@ -42,6 +42,7 @@ struct rukun_client {
     bool must_connect;
     enum rk_encoding values; /* the form in which callers want them */
     bool converts_cache_values;
+    bool has_stale_reads;
     int (*interrupted)(void *context);
     void (*on_state)(void *context, const rukun_connection *connection);
     void (*on_call)(void *context, const rukun_call_info *call);

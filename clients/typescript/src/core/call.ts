@@ -40,6 +40,8 @@ export class Call<R = unknown> {
   readonly sendsPosition: boolean;
   /** Whether it is a cache read that must reflect the client's grants. See `Positions`. */
   readonly obeysBarrier: boolean;
+  /** Whether it is a cache read that leaves its consistency to the client's options. */
+  readonly isDefaultRead: boolean;
   /** The barrier that the latest attempt passes, or 0. */
   barrier = 0;
   /** Whether the request names a session, which means nothing in another cluster. */
@@ -106,6 +108,7 @@ export class Call<R = unknown> {
     this.sendsPosition = !this.isWrite && !options.linearizable && fields.position === undefined;
     this.obeysBarrier =
       this.sendsPosition && method === "cache.get" && fields.consistency !== "local";
+    this.isDefaultRead = this.obeysBarrier && fields.consistency === undefined;
     this.hasSession = fields.session !== undefined;
     this.hasFallback = options.hasFallback === true;
     this.isPart = options.isPart === true;

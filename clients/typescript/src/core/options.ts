@@ -38,6 +38,8 @@ export interface ConnectOptions {
   name?: string | undefined;
   /** Returns the client at once and connects in the background, even if the cluster is down. */
   lazy?: boolean | undefined;
+  /** Cache reads need no quorum, and can miss the writes of other clients. */
+  staleReads?: boolean | undefined;
   /** Receives each change of `client.state`, and each switch to another cluster. */
   onStateChange?: ((change: StateChange) => unknown) | undefined;
   /** Receives each finished call, in the async context of its caller. */
@@ -68,6 +70,7 @@ export interface Settings {
   deadlineMs: number;
   sessionTtlMs: number;
   isLazy: boolean;
+  hasStaleReads: boolean;
   onStateChange: Hook<StateChange> | undefined;
   onCall: Hook<CallReport> | undefined;
 }
@@ -76,7 +79,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const OPTIONS = new Set([
   "endpoints", "token", "tokenFile", "tokenProvider", "ca", "cert", "key", "deadlineMs",
-  "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal", "cluster",
+  "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal", "cluster", "staleReads",
 ]);
 const NAME_BYTES_MAX = 127;
 
@@ -147,8 +150,11 @@ export function readSettings(options: ConnectOptions, environment: Environment):
   const name = options.name === undefined ? undefined :
     text("name", options.name, 1, NAME_BYTES_MAX);
   const deadlineMs = milliseconds("deadlineMs", options.deadlineMs ?? 10_000, 1, WAIT_MAX_MS);
-  const { lazy = false } = options;
+  const { lazy = false, staleReads = false } = options;
   if (typeof lazy !== "boolean") throw invalid("lazy", `expected a boolean, got ${describe(lazy)}`);
+  if (typeof staleReads !== "boolean") {
+    throw invalid("staleReads", `expected a boolean, got ${describe(staleReads)}`);
+  }
   return {
     id: `c${randomBytes(8).toString("hex")}`,
     name: name ?? program,
@@ -160,6 +166,7 @@ export function readSettings(options: ConnectOptions, environment: Environment):
     deadlineMs,
     sessionTtlMs: milliseconds("sessionTtlMs", options.sessionTtlMs ?? 10_000, 1000, 3_600_000),
     isLazy: lazy,
+    hasStaleReads: staleReads,
     onStateChange: callback("onStateChange", options.onStateChange),
     onCall: callback("onCall", options.onCall),
   };

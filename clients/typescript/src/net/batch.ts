@@ -4,7 +4,7 @@ import { encode } from "../msgpack/encode";
 
 const CHUNK_BYTES = 64 * 1024;
 /** Enough for the envelope and the common fields, apart from the method and the position. */
-const OVERHEAD_BYTES = 192;
+const OVERHEAD_BYTES = 224;
 
 function pack(...values: unknown[]): Uint8Array {
   return Buffer.concat(values.map((value) => encode(value).bytes));
@@ -13,6 +13,7 @@ function pack(...values: unknown[]): Uint8Array {
 const DEADLINE_KEY = pack("deadline_ms");
 const FIRST_UNANSWERED_KEY = pack("first_unanswered");
 const POSITION_KEY = pack("position");
+const STALE_READ = pack("consistency", "position");
 const NO_FORWARDING = pack("forward", false);
 
 /** The fields that the client adds to those of the operation. They can differ between attempts. */
@@ -22,6 +23,7 @@ export interface CommonFields {
   seq: number;
   firstUnanswered: number;
   position: string | undefined;
+  mayBeStale: boolean;
   mayForward: boolean;
 }
 
@@ -52,6 +54,7 @@ export class Batch {
     id: number, method: string, map: Uint8Array, common: CommonFields, bytesMax: number,
   ): number {
     const { seq, position, mayForward } = common;
+    const mayBeStale = common.mayBeStale && position !== undefined;
     this.reserve(OVERHEAD_BYTES + method.length + map.length + (position?.length ?? 0));
     const { buffer, end: first } = this;
     buffer[this.end++] = 0x94;
@@ -63,7 +66,8 @@ export class Batch {
     // A map16 header replaces the original one. The map is copied so that its entries follow it.
     const isShort = map[0] !== 0xde;
     const count = (isShort ? map[0] & 0x0f : map[1] << 8 | map[2]) +
-      1 + (seq > 0 ? 3 : 0) + (position === undefined ? 0 : 1) + (mayForward ? 0 : 1);
+      1 + (seq > 0 ? 3 : 0) + (position === undefined ? 0 : 1) + (mayForward ? 0 : 1) +
+      (mayBeStale ? 1 : 0);
     const header = this.end;
     if (isShort) this.end += 2;
     this.raw(map);
@@ -83,6 +87,7 @@ export class Batch {
       this.raw(POSITION_KEY);
       this.ascii(position);
     }
+    if (mayBeStale) this.raw(STALE_READ);
     if (!mayForward) this.raw(NO_FORWARDING);
     const size = this.end - first;
     if (size > bytesMax) this.end = first;

@@ -161,6 +161,19 @@ static struct rk_slice id_key(const struct rk_call *call)
     return rk_slice_of(call->key, (size_t)call->client_size + 8);
 }
 
+/* The encoding has no position, so it has no consistency that refers to one either. */
+static void encode(struct rk_call *call, const struct rk_request *request)
+{
+    if (request->consistency != RK_CONSISTENCY_POSITION) {
+        rk_request_encode(&call->request, request);
+        return;
+    }
+    struct rk_request plain = *request;
+    plain.consistency = RK_CONSISTENCY_DEFAULT;
+    RK_UNSET(&plain, CONSISTENCY);
+    rk_request_encode(&call->request, &plain);
+}
+
 enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
                            const struct rk_request *request)
 {
@@ -194,7 +207,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     rk_list_init(&call->unarmed_link);
     rk_list_init(&call->origin_link);
     shard->call_count++;
-    rk_request_encode(&call->request, request);
+    encode(call, request);
     rk_loop_carried(shard->loop, call->request.size);
     enum rk_status status = rk_buf_check(&call->request);
     /* More is no entry of the log. */

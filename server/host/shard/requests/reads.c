@@ -3,9 +3,9 @@
 #include "base/mutant.h"
 #include "host/backlog/backlog.h"
 
-/* Reads. With a position, from what is applied here; without, after ReadIndex: one round
- * for all reads of a group that came while the last one was under way. Keepalives and empty
- * consumes are confirmed by the same rounds. */
+/* Reads. Most take a ReadIndex round: one for all reads of a group that came while the last
+ * one was in flight. Keepalives and empty consumes are confirmed by the same rounds. A read
+ * whose position is applied here needs none, but a default cache read only under a lease. */
 
 /* What the caller has seen of this group; 0: nothing, or of another history. */
 static uint64_t position_index(const struct rk_group *group,
@@ -19,6 +19,19 @@ static uint64_t position_index(const struct rk_group *group,
         if (request->position.items[i].group == group->id)
             return request->position.items[i].index;
     return 0;
+}
+
+static bool needs_no_round(const struct rk_group *group, const struct rk_request *request)
+{
+    if (request->consistency == RK_CONSISTENCY_LOCAL) return true;
+    uint64_t index = position_index(group, request);
+    /* A round covers every position of this history. One that is beyond its index dates
+     * from before a restore, and means nothing. */
+    if (index == 0 || group->loop->is_impaired ||
+        (index > rk_machine_index(group->machine) && !RK_MUTANT(read_ignores_position)))
+        return false;
+    return request->op != RK_OP_CACHE_GET ||
+           request->consistency == RK_CONSISTENCY_POSITION || rk_read_lease_covers(group);
 }
 
 /* The same for a first attempt without a call and for the later ones. Never 0. */
@@ -61,16 +74,10 @@ bool rk_group_read_now(struct rk_group *group, uint64_t number,
         rk_keeper_owns(group, request->op) || is_unborn(group))
         return false;
     if (rk_request_is_fill(request) && !rk_fill_is_done(group, request)) return false;
-    uint64_t applied = rk_machine_index(group->machine);
-    if (request->consistency != RK_CONSISTENCY_LOCAL) {
-        uint64_t index = position_index(group, request);
-        if (index == 0 || loop->is_impaired ||
-            (index > applied && !RK_MUTANT(read_ignores_position)))
-            return false;
-    }
+    if (!needs_no_round(group, request)) return false;
     if (!query(group, query_id(number, NULL), request, &reply)) return false;
     reply.position_group = group->id;
-    reply.position_index = applied;
+    reply.position_index = rk_machine_index(group->machine);
     reply.position_history = rk_machine_history(group->machine);
     if (reply.status != RK_OK) loop->metrics.calls_failed++;
     loop->io.reply(loop->io.context, number, &reply);
@@ -110,18 +117,14 @@ void rk_call_read_resume(struct rk_call *call)
 void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
-    uint64_t index = position_index(group, request);
     /* An impaired replica may never reach the read index, so the leader serves the read. */
     if (group->loop->is_impaired && request->consistency != RK_CONSISTENCY_LOCAL) {
         rk_call_route(call);
         return;
     }
+    bool is_ready = needs_no_round(group, request);
     rk_call_read(call);
-    /* The round covers every position of this history. One that is beyond its index dates
-     * from before a restore, and means nothing. */
-    if (request->consistency != RK_CONSISTENCY_LOCAL &&
-        (index == 0 || index > rk_machine_index(group->machine)))
-        return;
+    if (!is_ready) return;
     call->min_index = 0;
     rk_call_read_resume(call);
 }
@@ -135,6 +138,7 @@ void rk_group_reads_start(struct rk_group *group)
         struct rk_read_round *round = &group->rounds[i];
         if (round->request.id != 0) continue;
         if (!rk_read_index_send(&round->request, group)) return; /* next tick */
+        round->led_ms = group->is_serving ? round->request.sent_ms : 0;
         rk_list_splice_back(&round->calls, &group->reads_new);
         loop->metrics.read_rounds++;
         return;
@@ -247,6 +251,7 @@ static void finish(struct rk_call *call)
 /* A later index than its own round's is as good for a read. */
 static void released(struct rk_group *group, struct rk_read_round *round, uint64_t index)
 {
+    rk_read_lease_extend(group, round);
     if (index > group->confirmed_index) group->confirmed_index = index;
     rk_list_splice_back(&group->reads_confirmed, &round->calls);
     rk_group_reads_applied(group);

@@ -15,6 +15,7 @@ static rukun_status client_connect(struct command *command)
     opts.name = text_of(command, "name");
     opts.deadline_ms = number_of(command, "deadline_ms", opts.deadline_ms);
     opts.session_ttl_ms = number_of(command, "session_ttl_ms", opts.session_ttl_ms);
+    opts.stale_reads = flag_of(command, "stale_reads");
     opts.interrupted = is_interrupted;
     return rukun_client_open(&command->client, &opts, &command->err);
 }

@@ -56,6 +56,9 @@ func (c *command) connectOptions() []rukun.Option {
 	if c.DeadlineMs != 0 {
 		options = append(options, rukun.WithDeadline(c.DeadlineMs.duration()))
 	}
+	if c.StaleReads {
+		options = append(options, rukun.WithStaleReads())
+	}
 	if c.SessionTTLMs != 0 {
 		options = append(options, rukun.WithSessionTTL(c.SessionTTLMs.duration()))
 	}

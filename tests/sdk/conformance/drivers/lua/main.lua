@@ -43,7 +43,7 @@ function operations.connect(command)
     clients[command.id] = check(rukun.connect({
         endpoints = command.endpoints, token = command.token, name = command.name,
         ca = command.ca, cert = command.cert, key = command.key, token_file = command.token_file,
-        cluster = command.cluster,
+        cluster = command.cluster, stale_reads = command.stale_reads,
         deadline = seconds(command.deadline_ms), session_ttl = seconds(command.session_ttl_ms),
     }))
 end

@@ -182,7 +182,7 @@ class Commands:
     async def connect(self, command: Fields) -> None:
         self.clients[command["id"]] = await done(self.open_client(**options(
             command, "endpoints", "token", "ca", "cert", "key", "name", "deadline_ms",
-            "session_ttl_ms", "token_file", "cluster")))
+            "session_ttl_ms", "token_file", "cluster", "stale_reads")))
 
     async def close(self, command: Fields) -> None:
         await done(self.client(command).close())

@@ -8,7 +8,7 @@ export const clientHandlers: Handlers = {
   async connect({ id, endpoints, token, ca, cert, key, name, ...c }, { signal }) {
     clients.set(id, await connect({
       endpoints, token, ca, cert, key, name, signal, tokenFile: c.token_file, cluster: c.cluster,
-      deadlineMs: c.deadline_ms, sessionTtlMs: c.session_ttl_ms,
+      deadlineMs: c.deadline_ms, sessionTtlMs: c.session_ttl_ms, staleReads: c.stale_reads,
     }));
   },
 

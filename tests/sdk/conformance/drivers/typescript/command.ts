@@ -11,7 +11,7 @@ export interface Command {
   endpoints?: string; token?: string; ca?: string; cert?: string; key: string;
   cluster?: string;
   token_file?: string;
-  deadline_ms?: number; session_ttl_ms?: number;
+  deadline_ms?: number; session_ttl_ms?: number; stale_reads?: boolean;
   method: string; fields: string;
   lock: number; names: string[]; shared_names?: string[]; election: string; to: string;
   vacancies?: boolean; force?: boolean;
