@@ -2234,7 +2234,7 @@ paths:
     post:
       operationId: "limit.take"
       summary: "Take tokens from a rate limiter"
-      description: "Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst` tokens and regains `rate` tokens every `per_ms`. A denial is a normal response and takes nothing. Limiters are kept in the leader's memory, so each leader change allows up to one extra burst.\n\nPermission: `limit.take`. Built-in roles: `admin`, `app`."
+      description: "Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst` tokens and regains `rate` tokens every `per_ms`. A denial is a normal response and takes nothing. A limiter that refills within a minute is kept in the leader's memory, so each leader change allows up to one extra burst. Slower ones are replicated.\n\nPermission: `limit.take`. Built-in roles: `admin`, `app`."
       tags:
         - "limit"
       parameters:
@@ -10945,7 +10945,8 @@ components:
           enum:
             - "local"
             - "linearizable"
-          description: "`linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which can be out of date. Default: no older than `position`; linearizable without one."
+            - "position"
+          description: "`linearizable` returns the same without relying on clocks. `position` allows the node's own copy if it is no older than `position`, and `local` allows any copy. Both can be out of date. Default: the latest acknowledged write."
         fill_ms:
           type: "integer"
           format: "int64"

@@ -11,7 +11,8 @@
 #include <stddef.h>
 
 static const char *const rk_words_mode[] = {"exclusive", "shared", NULL};
-static const char *const rk_words_consistency[] = {"", "local", "linearizable", "position", NULL};
+static const char *const rk_words_consistency[] = {"", "local", "linearizable", "position",
+                                                   NULL};
 static const char *const rk_words_scope[] = {"", "queued", "acked", "window", NULL};
 static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delayed",
                                             "dead", "bytes", NULL};

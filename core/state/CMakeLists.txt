@@ -12,6 +12,7 @@ rk_library(rk_state
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
         idempotency/archive.c idempotency/dedup_packs.c idempotency/dedup_table.c
         fences/fences.c
+        limiters/table.c
         quotas/quotas.c quotas/rules.c quotas/usage.c
         definitions/definitions.c
         routes/backup_holds.c routes/last_backup.c routes/queries.c routes/routes.c routes/table.c

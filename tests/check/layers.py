@@ -17,16 +17,16 @@ FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "s
 STATE = {f"core/state/{name}" for name in (
     "backlog.h", "calendar.h", "command.h", "contents.h", "definitions.h", "error_texts.def",
     "error_texts.h", "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h", "resources.h",
-    "routes.h", "schedules.h", "search.h", "tokens.h", "defrag.h", "durations.h")}
+    "routes.h", "schedules.h", "search.h", "tokens.h", "defrag.h", "durations.h", "limiters.h")}
 STATE_USES = {
     "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
-    "fences": "kernel", "outbox": "kernel", "queues": "kernel fences outbox",
+    "fences": "kernel", "limiters": "kernel", "outbox": "kernel", "queues": "kernel fences outbox",
     "caches": "kernel idempotency fences",
     "locks": "kernel idempotency", "schedules": "kernel", "routes": "kernel",
     "definitions": "kernel", "jobsets": "kernel outbox queues",
     "quotas": "kernel fences outbox queues jobsets caches locks routes schedules",
     "machine": "kernel quotas routes schedules members auth idempotency fences outbox queues "
-               "jobsets caches locks definitions",
+               "jobsets caches locks definitions limiters",
 }
 
 CORE = {"core/base", "core/api", "core/policy", "core/cron", "core/ring", "core/raft",
@@ -77,7 +77,7 @@ LAYERS = {
     # Of storage only the type that names a segment.
     "core/state": ({"core/base", "core/api", "core/policy", "core/storage/snapshot/segment_id.h"}
                    | STATE, PURE),
-    **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
+    **{f"core/state/{name}": ({"core/base", "core/api", "core/policy/bucket.h"} | STATE
                               | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
        for name, uses in STATE_USES.items()},
     "core/state/kernel": ({"core/base", "core/api", "core/state/kernel"} | STATE,

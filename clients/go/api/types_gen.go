@@ -244,9 +244,9 @@ type CacheGetRequest struct {
 	Keys []string `msgpack:"keys,omitempty"`
 	// Name of the cache. Default: `default`.
 	Cache string `msgpack:"cache,omitempty"`
-	// `linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which
-	// can be out of date. Default: no older than `position`; linearizable without one. Values:
-	// `local`, `linearizable`.
+	// `linearizable` returns the same without relying on clocks. `position` allows the node's own copy
+	// if it is no older than `position`, and `local` allows any copy. Both can be out of date.
+	// Default: the latest acknowledged write. Values: `local`, `linearizable`, `position`.
 	Consistency string `msgpack:"consistency,omitempty"`
 	// Milliseconds that this client needs to compute the value. After that, the next waiter gets a
 	// fill token. 0 is a plain read. Not allowed with `keys`. Default: 0.
@@ -1403,7 +1403,8 @@ type JobsetSealResponse struct {
 //
 // Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst`
 // tokens and regains `rate` tokens every `per_ms`. A denial is a normal response and takes nothing.
-// Limiters are kept in the leader's memory, so each leader change allows up to one extra burst.
+// A limiter that refills within a minute is kept in the leader's memory, so each leader change
+// allows up to one extra burst. Slower ones are replicated.
 //
 // Permission: `limit.take`. Built-in roles: `admin`, `app`.
 type LimitTakeRequest struct {

@@ -58,10 +58,10 @@ enum rk_status rk_cache_enter(struct rk_machine *machine, struct rk_slice name, 
     cache->node.key = rk_cache_name(cache);
     cache->bytes_max = RK_CACHE_BYTES_MAX;
     rk_map_init(&cache->entries);
-    rk_list_init(&cache->queues[RK_CACHE_SMALL]);
-    rk_list_init(&cache->queues[RK_CACHE_MAIN]);
-    rk_list_init(&cache->purged[RK_CACHE_SMALL]);
-    rk_list_init(&cache->purged[RK_CACHE_MAIN]);
+    for (int i = 0; i < RK_CACHE_QUEUES; i++) {
+        rk_list_init(&cache->queues[i]);
+        rk_list_init(&cache->purged[i]);
+    }
     rk_list_init(&cache->sweeps);
     cache->name_node.name = rk_cache_name(cache);
     if (id == 0) cache->floor_all = machine->gone.cache_floor;

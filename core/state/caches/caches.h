@@ -4,7 +4,8 @@
  * What a fill token must not overwrite after the entry is gone is kept as floors: the
  * highest version that was removed, for each of a fixed number of key hashes. Eviction is
  * part of apply and uses replicated counters only: S3-FIFO (Yang et al., SOSP 2023) or LRU.
- * A cache with the policy "none" rejects writes at its limit instead.
+ * A cache with the policy "none" rejects writes at its limit instead. Counters have
+ * a queue of their own, from which only a cache with a chosen policy evicts.
  */
 #ifndef RK_STATE_CACHES_H
 #define RK_STATE_CACHES_H
@@ -34,7 +35,13 @@ enum {
     RK_ENTRY_BYTES = 320,
 };
 
-enum rk_cache_queue { RK_CACHE_SMALL = 0, RK_CACHE_MAIN = 1 }; /* stored in records */
+/* Stored in records. An entry moves only to a later one, which sweeps rely on. */
+enum rk_cache_queue {
+    RK_CACHE_SMALL = 0,
+    RK_CACHE_MAIN = 1,
+    RK_CACHE_COUNTERS = 2, /* since machine version 24 */
+    RK_CACHE_QUEUES
+};
 
 /* The state of a cache's ordered index; stored in records. */
 enum rk_indexing {
@@ -53,11 +60,12 @@ struct rk_cache {
     struct rk_object object; /* first */
     struct rk_map_node node;
     struct rk_name_node name_node;
-    uint64_t bytes_max; /* of this group */
-    uint64_t ttl_ms;    /* of entries put without one; 0: none */
-    uint8_t policy;     /* enum rk_cache_policy */
-    uint8_t indexing;   /* enum rk_indexing */
-    uint64_t order;     /* the last one given to an entry */
+    uint64_t bytes_max;     /* of this group */
+    uint64_t ttl_ms;        /* of entries put without one; 0: none */
+    uint8_t policy;         /* enum rk_cache_policy */
+    bool has_chosen_policy; /* by cache.configure, since machine version 24 */
+    uint8_t indexing;       /* enum rk_indexing */
+    uint64_t order;         /* the last one given to an entry */
     uint64_t evicted, expired;
     uint32_t evictions;      /* counts what entered the ghosts */
     uint64_t floor_all;      /* no token from before it is valid */
@@ -69,11 +77,11 @@ struct rk_cache {
 
     /* Derived. */
     struct rk_map entries;
-    struct rk_list queues[2]; /* by enum rk_cache_queue; oldest first */
-    uint64_t queue_bytes[2];
-    struct rk_list purged[2]; /* as queues; in neither them nor entries */
-    struct rk_list sweeps;    /* of caches_sweep.c */
-    struct rk_names index;    /* of caches_index.c, which owns its nodes */
+    struct rk_list queues[RK_CACHE_QUEUES]; /* by enum rk_cache_queue; oldest first */
+    uint64_t queue_bytes[RK_CACHE_QUEUES];
+    struct rk_list purged[RK_CACHE_QUEUES]; /* as queues; in neither them nor entries */
+    struct rk_list sweeps;                  /* of caches_sweep.c */
+    struct rk_names index;                  /* of caches_index.c, which owns its nodes */
     uint64_t indexed_count;
     struct rk_name_node *discarded; /* the nodes of purged entries */
 
@@ -108,7 +116,7 @@ struct rk_entry {
     uint8_t *value;   /* a blob, held */
     uint32_t value_size;
     uint8_t encoding;
-    unsigned queue : 1;      /* enum rk_cache_queue */
+    unsigned queue : 2;      /* enum rk_cache_queue */
     unsigned frequency : 2;  /* touches since it entered or was looked at for eviction */
     unsigned is_indexed : 1; /* derived: the index has or had a node for it */
     uint16_t sample;         /* its position among the cache's samples, from 1; 0: none */
@@ -138,11 +146,23 @@ static inline struct rk_slice rk_cache_name(const struct rk_cache *cache)
 }
 static inline uint64_t rk_cache_bytes(const struct rk_cache *cache)
 {
-    return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+    return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN] +
+           cache->queue_bytes[RK_CACHE_COUNTERS];
 }
 static inline bool rk_cache_evicts(const struct rk_cache *cache)
 {
     return cache->policy != RK_CACHE_NO_EVICTION;
+}
+static inline bool rk_cache_has_default_policy(const struct rk_cache *cache)
+{
+    return cache->policy == RK_CACHE_S3FIFO && !cache->has_chosen_policy;
+}
+/* A NULL cache is one that a write would create. */
+static inline bool rk_cache_keeps_counters(const struct rk_machine *machine,
+                                           const struct rk_cache *cache)
+{
+    return machine->version >= RK_SAFE_DEFAULTS_VERSION &&
+           (cache == NULL || rk_cache_has_default_policy(cache));
 }
 static inline struct rk_slice rk_entry_key(const struct rk_entry *entry)
 {
@@ -276,6 +296,8 @@ void rk_cache_index_release(struct rk_cache *cache, uint64_t count);
 
 /* Puts an entry, whose bytes are counted, at the end of the queue where it belongs. */
 void rk_cache_admit(struct rk_cache *cache, struct rk_entry *entry);
+/* Moves a touched entry to the counters. */
+void rk_cache_admit_counter(struct rk_entry *entry);
 /* It was read or written. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_cache_note_use(struct rk_machine *machine,
                                                struct rk_entry *entry);

@@ -53,7 +53,7 @@ static enum rk_status ghost_note(struct rk_machine *machine, struct rk_cache *ca
 static void enqueue(struct rk_cache *cache, struct rk_entry *entry,
                     enum rk_cache_queue queue)
 {
-    entry->queue = queue == RK_CACHE_MAIN;
+    entry->queue = queue & 3u;
     entry->order = ++cache->order;
     rk_list_push_back(&cache->queues[queue], &entry->queue_link);
     cache->queue_bytes[queue] += entry->object.bytes;
@@ -71,6 +71,12 @@ void rk_cache_admit(struct rk_cache *cache, struct rk_entry *entry)
     entry->frequency = 0;
     bool is_main = cache->policy == RK_CACHE_LRU || is_ghost(cache, entry);
     enqueue(cache, entry, is_main ? RK_CACHE_MAIN : RK_CACHE_SMALL);
+}
+
+void rk_cache_admit_counter(struct rk_entry *entry)
+{
+    dequeue(entry->cache, entry);
+    enqueue(entry->cache, entry, RK_CACHE_COUNTERS);
 }
 
 enum rk_status rk_cache_note_use(struct rk_machine *machine, struct rk_entry *entry)
@@ -161,6 +167,11 @@ static enum rk_status step_lru(struct rk_machine *machine, struct rk_apply *appl
     return evict(machine, apply, is_small ? small : main_entry);
 }
 
+static bool is_older(const struct rk_entry *entry, const struct rk_entry *other)
+{
+    return entry != NULL && (other == NULL || entry->order < other->order);
+}
+
 /* In at most *steps, which are counted down. */
 static enum rk_status shrink_to(struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_cache *cache, const struct rk_entry *keep,
@@ -168,12 +179,21 @@ static enum rk_status shrink_to(struct rk_machine *machine, struct rk_apply *app
 {
     for (; rk_cache_evicts(cache) && rk_cache_bytes(cache) > bytes && *steps > 0;
          (*steps)--) {
-        if (oldest(cache, RK_CACHE_SMALL, keep) == NULL &&
-            oldest(cache, RK_CACHE_MAIN, keep) == NULL)
+        const struct rk_entry *small = oldest(cache, RK_CACHE_SMALL, keep);
+        const struct rk_entry *main_entry = oldest(cache, RK_CACHE_MAIN, keep);
+        /* Such counters date from before the policy was chosen. */
+        struct rk_entry *counter = rk_cache_has_default_policy(cache)
+                                       ? NULL
+                                       : oldest(cache, RK_CACHE_COUNTERS, keep);
+        enum rk_status status;
+        if (is_older(counter, small) && is_older(counter, main_entry))
+            status = evict(machine, apply, counter);
+        else if (small == NULL && main_entry == NULL)
             break;
-        enum rk_status status = cache->policy == RK_CACHE_LRU
-                                    ? step_lru(machine, apply, cache, keep)
-                                    : step_s3fifo(machine, apply, cache, keep, bytes);
+        else if (cache->policy == RK_CACHE_LRU)
+            status = step_lru(machine, apply, cache, keep);
+        else
+            status = step_s3fifo(machine, apply, cache, keep, bytes);
         if (status != RK_OK) return status;
     }
     rk_cache_rank(machine, cache);

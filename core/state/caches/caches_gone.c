@@ -15,7 +15,7 @@ static uint64_t activity_of(const struct rk_cache *cache)
 
 static bool is_configured(const struct rk_cache *cache)
 {
-    return cache->ttl_ms != 0 || cache->policy != RK_CACHE_S3FIFO ||
+    return cache->ttl_ms != 0 || !rk_cache_has_default_policy(cache) ||
            cache->bytes_max != RK_CACHE_BYTES_MAX;
 }
 
@@ -63,7 +63,7 @@ void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t
     rk_cache_samples_clear(cache);
     rk_map_fini(&cache->entries);
     rk_cache_index_discard(cache);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < RK_CACHE_QUEUES; i++) {
         rk_list_splice_back(&cache->purged[i], &cache->queues[i]);
         cache->queue_bytes[i] = 0;
     }
@@ -85,8 +85,9 @@ enum rk_status rk_entry_sweep(struct rk_machine *machine, struct rk_entry *entry
 /* In the order that a restore gives them, too. */
 static struct rk_entry *first_purged(const struct rk_cache *cache)
 {
-    struct rk_list *link = rk_list_first(&cache->purged[RK_CACHE_SMALL]);
-    if (link == NULL) link = rk_list_first(&cache->purged[RK_CACHE_MAIN]);
+    struct rk_list *link = NULL;
+    for (int i = 0; link == NULL && i < RK_CACHE_QUEUES; i++)
+        link = rk_list_first(&cache->purged[i]);
     return link != NULL ? RK_CONTAINER(link, struct rk_entry, queue_link) : NULL;
 }
 
@@ -172,6 +173,7 @@ static void renew(struct rk_machine *machine, struct rk_cache *cache, uint64_t f
     cache->evicted = cache->expired = cache->hits = cache->misses = 0;
     cache->ttl_ms = 0;
     cache->policy = RK_CACHE_S3FIFO;
+    cache->has_chosen_policy = false;
     cache->bytes_max = RK_CACHE_BYTES_MAX;
     cache->floor_all = floor;
     rk_floors_fini(&cache->floors);

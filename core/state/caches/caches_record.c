@@ -4,6 +4,8 @@
 #include "state/caches/caches.h"
 #include "state/kernel/snapshot.h"
 
+enum { CHOSEN_POLICY = 0x80 }; /* a flag beside the policy, since machine version 24 */
+
 static void floors_encode(struct rk_buf *out, const struct rk_cache *cache)
 {
     rk_buf_u8(out, cache->floors.is_used);
@@ -65,7 +67,7 @@ static void cache_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_blob(out, rk_cache_name(cache));
     rk_buf_varint(out, cache->bytes_max);
     rk_buf_varint(out, cache->ttl_ms);
-    rk_buf_u8(out, cache->policy);
+    rk_buf_u8(out, cache->policy | (cache->has_chosen_policy ? CHOSEN_POLICY : 0));
     rk_buf_varint(out, cache->order);
     rk_buf_varint(out, cache->evicted);
     rk_buf_varint(out, cache->expired);
@@ -94,7 +96,9 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     *out = &cache->object;
     cache->bytes_max = rk_read_varint(body);
     cache->ttl_ms = rk_read_varint(body);
-    cache->policy = rk_read_u8(body);
+    uint8_t policy = rk_read_u8(body);
+    cache->policy = policy & (CHOSEN_POLICY - 1);
+    cache->has_chosen_policy = (policy & CHOSEN_POLICY) != 0;
     cache->order = rk_read_varint(body);
     cache->evicted = rk_read_varint(body);
     cache->expired = rk_read_varint(body);
@@ -168,7 +172,7 @@ static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader
     struct rk_slice value = rk_read_blob(body);
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
-    if (key.size > RK_NAME_MAX || encoding > RK_ENCODING_RAW || queue > RK_CACHE_MAIN ||
+    if (key.size > RK_NAME_MAX || encoding > RK_ENCODING_RAW || queue >= RK_CACHE_QUEUES ||
         frequency > RK_CACHE_FREQUENCY_MAX || numbers[1] == 0)
         return RK_EPROTO;
     struct rk_entry *entry;
@@ -180,7 +184,7 @@ static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader
     entry->restored.expires_at = numbers[3];
     entry->soft_at = numbers[4];
     entry->encoding = encoding;
-    entry->queue = queue & 1u;
+    entry->queue = queue & 3u;
     entry->frequency = RK_MUTANT(recency_not_restored) ? 0 : frequency & 3u;
     *out = &entry->object;
     return RK_OK;

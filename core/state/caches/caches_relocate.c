@@ -21,11 +21,10 @@ void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)
     from->entries.slots = rk_relocate_bytes(move, from->entries.slots);
     from->floors.few = rk_relocate_bytes(move, from->floors.few);
     from->prefix_floors.records = rk_relocate_bytes(move, from->prefix_floors.records);
-    if (from->entries.count > RK_RELOCATE_REFERRERS_MAX ||
-        !rk_list_is_empty(&from->sweeps) ||
-        !rk_list_is_empty(&from->purged[RK_CACHE_SMALL]) ||
-        !rk_list_is_empty(&from->purged[RK_CACHE_MAIN]))
+    if (from->entries.count > RK_RELOCATE_REFERRERS_MAX || !rk_list_is_empty(&from->sweeps))
         return;
+    for (int i = 0; i < RK_CACHE_QUEUES; i++)
+        if (!rk_list_is_empty(&from->purged[i])) return;
     struct rk_cache *to = rk_relocate_object(move, object);
     if (to == NULL) return;
     rk_relink_map(&move->machine->caches->by_name, &to->node, &from->node);
@@ -35,7 +34,7 @@ void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->by_evictable.link, &from->by_evictable.link);
     rk_relink_list(&to->changed, &from->changed);
     rk_relink_list(&to->sampled_link, &from->sampled_link);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < RK_CACHE_QUEUES; i++) {
         rk_relink_list(&to->purged[i], &from->purged[i]);
         rk_relink_list(&to->queues[i], &from->queues[i]);
         rk_list_each (link, &to->queues[i])

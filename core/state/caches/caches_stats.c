@@ -22,6 +22,8 @@ static void stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache,
 
 static uint64_t evictable_bytes(const struct rk_cache *cache)
 {
+    if (rk_cache_has_default_policy(cache))
+        return rk_cache_bytes(cache) - cache->queue_bytes[RK_CACHE_COUNTERS];
     return rk_cache_evicts(cache) ? rk_cache_bytes(cache) : 0;
 }
 

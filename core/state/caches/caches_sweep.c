@@ -242,13 +242,11 @@ static struct rk_list *place_of(const struct sweep *sweep)
 static struct rk_entry *step(struct sweep *sweep)
 {
     if (sweep->at == NULL) sweep->at = place_of(sweep);
-    if (sweep->queue == RK_CACHE_SMALL &&
-        sweep->at->next == &sweep->cache->queues[RK_CACHE_SMALL]) {
-        sweep->queue = RK_CACHE_MAIN;
+    while (sweep->at->next == &sweep->cache->queues[sweep->queue]) {
+        if (sweep->queue == RK_CACHE_QUEUES - 1) return NULL;
         sweep->order = 0;
-        sweep->at = &sweep->cache->queues[RK_CACHE_MAIN];
+        sweep->at = &sweep->cache->queues[++sweep->queue];
     }
-    if (sweep->at->next == &sweep->cache->queues[sweep->queue]) return NULL;
     sweep->at = sweep->at->next;
     struct rk_entry *entry = RK_CONTAINER(sweep->at, struct rk_entry, queue_link);
     sweep->order = entry->order;
@@ -376,7 +374,7 @@ static enum rk_status sweep_restore(struct rk_machine *machine, struct rk_reader
     struct rk_slice after = has_walk ? rk_read_blob(body) : RK_SLICE_EMPTY;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
-    if (cache == NULL || queue > RK_CACHE_MAIN || client.size > RK_CLIENT_NAME_MAX ||
+    if (cache == NULL || queue >= RK_CACHE_QUEUES || client.size > RK_CLIENT_NAME_MAX ||
         prefix.size == 0 || prefix.size > RK_NAME_MAX || (seq == 0) != (client.size == 0))
         return RK_EPROTO;
     struct rk_cache *owner = RK_CONTAINER(cache, struct rk_cache, object);

@@ -15,6 +15,7 @@ struct content {
     struct rk_value value;
     uint64_t expires_at;
     uint64_t soft_at;
+    bool is_counter; /* that must not be evicted */
 };
 
 /* The cache of the request, touched, entered if it is new; NULL if there are too many. */
@@ -92,7 +93,9 @@ static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
     struct rk_slice key = apply->request->key;
     struct rk_entry *entry = rk_entry_find(cache, key);
     enum rk_status status = RK_OK;
-    if (entry != NULL && rk_entry_is_gone(entry, apply->now)) {
+    bool ends_counter = entry != NULL && entry->queue == RK_CACHE_COUNTERS &&
+                        apply->request->op != RK_OP_CACHE_ADD;
+    if (entry != NULL && (ends_counter || rk_entry_is_gone(entry, apply->now))) {
         if (rk_entry_is_expired(entry, apply->now)) cache->expired++;
         status = rk_entry_remove(machine, apply, entry, 0);
         entry = NULL;
@@ -102,6 +105,8 @@ static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
                      ? entry_new(machine, cache, key, content->value.bytes, &entry)
                      : entry_replace(machine, entry, content->value.bytes);
     if (status != RK_OK) return status;
+    if (content->is_counter && entry->queue != RK_CACHE_COUNTERS)
+        rk_cache_admit_counter(entry);
     entry->encoding = content->value.encoding;
     entry->version = apply->index;
     entry->soft_at = content->soft_at;
@@ -259,6 +264,20 @@ static bool number_of(const struct rk_entry *entry, struct rk_arena *arena, int6
     return value.encoding == RK_ENCODING_JSON && parse_number(value.bytes, out);
 }
 
+/* Counters leave half of the cache to the entries that can be evicted. */
+static bool may_add_counter(struct rk_apply *apply, const struct rk_cache *cache)
+{
+    const struct rk_entry *old =
+        cache != NULL ? rk_entry_find(cache, apply->request->key) : NULL;
+    if (cache == NULL || (old != NULL && old->queue == RK_CACHE_COUNTERS) ||
+        cache->queue_bytes[RK_CACHE_COUNTERS] < cache->bytes_max / 2)
+        return true;
+    (void)rk_refuse(apply->reply, RK_ERROR(COUNTERS_FULL),
+                    (unsigned long long)cache->queue_bytes[RK_CACHE_COUNTERS],
+                    (unsigned long long)cache->bytes_max);
+    return false;
+}
+
 enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -272,7 +291,10 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
         return rk_refuse(apply->reply, RK_ERROR(OVERFLOW));
     char text[24];
     int size = snprintf(text, sizeof(text), "%lld", (long long)number);
-    if (!has_space(apply, cache, (size_t)size)) return RK_OK;
+    bool is_counter = rk_cache_keeps_counters(machine, cache);
+    if (!has_space(apply, cache, (size_t)size) ||
+        (is_counter && !may_add_counter(apply, cache)))
+        return RK_OK;
     enum rk_status status = cache_ensure(machine, name, &cache);
     if (status != RK_OK) return status;
     if (cache == NULL) return refuse_cache(apply);
@@ -281,6 +303,7 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
     struct content content = {
         .value = {rk_slice_of(text, (size_t)size), RK_ENCODING_JSON},
         .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
+        .is_counter = is_counter,
     };
     if (live != NULL) {
         content.expires_at = rk_entry_expires_at(live);
@@ -387,7 +410,7 @@ enum rk_status rk_entry_due(struct rk_machine *machine, struct rk_apply *apply,
 static enum rk_status clear_keys(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_cache *cache, uint64_t event_version)
 {
-    for (int queue = RK_CACHE_SMALL; queue <= RK_CACHE_MAIN; queue++) {
+    for (int queue = RK_CACHE_SMALL; queue < RK_CACHE_QUEUES; queue++) {
         rk_list_each_safe (link, &cache->queues[queue]) {
             struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, queue_link);
             if (!rk_slice_has_prefix(rk_entry_key(entry), apply->request->prefix)) continue;
@@ -431,7 +454,7 @@ static enum rk_status void_tokens(struct rk_machine *machine, const struct rk_ap
 static bool has_few_keys(const struct rk_cache *cache, struct rk_slice prefix)
 {
     uint32_t count = 0;
-    for (int queue = RK_CACHE_SMALL; queue <= RK_CACHE_MAIN; queue++) {
+    for (int queue = RK_CACHE_SMALL; queue < RK_CACHE_QUEUES; queue++) {
         rk_list_each (link, &cache->queues[queue]) {
             const struct rk_entry *entry = RK_CONTAINER(link, struct rk_entry, queue_link);
             count += rk_slice_has_prefix(rk_entry_key(entry), prefix);
@@ -479,7 +502,10 @@ enum rk_status rk_cache_configure(struct rk_machine *machine, struct rk_apply *a
     enum rk_status status = cache_ensure(machine, rk_cache_name_of(request), &cache);
     if (status != RK_OK) return status;
     if (cache == NULL) return refuse_cache(apply);
-    if (RK_HAS(request, POLICY)) cache->policy = policy;
+    if (RK_HAS(request, POLICY)) {
+        cache->policy = policy;
+        cache->has_chosen_policy = machine->version >= RK_SAFE_DEFAULTS_VERSION;
+    }
     if (RK_HAS(request, TTL_MS)) cache->ttl_ms = request->ttl_ms;
     if (RK_HAS(request, BYTES_MAX)) {
         uint64_t bytes = request->bytes_max != 0 ? request->bytes_max : RK_CACHE_BYTES_MAX;

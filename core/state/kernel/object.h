@@ -58,6 +58,7 @@ enum rk_object_kind {
     RK_OBJECT_SET_VALUE = 54,
     RK_OBJECT_FORWARDING = 55, /* since version 18 */
     RK_OBJECT_SET_KEYS = 56,   /* since version 20 */
+    RK_OBJECT_LIMITER = 57,    /* since version 24 */
     RK_OBJECT_KIND_MAX = 64
 };
 
@@ -417,6 +418,7 @@ struct rk_machine {
     struct rk_calendar *calendar; /* NULL: it was never corrected */
     struct rk_archives *archives;
     struct rk_fences *fences;
+    struct rk_limiter_table *limiters;
     struct rk_locks *locks;
     struct rk_schedules *schedules;
     struct rk_quotas *quotas;

@@ -199,7 +199,7 @@ static enum rk_status cache_fill(struct rk_machine *machine,
 /* Nothing that came is evicted for want of room, nor what is put in its place. */
 static void cache_grow(struct rk_cache *cache, const struct rk_entry *entry)
 {
-    uint64_t bytes = cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+    uint64_t bytes = rk_cache_bytes(cache);
     uint64_t least = (uint64_t)entry->object.bytes * RK_CACHE_ITEM_DIVISOR;
     if (bytes > cache->bytes_max / 4 * 3) cache->bytes_max += cache->bytes_max / 2;
     if (least > cache->bytes_max) cache->bytes_max = least;

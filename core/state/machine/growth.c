@@ -8,6 +8,8 @@
 #include "state/definitions.h"
 #include "state/idempotency/dedup.h"
 #include "state/jobsets/jobsets.h"
+#include "state/limiters.h"
+#include "state/limiters/table.h"
 #include "state/queues/tenants/flow.h"
 #include "state/queues/jobs/letters.h"
 #include "state/queues/outbox/outbox_queue.h"
@@ -385,7 +387,9 @@ static void grow_by_cache_write(struct rk_growth *growth, const struct rk_machin
         return;
     }
     growth->bytes += entry_bytes(request);
-    growth->is_evictable = cache == NULL || rk_cache_evicts(cache);
+    bool is_counter =
+        request->op == RK_OP_CACHE_ADD && rk_cache_keeps_counters(machine, cache);
+    growth->is_evictable = !is_counter && (cache == NULL || rk_cache_evicts(cache));
     add_fence(growth, request);
 }
 
@@ -400,6 +404,15 @@ static void add_cache_tables(struct rk_growth *growth, const struct rk_machine *
         (request->op == RK_OP_CACHE_CONFIGURE ||
          rk_cache_bytes(cache) + growth->bytes > cache->bytes_max))
         growth->bytes += RK_CACHE_GHOSTS * sizeof(*cache->ghosts);
+}
+
+/* A limiter that is in use has all its memory already. */
+static void grow_by_take(struct rk_growth *growth, const struct rk_machine *machine,
+                         const struct rk_request *request)
+{
+    if (rk_machine_periods(machine, request->name, 0, 0).other_count != 0) return;
+    growth->purpose = RK_FOR_LOCKING;
+    growth->bytes += RK_LIMITER_BYTES + request->name.size;
 }
 
 /* What is not a queue or cache request adds a few objects and the request's own texts. */
@@ -502,6 +515,7 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD:
     case RK_OP_CACHE_CONFIGURE: grow_by_cache_write(out, machine, request); break;
+    case RK_OP_LIMIT_TAKE: grow_by_take(out, machine, request); break;
     case RK_OP_DEFINITION_PUT:
         if (changes_definition(machine, request)) out->purpose = RK_FOR_FREEING;
         grow_by_other(out, command, request);

@@ -17,6 +17,7 @@
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/kernel/timers.h"
+#include "state/limiters/table.h"
 #include "state/locks/locks.h"
 #include "state/locks/parties.h"
 #include "state/locks/sessions.h"
@@ -110,7 +111,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_segment_classes,  rk_run_classes,          rk_archive_classes,
     rk_pack_classes,     rk_calendar_classes,     rk_last_backup_classes,
     rk_jobset_classes,   rk_set_row_classes,      rk_forwarding_classes,
-    rk_set_key_classes,
+    rk_set_key_classes,  rk_limiter_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */
@@ -131,6 +132,7 @@ struct storage {
     struct rk_archives archives;
     struct rk_tokens tokens;
     struct rk_fences fences;
+    struct rk_limiter_table limiters;
     struct rk_schedules schedules;
     struct rk_quotas quotas;
     struct rk_definitions definitions;
@@ -197,6 +199,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_jobset_read_handlers);
     add_handlers(machine, rk_cache_handlers);
     add_handlers(machine, rk_route_table_handlers);
+    add_handlers(machine, rk_limiter_handlers);
     add_handlers(machine, rk_token_handlers);
     add_handlers(machine, rk_audit_handlers);
     for (size_t i = 0; i < sizeof(class_tables) / sizeof(class_tables[0]); i++)
@@ -204,6 +207,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     rk_archives_init(machine->archives = &storage->archives);
     rk_tokens_init(machine->tokens = &storage->tokens);
     rk_fences_init(machine->fences = &storage->fences);
+    rk_limiter_table_init(machine->limiters = &storage->limiters);
     machine->quotas = &storage->quotas;
     machine->definitions = &storage->definitions;
     rk_schedules_init(machine->schedules = &storage->schedules);
@@ -234,6 +238,7 @@ void rk_machine_free(struct rk_machine *machine)
     }
     rk_tokens_fini(machine->tokens);
     rk_fences_fini(machine->fences);
+    rk_limiter_table_fini(machine->limiters);
     rk_quotas_fini(machine);
     rk_schedules_fini(machine->schedules);
     rk_archives_fini(machine->archives);

@@ -60,8 +60,8 @@ enum rk_status rk_machine_close_held_locks(struct rk_machine *machine, uint64_t 
     rk_list_each (link, &machine->objects) {
         struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
         if (status == RK_OK && object->kind == RK_OBJECT_GRANT)
-            status = rk_grant_outlast(machine, RK_CONTAINER(object, struct rk_grant, object),
-                                      age_ms);
+            status = rk_grant_outlast(
+                machine, RK_CONTAINER(object, struct rk_grant, object), age_ms);
     }
     return status;
 }

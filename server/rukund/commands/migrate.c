@@ -22,7 +22,8 @@
 static const char usage_text[] =
     "usage: rukund migrate FILE --to REDIS-URL [OPTIONS]\n"
     "       rukund migrate REDIS-URL --to FILE [OPTIONS]\n"
-    "options: [--definitions FILE | --drop-definitions] [--groups N] [--dry-run] [-o json]\n"
+    "options: [--definitions FILE | --drop-definitions] [--groups N] [--dry-run] [-o "
+    "json]\n"
     "\n"
     "Copies data between a backup (see rukun snapshot save) and Redis.\n"
     "To Redis: the target prefix or database must be empty.\n"
@@ -140,11 +141,12 @@ static enum rk_status check_is_new(const char *path, struct rk_storage_error *er
 static enum rk_status check_definitions(const struct move *move, const char *why)
 {
     if (move->definitions != NULL || move->may_drop) return RK_OK;
-    return rk_storage_fail(move->error, RK_EINVAL,
-                           "%s tokens, roles, subscriptions, schedules, quotas or SQS "
-                           "queues; move them with --definitions FILE, or leave them behind "
-                           "with --drop-definitions",
-                           why);
+    return rk_storage_fail(
+        move->error, RK_EINVAL,
+        "%s tokens, roles, subscriptions, schedules, quotas or SQS "
+        "queues; move them with --definitions FILE, or leave them behind "
+        "with --drop-definitions",
+        why);
 }
 
 /* --- from a backup to Redis ----------------------------------------------------------- */
@@ -254,7 +256,8 @@ static void group_note(void *context, const struct rk_restore_group *found)
                                         "schedule", "definition", "route_source"};
     if (found->index > move->index_max) move->index_max = found->index;
     for (int i = 0; i < RK_RESTORE_KINDS; i++)
-        for (size_t k = 0; found->kinds[i].count != 0 && k < sizeof(kinds) / sizeof(*kinds); k++)
+        for (size_t k = 0; found->kinds[i].count != 0 && k < sizeof(kinds) / sizeof(*kinds);
+             k++)
             move->has_definitions |= strcmp(found->kinds[i].name, kinds[k]) == 0;
 }
 

@@ -12,6 +12,7 @@
 #include "rukund/commands/read_only_fs.h"
 #include "rukund/commands/salvage.h"
 #include "rukund/commands/sources.h"
+#include "state/tokens.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -35,6 +36,7 @@ struct recovery {
     uint64_t before[GROUPS]; /* the first entry that is left out; UINT64_MAX: none */
     uint64_t *applying;      /* shared with the child */
     struct rk_salvage salvage;
+    bool has_lost_tokens; /* group 0 lacks even its first entries */
     /* In the child. */
     struct rk_sources sources;
     struct rk_source_choice choices[GROUPS];
@@ -82,9 +84,13 @@ static enum rk_status group_replay(void *context, struct rk_machine **out, uint6
         status =
             rk_replay_run(recovery->sources.replays[choice->log], recovery->machine, group,
                           recovery->before[group], recovery->applying, &pages, error);
-    if (status == RK_OK && choice->is_lost && group == 0 &&
-        rk_salvage_require_tokens(recovery->machine) != RK_OK)
-        return rk_storage_fail(error, RK_ENOMEM, "out of memory");
+    if (status == RK_OK && group == 0) {
+        recovery->has_lost_tokens = rk_machine_history(recovery->machine) == 0 &&
+                                    rk_machine_token_count(recovery->machine) == 0;
+        if (recovery->has_lost_tokens &&
+            rk_salvage_require_tokens(recovery->machine) != RK_OK)
+            return rk_storage_fail(error, RK_ENOMEM, "out of memory");
+    }
     if (status == RK_OK)
         status = rk_salvage_machine(&recovery->salvage, recovery->machine, error);
     if (segments->write_status != RK_OK) {
@@ -122,12 +128,9 @@ static enum rk_status lost_report(struct rk_replay *replay, uint32_t group,
     (void)printf("group %" PRIu32 ": LOST, because no directory has a valid snapshot\n"
                  "  lost: %s\n",
                  group,
-                 group == 0
-                     ? "all tokens, roles, subscriptions, schedules, quotas, SQS "
-                       "definitions and the audit log\n"
-                       "  the restored cluster requires a token: start it with "
-                       "--admin-token-file, create an admin token, and revoke " RK_SALVAGE_TOKEN
-                     : "all topics and cache entries of this group");
+                 group == 0 ? "all tokens, roles, subscriptions, schedules, quotas, SQS "
+                              "definitions and the audit log"
+                            : "all topics and cache entries of this group");
     return rk_replay_topics(replay, group, topic_show, &shown, error);
 }
 
@@ -209,6 +212,11 @@ static enum rk_status backup_write(struct recovery *recovery,
     for (uint32_t group = 0; status == RK_OK && group < header.group_count; group++)
         status = group_report(recovery, group, error);
     if (status != RK_OK) return status;
+    if (recovery->has_lost_tokens)
+        (void)printf(
+            "Any tokens are lost, so the restored cluster requires one. Start it with "
+            "--admin-token-file, create an admin token, and revoke " RK_SALVAGE_TOKEN
+            ".\n");
     if (recovery->salvage.may_drop)
         (void)printf("Dropped %" PRIu64 " messages in corrupt or missing backlog pages.\n",
                      recovery->salvage.dropped_count);

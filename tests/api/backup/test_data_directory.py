@@ -12,7 +12,7 @@ from harness import mounts
 import pytest
 
 from harness.rukun_cluster import ROOT, RUKUND, wait_until
-from api.backup.test_backup import RUKUN, ok, rukun, saved, state  # noqa: F401
+from api.backup.test_backup import RUKUN, ok, prepare, rukun, saved, state  # noqa: F401
 
 pytestmark = pytest.mark.embedded("Redis is backed up by its own tools")
 
@@ -242,3 +242,30 @@ def test_a_truncated_log_is_corrupt(fresh, tmp_path, is_padded, message):
     done = subprocess.run([RUKUND, "recover", node.data, "--drop-corrupt", "--to",
                            tmp_path / "backup"], capture_output=True, text=True)
     assert "the end of the log is missing" in done.stdout, done
+
+
+def test_a_cluster_that_has_lost_its_tokens_stays_closed(fresh, tmp_path):
+    def restored(backup, *flags):
+        cluster = fresh(size=1, flags=["--groups", "1", *flags], start=False)
+        prepare(cluster, backup)
+        cluster.start()
+        return cluster.wait_ready()
+
+    rukun("snapshot", "save", tmp_path / "first",
+          cluster=fresh(size=1, flags=["--groups", "1"]).wait_ready())
+    (node,) = restored(tmp_path / "first")  # its log begins after its snapshots
+    node.stop()
+    (snapshot,) = (node.data / "snap").glob("00000-*")
+    snapshot.unlink()
+    done = subprocess.run([RUKUND, "recover", node.data, "--drop-corrupt", "--to",
+                           tmp_path / "second"], capture_output=True, text=True)
+    assert "--admin-token-file" in done.stdout, done
+
+    (tmp_path / "token").write_text(secret := "0123456789abcdef" * 3)
+    (tmp_path / "token").chmod(0o600)
+    (node,) = restored(tmp_path / "second")
+    assert node.post("/queue/list", {}).status == 401
+    (node,) = restored(tmp_path / "second", "--admin-token-file", str(tmp_path / "token"))
+    admin = {"Authorization": f"Bearer {secret}"}
+    assert node.post("/token/create", {"name": "new", "role": "admin"}, headers=admin).status == 200
+    assert node.post("/token/revoke", {"name": "lost-tokens"}, headers=admin).status == 200

@@ -38,3 +38,36 @@ def test_stats_name_the_node_whose_reads_they_count(cluster):
         with Rpc(node.rpc) as rpc:
             stats = rpc.call("cache.stats", cache="counted")
         assert (stats["node"], stats["hits"]) == (node.name, int(node is reader))
+
+
+def test_counters_are_evicted_only_under_a_chosen_policy(fresh):
+    cluster = fresh(size=1, flags=["--groups", "1"]).wait_ready()
+    node = cluster["n1"]
+
+    def add(key):
+        return node.post("/cache/add", {"cache": "c", "key": key, "delta": 1})
+
+    def churn():
+        for number in range(200):
+            node.post("/cache/put", {"cache": "c", "key": f"page/{number}", "value": "x" * 1000})
+
+    assert node.post("/cache/configure", {"cache": "c", "bytes_max": 64 << 10}).status == 200
+    assert node.post("/cache/put", {"cache": "c", "key": "logins", "value": 10}).status == 200
+    assert (add("logins")["value"], add("reset")["value"]) == (11, 1)
+    assert node.post("/cache/put", {"cache": "c", "key": "reset", "value": 50}).status == 200
+    churn()
+    assert (add("logins")["value"], add("reset")["value"]) == (12, 1)
+
+    rejected = next(answer for number in range(200) if (answer := add(f"n{number}")).status != 200)
+    assert (rejected.status, rejected["outcome"]) == (507, "not_done")
+    assert "set a policy" in rejected["detail"]
+    assert node.post("/cache/delete", {"cache": "c", "key": "n0"}).status == 200
+    assert add("another")["value"] == 1
+    churn()
+    node.restart()
+    cluster.wait_ready()
+    assert add("logins")["value"] == 13
+
+    assert node.post("/cache/configure", {"cache": "c", "policy": "s3fifo"}).status == 200
+    churn()
+    assert add("logins")["value"] == 1

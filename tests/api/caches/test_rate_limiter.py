@@ -31,9 +31,9 @@ def total(cluster, metric):
     return sum(node.metric(metric) for node in cluster)
 
 
-def test_all_nodes_share_a_limiter_without_writing(cluster):
+def test_all_nodes_share_a_limiter(cluster):
     name = unique("shared")
-    metrics = ["rukun_proposals_total", "rukun_limit_allowed_total", "rukun_limit_denied_total"]
+    metrics = ["rukun_limit_allowed_total", "rukun_limit_denied_total"]
     before = [total(cluster, metric) for metric in metrics]
     connections = [node.connect() for node in cluster]
     sent = [(rpc, rpc.send("limit.take", name=name, rate=100, per_ms=30 * DAY_MS))
@@ -41,10 +41,43 @@ def test_all_nodes_share_a_limiter_without_writing(cluster):
     results = [rpc.wait(number) for rpc, number in sent]
     assert sorted(one["remaining"] for one in results if one["allowed"]) == list(range(100))
     assert all((one["retry_after_ms"] == 0) == one["allowed"] for one in results)
-    written, *counted = (total(cluster, metric) - old for metric, old in zip(metrics, before))
-    assert written < 50 and counted == [100, 200]
+    assert [total(cluster, metric) - old for metric, old in zip(metrics, before)] == [100, 200]
     for rpc in connections:
         rpc.close()
+
+
+def test_only_the_grants_of_a_slow_limiter_are_written(cluster):
+    def writes(**limit):
+        name, before = unique("written"), total(cluster, "rukun_proposals_total")
+        allowed = [take(cluster["n1"], name, **limit)[0] for _ in range(200)]
+        return sum(allowed), total(cluster, "rukun_proposals_total") - before
+
+    allowed, written = writes(rate=1000, per_ms=60_000)
+    assert allowed == 200 and written < 50
+    allowed, written = writes(rate=60)
+    assert allowed == 60 and 60 <= written < 110
+
+
+def test_a_slow_limiter_outlasts_its_leader_and_a_restart(fresh):
+    cluster = fresh(flags=["--groups", "1"]).wait_ready()
+    cluster.wait_version()
+    key = {"Idempotency-Key": "first"}
+    assert [take(cluster["n1"], "reset", headers, rate=3) for headers in (key, None)] == [
+        (True, 2), (True, 1)]
+    for node in cluster:
+        node.kill()
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    assert take(cluster["n2"], "reset", key, rate=3) == (True, 2)
+    assert [take(node, "reset", rate=3)[0] for node in cluster] == [True, False, False]
+
+
+def test_a_bucket_in_use_stays_when_its_rate_changes(cluster):
+    for rates in (1, 600), (600, 1):  # the burst returns in ten hours, or in one minute
+        name, per_ms = unique("moved"), 60_000
+        limits = [{"rate": rate, "per_ms": per_ms, "burst": 600, "cost": 400} for rate in rates]
+        assert [take(cluster["n1"], name, **limit)[0] for limit in limits] == [True, False]
 
 
 def test_burst_and_cost(cluster):
@@ -98,9 +131,9 @@ def test_a_leader_without_a_majority_grants_nothing(cluster):
 def test_a_name_has_four_periods(cluster):
     name = unique("periods")
 
-    def take(days):
-        fields = {"name": name, "rate": 1, "per_ms": days * 86400000}
+    def take(minutes):  # only the first period is kept in memory
+        fields = {"name": name, "rate": 1, "per_ms": minutes * 60_000}
         return cluster["n1"].post("/limit/take", fields)
 
-    assert [take(days)["allowed"] for days in (1, 2, 3, 4, 1)] == [True] * 4 + [False]
+    assert [take(minutes)["allowed"] for minutes in (1, 2, 3, 4, 1)] == [True] * 4 + [False]
     assert (take(5).status, take(5)["field"]) == (422, "per_ms")

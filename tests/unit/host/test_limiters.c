@@ -29,12 +29,8 @@ static int teardown(void **state)
 
 static struct rk_take take_of(uint64_t rate, uint64_t per_ms, uint64_t burst)
 {
-    return (struct rk_take){.name = RK_SLICE_LITERAL("api"),
-                            .rate = rate,
-                            .per_ms = per_ms,
-                            .burst = burst,
-                            .cost = 1,
-                            .now_ms = 5000};
+    return (struct rk_take){
+        .name = RK_SLICE_LITERAL("api"), .limit = {rate, per_ms, burst, 1}, .now_ms = 5000};
 }
 
 static struct rk_take_result run(void **state, const struct rk_take *take)
@@ -47,7 +43,7 @@ static struct rk_take_result run(void **state, const struct rk_take *take)
 static uint64_t drain(void **state, const struct rk_take *take)
 {
     uint64_t count = 0;
-    while (count <= take->burst && run(state, take).is_allowed)
+    while (count <= take->limit.burst && run(state, take).is_allowed)
         count++;
     return count;
 }
@@ -80,10 +76,10 @@ static void test_rates_do_not_drift(void **state)
 static void test_largest_numbers(void **state)
 {
     struct rk_take take = take_of(1, MONTH_MS, BILLION);
-    take.cost = BILLION;
+    take.limit.cost = BILLION;
     assert_true(run(state, &take).is_allowed);
     assert_int_equal(run(state, &take).retry_after_ms, MONTH_MS * BILLION);
-    take.rate = BILLION;
+    take.limit.rate = BILLION;
     assert_int_equal(run(state, &take).retry_after_ms, MONTH_MS);
     take.now_ms += 100 * MONTH_MS;
     assert_true(run(state, &take).is_allowed);
@@ -93,7 +89,7 @@ static void test_cost_zero_only_reads(void **state)
 {
     struct rk_limiters *limiters = *state;
     struct rk_take take = take_of(1, 1000, 2), read = take;
-    read.cost = 0;
+    read.limit.cost = 0;
     assert_int_equal(run(state, &read).remaining, 2);
     assert_int_equal(limiters->by_name.count, 0);
     assert_int_equal(drain(state, &take), 2);
@@ -143,7 +139,7 @@ static void test_each_period_has_its_own_limiter(void **state)
 static void test_a_fifth_period_waits_for_a_refilled_one(void **state)
 {
     struct rk_take_result result;
-    for (uint64_t n = 1; n <= RK_LIMITERS_PERIODS_MAX; n++) {
+    for (uint64_t n = 1; n <= RK_LIMIT_PERIODS_MAX; n++) {
         const struct rk_take take = take_of(1, n * 10000, 1);
         assert_int_equal(drain(state, &take), 1);
     }
@@ -165,7 +161,7 @@ static void test_a_retry_takes_once(void **state)
         take.seq = seqs[i];
         assert_int_equal(run(state, &take).remaining, left[i]);
     }
-    take.cost = 2; /* another request under the same ID */
+    take.limit.cost = 2; /* another request under the same ID */
     assert_int_equal(run(state, &take).remaining, 9995);
     uint64_t bytes = limiters->receipt_bytes;
     for (take.seq = 4; take.seq < 1000; take.seq++) {

@@ -256,10 +256,11 @@ export interface CacheGetRequest {
   /** Name of the cache. Default: `default`. */
   cache?: string | undefined;
   /**
-   * `linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which
-   * can be out of date. Default: no older than `position`; linearizable without one.
+   * `linearizable` returns the same without relying on clocks. `position` allows the node's own
+   * copy if it is no older than `position`, and `local` allows any copy. Both can be out of date.
+   * Default: the latest acknowledged write.
    */
-  consistency?: "local" | "linearizable" | undefined;
+  consistency?: "local" | "linearizable" | "position" | undefined;
   /**
    * Milliseconds that this client needs to compute the value. After that, the next waiter gets a
    * fill token. 0 is a plain read. Not allowed with `keys`. Default: 0.
@@ -1519,7 +1520,8 @@ export interface JobsetSealResponse {
  *
  * Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst`
  * tokens and regains `rate` tokens every `per_ms`. A denial is a normal response and takes nothing.
- * Limiters are kept in the leader's memory, so each leader change allows up to one extra burst.
+ * A limiter that refills within a minute is kept in the leader's memory, so each leader change
+ * allows up to one extra burst. Slower ones are replicated.
  *
  * Permission: `limit.take`. Built-in roles: `admin`, `app`.
  */

@@ -187,7 +187,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->op = (uint8_t)request->op;
     call->is_write = info->is_write;
     call->is_kept = request->is_kept;
-    bool may_store = request->fingerprint != 0 && info->is_write &&
+    bool is_take = call->op == RK_OP_LIMIT_TAKE;
+    bool may_store = request->fingerprint != 0 && (info->is_write || is_take) &&
                      group->machine != NULL &&
                      rk_machine_stores_fingerprints(group->machine);
     call->fingerprint = may_store ? request->fingerprint : 0;
@@ -215,7 +216,6 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
         status = RK_ESIZE;
     /* A call without its deadline would never be answered. */
     if (status == RK_OK) status = rk_heap_reserve(&shard->timers, shard->call_count);
-    bool is_take = call->op == RK_OP_LIMIT_TAKE;
     if (status == RK_OK &&
         (call->is_write || call->is_fill || is_take || call->op == RK_OP_TOPIC_WATCH)) {
         if (request->client.size != 0 && (request->seq != 0 || !is_take)) {
@@ -231,7 +231,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
             call->first_unanswered = call->seq;
             call->has_node_id = true;
         }
-        /* The state machine never responds to a take. */
+        /* Most takes are not proposed; see takes.c. */
         if (status == RK_OK && !is_take) status = rk_call_enter(call);
     }
     if (status != RK_OK) {

@@ -17,7 +17,8 @@ enum { LEASE_MS = 200, RENEW_MS = LEASE_MS / 2, HOLD_MS = 250 };
 /* The process may have been paused since the iteration began. */
 static uint64_t exact_now(const struct rk_loop *loop)
 {
-    return loop->io.boot_ms != NULL ? loop->io.boot_ms(loop->io.context) : rk_loop_now(loop);
+    return loop->io.boot_ms != NULL ? loop->io.boot_ms(loop->io.context)
+                                    : rk_loop_now(loop);
 }
 
 static bool is_only_voter(const struct rk_group *group)
@@ -32,7 +33,8 @@ void rk_read_lease_reset(struct rk_group *group)
     uint64_t hold_ms = RK_MUTANT(read_lease_outlasts_hold) ? HOLD_MS / 5 : HOLD_MS;
     group->lease.until_ms = 0;
     /* A former leader committed its own removal, which has ended its lease. */
-    if (!is_only_voter(group)) group->lease.hold_until_ms = exact_now(group->loop) + hold_ms;
+    if (!is_only_voter(group))
+        group->lease.hold_until_ms = exact_now(group->loop) + hold_ms;
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)
         group->rounds[i].led_ms = 0;
 }

@@ -5,7 +5,8 @@
 
 /* Reads. Most take a ReadIndex round: one for all reads of a group that came while the last
  * one was in flight. Keepalives and empty consumes are confirmed by the same rounds. A read
- * whose position is applied here needs none, but a default cache read only under a lease. */
+ * whose position is applied here needs none, but a default cache read only under a lease.
+ */
 
 /* What the caller has seen of this group; 0: nothing, or of another history. */
 static uint64_t position_index(const struct rk_group *group,

@@ -19,10 +19,7 @@ struct limiter {
     struct rk_map_node node;
     struct rk_heap_node expiry;
     struct owner *owner;
-    uint64_t used;     /* in 1/per_ms tokens, as of taken_ms */
-    uint64_t per_ms;   /* distinguishes the limiters of one name */
-    uint64_t taken_ms; /* the time of the last granted take */
-    uint64_t full_ms;  /* when its parameters have refilled the limiter */
+    struct rk_limit_bucket bucket;
     uint64_t check_ms; /* heap key, at most full_ms: a take need not reorder the heap */
     uint8_t name[];
 };
@@ -52,16 +49,17 @@ struct client {
     uint8_t name[];
 };
 
-static uint64_t divide_up(uint64_t dividend, uint64_t divisor)
+static struct owner *owner_find(const struct rk_limiters *limiters, uint64_t id)
 {
-    return (dividend + divisor - 1) / divisor;
+    struct rk_map_node *node = rk_map_find(&limiters->owners, rk_slice_of(&id, sizeof(id)));
+    return node != NULL ? RK_CONTAINER(node, struct owner, node) : NULL;
 }
 
 static struct owner *owner_make(struct rk_limiters *limiters, uint64_t id)
 {
-    struct rk_map_node *node = rk_map_find(&limiters->owners, rk_slice_of(&id, sizeof(id)));
-    if (node != NULL) return RK_CONTAINER(node, struct owner, node);
-    struct owner *owner = rk_calloc(1, sizeof(*owner));
+    struct owner *owner = owner_find(limiters, id);
+    if (owner != NULL) return owner;
+    owner = rk_calloc(1, sizeof(*owner));
     if (owner == NULL) return NULL;
     owner->id = id;
     owner->node.key = rk_slice_of(&owner->id, sizeof(owner->id));
@@ -82,6 +80,14 @@ static void owner_release(struct rk_limiters *limiters, struct owner *owner)
 static bool exceeds_share(uint64_t own, uint64_t all, uint64_t max)
 {
     return own + all >= max;
+}
+
+bool rk_limiters_admit(const struct rk_limiters *limiters, uint64_t owner,
+                       uint64_t stored_bytes)
+{
+    const struct owner *found = owner_find(limiters, owner);
+    return !exceeds_share(stored_bytes + (found != NULL ? found->bytes : 0),
+                          limiters->bytes + limiters->stored_bytes, limiters->bytes_max);
 }
 
 static void count_receipt_bytes(struct rk_limiters *limiters, struct owner *owner,
@@ -154,8 +160,9 @@ static struct client *client_new(struct rk_limiters *limiters, const struct rk_t
 
 static uint64_t fingerprint_of(const struct rk_take *take)
 {
-    uint64_t limit = rk_hash_mix(rk_hash_mix(take->rate, take->per_ms), take->burst);
-    return rk_hash_seeded(take->name, rk_hash_mix(limit, take->cost));
+    const struct rk_rate_limit *limit = &take->limit;
+    uint64_t hash = rk_hash_mix(rk_hash_mix(limit->rate, limit->per_ms), limit->burst);
+    return rk_hash_seeded(take->name, rk_hash_mix(hash, limit->cost));
 }
 
 static const struct receipt *receipt_find(struct client *client, const struct rk_take *take)
@@ -224,7 +231,7 @@ static uint64_t limiter_size(struct rk_slice name)
 static enum rk_status limiter_add(struct limiter **out, struct rk_limiters *limiters,
                                   struct owner *owner, struct rk_slice name)
 {
-    if (exceeds_share(owner->bytes, limiters->bytes, limiters->bytes_max)) return RK_EFULL;
+    if (!rk_limiters_admit(limiters, owner->id, 0)) return RK_EFULL;
     struct limiter *limiter = rk_calloc(1, sizeof(*limiter) + name.size);
     if (limiter == NULL) return RK_ENOMEM;
     memcpy(limiter->name, name.data, name.size);
@@ -266,27 +273,12 @@ static void limiter_free(struct rk_limiters *limiters, struct limiter *limiter)
     rk_free(limiter);
 }
 
-/* What is in use at a time, at the rate of this take. The products stay
- * below 2^63, because per_ms is at most 30 days and a count of tokens at most 10^9. */
-static uint64_t used_at(const struct limiter *limiter, const struct rk_take *take,
-                        uint64_t now_ms)
-{
-    if (limiter == NULL || now_ms >= limiter->full_ms) return 0;
-    uint64_t used = limiter->used;
-    RK_ASSERT(limiter->per_ms == take->per_ms);
-    uint64_t elapsed_ms = now_ms - limiter->taken_ms;
-    return elapsed_ms >= divide_up(used, take->rate) ? 0 : used - elapsed_ms * take->rate;
-}
-
 static void limiter_store(struct rk_limiters *limiters, struct limiter *limiter,
-                          const struct rk_take *take, uint64_t used, uint64_t now_ms)
+                          struct rk_limit_bucket bucket)
 {
-    limiter->used = used;
-    limiter->per_ms = take->per_ms;
-    limiter->taken_ms = now_ms;
-    limiter->full_ms = now_ms + divide_up(used, take->rate);
-    if (limiter->check_ms <= limiter->full_ms) return;
-    limiter->check_ms = limiter->full_ms;
+    limiter->bucket = bucket;
+    if (limiter->check_ms <= bucket.full_ms) return;
+    limiter->check_ms = bucket.full_ms;
     rk_heap_update(&limiters->by_expiry, &limiter->expiry);
 }
 
@@ -320,11 +312,11 @@ static bool limiter_find(struct limiter **out, struct key *key,
 {
     RK_ASSERT(take->name.size != 0 && take->name.size <= RK_NAME_MAX);
     uint8_t *place = &key->bytes[take->name.size];
-    uint8_t free_place = RK_LIMITERS_PERIODS_MAX;
+    uint8_t free_place = RK_LIMIT_PERIODS_MAX;
     memcpy(key->bytes, take->name.data, take->name.size);
     key->size = take->name.size + 1;
     *out = NULL;
-    for (*place = 0; *place < RK_LIMITERS_PERIODS_MAX; ++*place) {
+    for (*place = 0; *place < RK_LIMIT_PERIODS_MAX; ++*place) {
         struct rk_map_node *node =
             rk_map_find(&limiters->by_name, rk_slice_of(key->bytes, key->size));
         if (node == NULL) {
@@ -332,14 +324,35 @@ static bool limiter_find(struct limiter **out, struct key *key,
             continue;
         }
         struct limiter *limiter = RK_CONTAINER(node, struct limiter, node);
-        if (limiter->per_ms == take->per_ms) {
+        if (limiter->bucket.per_ms == take->limit.per_ms) {
             *out = limiter;
             return true;
         }
-        if (limiter->full_ms + RK_LIMITERS_LATE_MS <= take->now_ms) *out = limiter;
+        if (limiter->bucket.full_ms + RK_LIMITERS_LATE_MS <= take->now_ms) *out = limiter;
     }
     *place = free_place;
-    return *out != NULL || free_place < RK_LIMITERS_PERIODS_MAX;
+    return *out != NULL || free_place < RK_LIMIT_PERIODS_MAX;
+}
+
+uint32_t rk_limiters_other_periods(bool *has_own, const struct rk_limiters *limiters,
+                                   const struct rk_take *take)
+{
+    struct key key = {.size = take->name.size + 1};
+    uint32_t count = 0;
+    memcpy(key.bytes, take->name.data, take->name.size);
+    *has_own = false;
+    for (uint8_t place = 0; place < RK_LIMIT_PERIODS_MAX; place++) {
+        key.bytes[take->name.size] = place;
+        struct rk_map_node *node =
+            rk_map_find(&limiters->by_name, rk_slice_of(key.bytes, key.size));
+        if (node == NULL) continue;
+        const struct rk_limit_bucket *bucket =
+            &RK_CONTAINER(node, struct limiter, node)->bucket;
+        if (bucket->full_ms <= take->now_ms) continue;
+        *has_own |= bucket->per_ms == take->limit.per_ms;
+        count += bucket->per_ms != take->limit.per_ms;
+    }
+    return count;
 }
 
 enum rk_status rk_limiters_take(struct rk_take_result *out, struct rk_limiters *limiters,
@@ -355,30 +368,16 @@ enum rk_status rk_limiters_take(struct rk_take_result *out, struct rk_limiters *
     struct limiter *limiter;
     struct key key;
     if (!limiter_find(&limiter, &key, limiters, take)) return RK_ERANGE;
-    uint64_t now_ms = take->now_ms;
-    if (limiter != NULL && limiter->taken_ms > now_ms) now_ms = limiter->taken_ms;
-    uint64_t capacity = take->burst * take->per_ms;
-    uint64_t used = used_at(limiter, take, now_ms);
-    /* A cost of 0 asks whether one token is available. */
-    uint64_t needed = used + (take->cost == 0 ? 1 : take->cost) * take->per_ms;
-    *out = (struct rk_take_result){
-        .is_allowed = needed <= capacity,
-        .remaining = used < capacity ? (capacity - used) / take->per_ms : 0,
-    };
-    if (limiter != NULL && !out->is_allowed) {
-        uint64_t wait_ms = divide_up(needed - capacity, take->rate);
-        uint64_t refill_ms = limiter->full_ms - now_ms;
-        out->retry_after_ms = wait_ms < refill_ms ? wait_ms : refill_ms;
-    }
-    if (!out->is_allowed || take->cost == 0) return RK_OK;
+    struct rk_limit_bucket bucket =
+        limiter != NULL ? limiter->bucket : (struct rk_limit_bucket){0};
+    if (!rk_limit_bucket_take(out, &bucket, &take->limit, take->now_ms)) return RK_OK;
 
     if (limiter == NULL) {
         enum rk_status status = limiter_new(&limiter, limiters, take, &key);
         if (status != RK_OK) return status;
         client = client_find(limiters, take->client); /* the sweep may have freed it */
     }
-    limiter_store(limiters, limiter, take, needed, now_ms);
-    out->remaining -= take->cost;
+    limiter_store(limiters, limiter, bucket);
     if (take->client.size != 0) receipt_add(limiters, client, take, out->remaining);
     return RK_OK;
 }
@@ -389,10 +388,10 @@ void rk_limiters_sweep(struct rk_limiters *limiters, uint64_t now_ms, uint32_t s
         struct limiter *limiter =
             RK_CONTAINER(rk_heap_top(&limiters->by_expiry), struct limiter, expiry);
         if (limiter->check_ms + RK_LIMITERS_LATE_MS > now_ms) break;
-        if (limiter->check_ms == limiter->full_ms) {
+        if (limiter->check_ms == limiter->bucket.full_ms) {
             limiter_free(limiters, limiter);
         } else {
-            limiter->check_ms = limiter->full_ms;
+            limiter->check_ms = limiter->bucket.full_ms;
             rk_heap_update(&limiters->by_expiry, &limiter->expiry);
         }
     }

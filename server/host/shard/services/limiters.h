@@ -1,8 +1,6 @@
 /* limiters.h - the rate limiters of limit.take, in the memory of one node.
  *
- * The algorithm is GCRA. A limiter stores how much of its burst is in use instead of a
- * theoretical arrival time. The unit is 1/per_ms of a token, so that `rate` units return
- * each millisecond and all arithmetic is exact. An unused limiter takes no memory.
+ * An unused limiter takes no memory.
  *
  * A name has one limiter for each period, so that a limit per second cannot refill the
  * limit per day of the same name.
@@ -15,6 +13,7 @@
 #include "base/containers/heap.h"
 #include "base/containers/list.h"
 #include "base/containers/map.h"
+#include "policy/bucket.h"
 
 enum {
     RK_LIMITERS_DIVISOR = 8,               /* of the node's memory limit */
@@ -22,7 +21,6 @@ enum {
     RK_LIMITERS_LATE_MS = 1000,      /* how far the time of a take may be behind a sweep */
     RK_LIMITERS_RECEIPT_MS = 60000,  /* how long a granted request ID is remembered */
     RK_LIMITERS_RECEIPTS_MAX = 4096, /* per client */
-    RK_LIMITERS_PERIODS_MAX = 4,     /* in use under one name */
 };
 
 struct rk_limiters {
@@ -31,25 +29,19 @@ struct rk_limiters {
     struct rk_map owners;
     struct rk_map clients;
     struct rk_list clients_by_use;
-    uint64_t bytes; /* of the limiters */
+    uint64_t bytes;        /* of the limiters */
+    uint64_t stored_bytes; /* of the limiters in the log, which share bytes_max */
     uint64_t receipt_bytes;
     uint64_t bytes_max; /* for the limiters; receipts get up to a quarter more */
 };
 
-/* The numbers are within the ranges of limit.take, and cost is at most burst. */
 struct rk_take {
     struct rk_slice name;
-    uint64_t rate, per_ms, burst, cost;
+    struct rk_rate_limit limit;
     uint64_t owner;         /* identifies the access token; 0 without authentication */
     struct rk_slice client; /* with seq, the request ID; empty: it is never retried */
     uint64_t seq, first_unanswered;
     uint64_t now_ms;
-};
-
-struct rk_take_result {
-    bool is_allowed;
-    uint64_t remaining;
-    uint64_t retry_after_ms;
 };
 
 void rk_limiters_init(struct rk_limiters *limiters, uint64_t bytes_max);
@@ -61,6 +53,14 @@ void rk_limiters_fini(struct rk_limiters *limiters);
 RK_MUST_CHECK enum rk_status rk_limiters_take(struct rk_take_result *out,
                                               struct rk_limiters *limiters,
                                               const struct rk_take *take);
+
+/* Counts the limiters of the take's name that are in use with another period. *has_own says
+ * whether that of its own period is. */
+uint32_t rk_limiters_other_periods(bool *has_own, const struct rk_limiters *limiters,
+                                   const struct rk_take *take);
+/* Whether an owner can add a limiter, given the bytes of those that it has in the log. */
+bool rk_limiters_admit(const struct rk_limiters *limiters, uint64_t owner,
+                       uint64_t stored_bytes);
 
 /* Frees up to `steps` refilled limiters, and as many expired clients. */
 void rk_limiters_sweep(struct rk_limiters *limiters, uint64_t now_ms, uint32_t steps);

@@ -29,7 +29,7 @@ type command struct {
 	Cluster                    string
 	TokenFile                  string `json:"token_file"`
 	DeadlineMs                 millis `json:"deadline_ms"`
-	StaleReads bool `json:"stale_reads"`
+	StaleReads                 bool   `json:"stale_reads"`
 	SessionTTLMs               millis `json:"session_ttl_ms"`
 	Method, Fields             string
 

@@ -1,0 +1,51 @@
+"""Which cache reads a node serves without a quorum. The simulator covers leader changes."""
+
+import pytest
+
+from harness.rukun_cluster import RpcError, wait_until
+
+pytestmark = pytest.mark.embedded("a default read goes to Redis; see api/redis/test_caches.py")
+
+
+@pytest.fixture
+def cluster(fresh):
+    cluster = fresh(flags=["--groups", "1"]).wait_ready()
+    cluster.wait_version()
+    return cluster
+
+
+def test_a_lease_saves_the_rounds_of_default_reads_only(cluster):
+    leader = cluster.leader(1)
+    with leader.connect() as rpc:
+        position = rpc.call("cache.put", key="k", value=1)["position"]
+
+        def rounds(**fields):
+            before = leader.metric("rukun_read_rounds_total")
+            for _ in range(200):
+                assert rpc.call("cache.get", key="k", **fields)["value"] == 1
+            return leader.metric("rukun_read_rounds_total") - before
+
+        assert rounds(position=position) < 100
+        assert rounds(position=position, consistency="linearizable") >= 200
+        assert rounds() >= 200
+
+
+def test_a_cut_off_leader_serves_only_reads_that_allow_stale_values(cluster):
+    leader = cluster.leader(1)
+    with leader.connect() as rpc:
+        position = rpc.call("cache.put", key="k", value=1)["position"]
+
+        def read(**fields):
+            try:
+                return rpc.call("cache.get", key="k", deadline_ms=100, **fields)["value"]
+            except RpcError as error:
+                return error.problem["code"]
+
+        assert read(position=position) == 1
+        for node in cluster:
+            if node is not leader:
+                node.kill()
+        wait_until(lambda: read(position=position) == "unavailable", what="the lease's end")
+        assert read(position=position, consistency="position") == 1
+        assert read(consistency="position") == "unavailable"
+    assert leader.post("/cache/get", {"key": "k"}, headers={"Rukun-Position": position})["value"] == 1
