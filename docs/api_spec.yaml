@@ -11061,6 +11061,9 @@ components:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `value`. JSON only."
+              encoding:
+                type: "string"
+                description: "`msgpack` if `value_base64` holds a msgpack value that has no JSON form. JSON only."
               version:
                 type: "integer"
                 format: "int64"

@@ -23,6 +23,7 @@ rk_library(rk_api
         encoding/request_read.c encoding/request_check.c encoding/request_write.c
         encoding/reply_read.c encoding/reply_write.c encoding/found.c encoding/filter.c
         encoding/codec_read.c encoding/codec_write.c encoding/reply_table.c encoding/scan.c
+        encoding/unreadable.c
         docs/schema.c docs/schema_documents.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c

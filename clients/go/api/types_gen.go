@@ -296,6 +296,8 @@ type CacheGetEntry struct {
 	Found bool `msgpack:"found"`
 	// The value, if found.
 	Value Value `msgpack:"value,omitempty"`
+	// `msgpack` if `value_base64` holds a msgpack value that has no JSON form. JSON only.
+	Encoding string `msgpack:"encoding,omitempty"`
 	// Version of the entry, if found.
 	Version int64 `msgpack:"version,omitempty"`
 	// Present and true if the soft TTL has expired.

@@ -50,6 +50,7 @@ struct rk_content_message {
     uint8_t unique_scope; /* enum rk_unique_scope; 0: no such key */
     bool is_delayed, is_absolute;
     bool is_settled;
+    bool has_topic_ttl; /* raising that TTL extends expires_at */
 };
 
 struct rk_content_window {

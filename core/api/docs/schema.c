@@ -301,7 +301,8 @@ static void add_parts(json_t *schema, const struct rk_shape *shape, enum rk_op o
                             json_string(rk_doc_of_response_field(op, path)->text));
         json_object_set_new(properties, part->name, member);
         if (part->kind == RK_PART_VALUE) add_base64(properties, part->name);
-        if (part->kind == RK_PART_VALUE && rk_op_lists_msgpack(op))
+        if (part->kind == RK_PART_VALUE && rk_op_lists_msgpack(op) &&
+            (op != RK_OP_CACHE_GET || prefix[0] != '\0'))
             add_encoding(properties, part->name);
         if (!is_present || part->when != RK_WHEN_ALWAYS) continue;
         if (part->kind == RK_PART_VALUE)

@@ -62,11 +62,11 @@ RK_TEMPLATE bool rk_part_is_shown(const struct rk_part *part, const struct rk_re
 
 /* In JSON, these listings show a value without a JSON form as "<name>_base64", with
  * "encoding": "msgpack". A consume does not, because a worker would take it for raw bytes.
- */
+ * Nor does a cache.get of one key, which fails instead. */
 static inline bool rk_op_lists_msgpack(enum rk_op op)
 {
     return op == RK_OP_QUEUE_PEEK || op == RK_OP_QUEUE_FINISHED ||
-           op == RK_OP_JOBSET_RESULTS || op == RK_OP_SCHEDULE_LIST;
+           op == RK_OP_JOBSET_RESULTS || op == RK_OP_SCHEDULE_LIST || op == RK_OP_CACHE_GET;
 }
 
 /* Older versions stored headers that no decoder accepts. One of them would make a whole

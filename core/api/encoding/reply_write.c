@@ -57,7 +57,8 @@ static void write_value(struct rk_out *out, struct rk_out_map *map,
     const struct rk_out_map before = *map;
     size_t start = out->buf->size;
     bool has_fallback = out->status == RK_OK && value.encoding == RK_ENCODING_MSGPACK &&
-                        rk_op_lists_msgpack(reply->op);
+                        rk_op_lists_msgpack(reply->op) &&
+                        (reply->op != RK_OP_CACHE_GET || reply->is_bulk);
     rk_out_value(out, map, part->name, part->name_size, value);
     if (out->status != RK_ECONVERT || !has_fallback) return;
     out->status = RK_OK;

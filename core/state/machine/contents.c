@@ -61,7 +61,9 @@ static enum rk_status message_give(const struct rk_machine *machine,
                     .timeouts = message->timeouts,
                     .priority = message->priority,
                     .is_delayed = message->state == RK_MESSAGE_DELAYED,
-                    .is_settled = message->is_settled},
+                    .is_settled = message->is_settled,
+                    .has_topic_ttl =
+                        message->has_topic_ttl && rk_message_expiry(message) != 0},
     };
     if (content.message.is_delayed) {
         content.message.delay = timer->is_calendar

@@ -84,6 +84,7 @@ static enum rk_status message_fill(struct rk_machine *machine,
         .timeouts = from->timeouts,
         .state = from->is_delayed ? RK_MESSAGE_DELAYED : RK_MESSAGE_READY,
         .is_settled = from->is_settled,
+        .has_topic_ttl = from->has_topic_ttl,
         .priority = from->priority,
         .encoding = content->encoding,
     };

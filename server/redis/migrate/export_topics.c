@@ -173,6 +173,7 @@ static bool state_parse(struct rk_slice text, struct rk_content_message *out, ch
         for (; at < end && *at >= '0' && *at <= '9'; at++)
             numbers[i] = numbers[i] * 10 + (uint64_t)(*at - '0');
         if (at == from || at - from > 18) return false;
+        if (i == 3) out->has_topic_ttl = *from == '0' && numbers[i] != 0;
     }
     if (at >= end || *at++ != ' ') return false;
     uint64_t left = (uint64_t)(end - at);

@@ -170,6 +170,7 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
                    message->is_delayed ? due_of(import, message) : 0);
     rk_args_number(&args, RK_SAVED_PRIORITY, message->priority);
     rk_args_number(&args, RK_SAVED_EXPIRES_AT, message->expires_at);
+    rk_args_number(&args, RK_SAVED_TOPIC_TTL, message->has_topic_ttl);
     rk_args_number(&args, RK_SAVED_ATTEMPT, message->attempt);
     rk_args_number(&args, RK_SAVED_DELIVERIES, message->deliveries);
     rk_args_number(&args, RK_SAVED_FAILURES, message->failures);

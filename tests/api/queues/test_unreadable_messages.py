@@ -1,6 +1,7 @@
 """A msgpack value without a JSON form does not fail the batch or the listing that contains it."""
 
 import base64
+import json
 import uuid
 from collections.abc import Iterator
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import msgpack
 import pytest
 
+from api.backup.test_backup import rukun
 from harness.rukun_cluster import MSGPACK, Cluster, Node, wait_until
 
 NEVER_MS = 3_600_000
@@ -88,3 +90,20 @@ def test_listings_show_the_bytes(node: Node) -> None:
     call(node, "schedule.set", MSGPACK, name=topic, topic=topic, every_ms=NEVER_MS, data=value)
     line, = call(node, "schedule.list", prefix=topic)["schedules"]
     assert unpack(line, "data") == value
+
+
+def test_a_consume_by_name_in_librukun_omits_them_too(node: Node) -> None:
+    topic = publish(node, ["a", *UNREADABLE, "b"], deliveries_max=1)
+    said = rukun("--endpoints", node.rpc, "-o", "json", "call", "queue.consume",
+                 json.dumps({"topic": topic, "max": 100}))
+    assert [line["message"] for line in json.loads(said)["messages"]] == ["a", "b"]
+    await_counts(node, topic, in_flight=2, dead=len(UNREADABLE))
+
+
+def test_a_batch_of_cache_reads_shows_the_bytes(node: Node) -> None:
+    cache = uuid.uuid4().hex
+    for key, value in ("odd", UNREADABLE[0]), ("plain", 7):
+        call(node, "cache.put", MSGPACK, cache=cache, key=key, value=value)
+    odd, plain = call(node, "cache.get", cache=cache, keys=["odd", "plain"])["entries"]
+    assert (unpack(odd, "value"), plain["value"]) == (UNREADABLE[0], 7)
+    assert node.post("/cache/get", {"cache": cache, "key": "odd"}).status == 406

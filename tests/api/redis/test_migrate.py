@@ -373,6 +373,23 @@ def test_a_cache_that_never_evicts_there_and_back(redis, tmp_path):
         assert ok(new["n1"], "/cache/stats", cache="dropped")["policy"] == "s3fifo"
 
 
+def test_a_message_remembers_that_it_took_its_topics_ttl(redis, tmp_path):
+    """Redis marks such an expiry time with a leading 0. test_ttl.py shows what the mark does."""
+    with Cluster(1, folder=tmp_path / "old") as old:
+        node = old.wait_ready()["n1"]
+        old.wait_version()
+        ok(node, "/queue/configure", topic="t", ttl_ms=3_600_000)
+        ok(node, "/queue/publish", topic="t", messages=[{"data": 1}, {"data": 2, "ttl_ms": 600_000}])
+        rukun("snapshot", "save", tmp_path / "first", cluster=old)
+    rukun("migrate", tmp_path / "first", "--to", url_of(redis))
+    rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "second")
+    rukun("migrate", tmp_path / "second", "--to", url_of(redis, "n:"))
+    for prefix in "mn":
+        (key,) = redis("KEYS", f"{prefix}:*:state")
+        rows = sorted(state.split()[2:5:2] for state in redis("HVALS", key))
+        assert [expiry.startswith("0") for _, expiry in rows] == [True, False]
+
+
 def test_each_setting_there_and_back(redis, tmp_path):
     with Cluster(1, folder=tmp_path / "old") as old:
         node = old.wait_ready()["n1"]

@@ -209,6 +209,8 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_CACHE_ADD, "{\"key\":\"count$n\",\"delta\":$n,\"initial\":$n,\"cache\":\"$c\","
                       "\"ttl_ms\":$N}"},
     {RK_OP_CACHE_ADD, "{\"key\":\"count$n\",\"delta\":-$n}"},
+    {RK_OP_LIMIT_TAKE, "{\"name\":\"limit$n\",\"rate\":2,\"per_ms\":3600000,\"burst\":3,"
+                       "\"cost\":2}"},
     {RK_OP_CACHE_INVALIDATE, "{\"cache\":\"$c\",\"prefix\":\"k1\"}"},
     {RK_OP_CACHE_DROP, "{\"cache\":\"$c\"}"},
     {RK_OP_CACHE_CONFIGURE,

@@ -145,6 +145,7 @@ static void test_position_waits_and_is_checked(void **state)
     }
     /* Applied there: answered at once, without asking anyone. */
     cluster_run(cluster, 300);
+    get->consistency = RK_CONSISTENCY_POSITION;
     uint64_t call = cluster_send(cluster, 2, get);
     assert_true(cluster_has_answer(cluster, call));
     /* A position from before a restore makes the read linearizable. */

@@ -230,6 +230,7 @@ static void test_calls_end_with_the_majority(void **state)
     };
     enum { COUNT = sizeof(asked) / sizeof(asked[0]), LATE_MS = 5000 };
     uint64_t calls[3][COUNT];
+    cluster_run(cluster, 300); /* a new leader holds cache writes back */
     for (uint32_t node = 0; node < 3; node++)
         for (uint32_t i = 0; i < COUNT; i++)
             calls[node][i] = cluster_call(cluster, node, asked[i].op, asked[i].json);

@@ -274,6 +274,7 @@ static void test_the_check_of_a_holder_takes_one_round_trip(void **state)
     uint64_t calls[3];
     write_huge_tokens();
     let_time_pass_for_data(25 * HOUR_MS);
+    cluster_run(cluster, 300); /* a new leader holds cache writes back */
     start_fenced_writes(calls, succeed(start(0, RK_OP_LOCK_ACQUIRE, LOCK))->fence);
     uint64_t began_ms = cluster->now_ms;
     expect_all(calls, RK_OK, 3000);

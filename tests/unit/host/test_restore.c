@@ -167,8 +167,11 @@ static void check_restored(struct cluster *cluster, const struct saved *saved)
     assert_int_equal(reply->status, RK_EGONE);
     reply = ask(cluster, 0, RK_OP_QUEUE_INFO, "{\"topic\":\"t\"}");
     assert_int_equal(reply->topic_stats->ready, 2);
-    reply = ask(cluster, 0, RK_OP_LOCK_ACQUIRE,
-                "{\"resource\":\"held\",\"owner\":\"carol\",\"wait_ms\":0}");
+    const char *acquire = "{\"resource\":\"held\",\"owner\":\"carol\",\"wait_ms\":0}";
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_LOCK_ACQUIRE, acquire)->status,
+                     RK_EHELD);
+    (void)ask(cluster, 0, RK_OP_LOCK_BREAK, "{\"resource\":\"held\"}");
+    reply = ask(cluster, 0, RK_OP_LOCK_ACQUIRE, acquire);
     assert_true(reply->granted);
     assert_true(reply->fence > saved->fence);
     assert_true(reply->position_history != saved->history);

@@ -293,7 +293,7 @@ static void test_anything_may_happen_meanwhile(void **state)
         struct cluster *cluster = cluster_new((struct cluster_options){
             .nodes = 3, .groups = 1, .snapshot_bytes = 400000, .side_bytes = 300000});
         cluster_settle(cluster, 3000);
-        for (uint32_t round = 0; round < 60; round++) {
+        for (uint32_t round = 0; round < 80; round++) {
             fault(cluster, &random);
             for (uint32_t i = 0; i < 6; i++) {
                 uint32_t node = (uint32_t)rk_random_below(&random, 3);

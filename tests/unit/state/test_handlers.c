@@ -13,6 +13,10 @@ static void test_rows_match_handlers(void **state)
         const struct rk_op_info *info = rk_op_info((enum rk_op)op);
         const struct rk_op_handler *handler = machine->handlers[op];
         if (info == NULL) continue;
+        if (op == RK_OP_LIMIT_TAKE) { /* the leader proposes those of slow limiters */
+            assert_true(handler->apply != NULL && handler->query == NULL);
+            continue;
+        }
         if ((handler != NULL) != (info->embedded == RK_EMBEDDED_MACHINE))
             fail_msg("%s: its row and the handlers in core/state disagree", info->name);
         if (handler == NULL) continue;

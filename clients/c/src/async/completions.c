@@ -356,7 +356,9 @@ static enum rk_status take(struct rukun_pending *pending, struct rk_arena *arena
         status = rk_values_take(&pending->values, call, arena, reply, err);
         if (status == RK_OK) pending->call = NULL;
         break;
-    case RK_GIVES_TEXT: status = rk_text_take(&pending->text, arena, reply, err); break;
+    case RK_GIVES_TEXT:
+        status = rk_text_take(&pending->text, call, arena, reply, err);
+        break;
     case RK_GIVES_IDS: status = ids_take(pending, reply, err); break;
     case RK_GIVES_VERSION: pending->number = (int64_t)reply->version; break;
     case RK_GIVES_NUMBER: pending->number = reply->number_value; break;

@@ -1,5 +1,6 @@
 #include "operation/named.h"
 
+#include "api/encoding/unreadable.h"
 #include "base/alloc.h"
 #include "lock/leases.h"
 
@@ -60,12 +61,36 @@ enum rk_status rk_named_call(struct rk_call **out, struct rukun_client *client,
     return status;
 }
 
-enum rk_status rk_text_take(rukun_text **out, struct rk_arena *arena,
-                            const struct rk_reply *reply, rukun_error *err)
+static void on_settled(struct rk_call *call, void *context)
+{
+    (void)context;
+    rk_call_free(call);
+}
+
+/* If a settling call cannot be made, the delivery times out instead. */
+static void settle_omitted(struct rukun_client *client, const struct rk_omission *omission)
+{
+    for (uint32_t i = 0; i < omission->count; i++) {
+        struct rk_request request;
+        rk_omitted_settle_request(&request, &omission->items[i]);
+        RK_UNSET(&request, IDS);
+        (void)rk_call_background(client, &request, on_settled, NULL);
+    }
+}
+
+enum rk_status rk_text_take(rukun_text **out, const struct rk_call *call,
+                            struct rk_arena *arena, const struct rk_reply *reply,
+                            rukun_error *err)
 {
     struct rk_buf text;
     rk_buf_init(&text);
     enum rk_status status = rk_reply_to_json(&text, reply, arena);
+    struct rk_omission omission;
+    if (status == RK_ECONVERT && rk_omit_unreadable(&omission, reply, arena)) {
+        settle_omitted(call->client, &omission);
+        rk_buf_reset(&text);
+        status = rk_reply_to_json(&text, &omission.readable, arena);
+    }
     if (status == RK_OK) status = rk_buf_check(&text);
     if (status == RK_OK) status = text_new(out, rk_buf_slice(&text));
     if (status != RK_OK)
@@ -87,7 +112,7 @@ rukun_status rukun_call(rukun_text **out, rukun_client *client, const char *oper
     struct rk_reply reply;
     status = rk_call_wait(call, &arena, &reply, err);
     if (status == RK_OK) {
-        status = rk_text_take(out, &arena, &reply, err);
+        status = rk_text_take(out, call, &arena, &reply, err);
         if (status != RK_OK && call->is_write) rk_error_set_unknown(err);
         rk_call_free(call);
     }

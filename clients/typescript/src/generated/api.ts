@@ -316,6 +316,8 @@ export interface CacheGetEntry {
   found: boolean;
   /** The value, if found. */
   value?: unknown;
+  /** `msgpack` if `value_base64` holds a msgpack value that has no JSON form. JSON only. */
+  encoding?: string;
   /** Version of the entry, if found. */
   version?: number;
   /** Present and true if the soft TTL has expired. */

@@ -32,11 +32,13 @@ void rk_read_lease_reset(struct rk_group *group)
 {
     uint64_t hold_ms = RK_MUTANT(read_lease_outlasts_hold) ? HOLD_MS / 5 : HOLD_MS;
     group->lease.until_ms = 0;
-    /* A former leader committed its own removal, which has ended its lease. */
-    if (!is_only_voter(group))
-        group->lease.hold_until_ms = exact_now(group->loop) + hold_ms;
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)
         group->rounds[i].led_ms = 0;
+    uint64_t term = rk_raft_term(group->raft);
+    /* A sole voter's predecessor has committed its own removal, which ended its lease. */
+    if (term == group->lease.held_term || is_only_voter(group)) return;
+    group->lease.hold_until_ms = exact_now(group->loop) + hold_ms;
+    if (rk_raft_leader(group->raft) != RK_RAFT_NONE) group->lease.held_term = term;
 }
 
 void rk_read_lease_extend(struct rk_group *group, const struct rk_read_round *round)

@@ -44,7 +44,9 @@ end
 local lines, bytes = {}, 0
 for i, id in ipairs((messages_after(topic, ARGV[RK_EXPORT_AFTER] + 0, PAGE))) do
     local m = assert(message_load(topic, id), 'message ' .. id .. ' is malformed')
-    m.lead, m.stored_expiry = 0, nil -- the other engine has no use for them
+    local has_topic_ttl = m.expires_at ~= 0 and (m.stored_expiry or 0) % 1 ~= 0
+    m.lead = 0 -- the other engine has no use for it, or for the steps of the topic's TTL
+    m.stored_expiry = has_topic_ttl and m.expires_at + TOPIC_TTL or nil
     lines[i] = {
         [RK_EXPORTED_ID] = id, [RK_EXPORTED_ORDER] = m.order,
         [RK_EXPORTED_STATE] = message_state(m), [RK_EXPORTED_BODY] = body_load(topic, m),

@@ -70,6 +70,7 @@ function import.message(topic)
         size = ARGV[RK_SAVED_SIZE] + 0, group = ARGV[RK_SAVED_GROUP], scope = ARGV[RK_SAVED_SCOPE],
         unique = ARGV[RK_SAVED_UNIQUE], home = ARGV[RK_SAVED_IS_HOME] == '1' and topic.base or '',
     }
+    if ARGV[RK_SAVED_TOPIC_TTL] == '1' then m.stored_expiry = m.expires_at + TOPIC_TTL end
     local tenant, source = ARGV[RK_SAVED_TENANT] or '', ARGV[RK_SAVED_SOURCE] or ''
     if tenant .. source ~= '' then m.tenant, m.source = tenant, source end
     m.first_at = ARGV[RK_SAVED_FIRST_AT] ~= '0' and tonumber(ARGV[RK_SAVED_FIRST_AT]) or nil
