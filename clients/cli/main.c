@@ -43,8 +43,7 @@ const struct cli_command cli_other_commands[] = {
     {"bench", "", "", "measure throughput and latency",
      CLI_COMMON | CLI_BIT(CALLERS) | CLI_BIT(FOR), 0, 0, false, cli_bench},
     {"migrate", "",
-     "FILE|URL --to URL|FILE [--definitions FILE | --drop-definitions] [--groups N] "
-     "[--dry-run]",
+     "FILE|URL --to URL|FILE [--definitions FILE | --drop-definitions] [OPTION ...]",
      "copy queues and caches between storage engines", 0, 0, 0, false, NULL},
     {"completion", "", "bash|zsh|fish", "print a shell completion script", 0, 1, 1, false,
      completion},

@@ -171,7 +171,6 @@ static enum rk_status take(struct rk_machine *machine, struct rk_apply *apply)
     const struct rk_request *request = apply->request;
     struct rk_rate_limit limit;
     struct rk_take_result result;
-    if (machine->version < RK_SAFE_DEFAULTS_VERSION) return RK_EUNSUPPORTED;
     /* Only a grant is stored for retries. Any other response is decided again. */
     apply->is_forgotten = true;
     struct rk_periods periods =

@@ -65,7 +65,7 @@ def test_sets_there_and_back(tmp_path: pathlib.Path, kind: Any) -> None:
     assert [one["state"] for one, _ in before] == ["cancelled", "complete", "open", "running"]
     with kind() if kind is Redis else kind(replicas=0) as redis:  # A failover stops a migration.
         migrate(tmp_path / "backup", "--to", url_of(redis))
-        migrate(url_of(redis), "--to", tmp_path / "back")
+        migrate(url_of(redis), "--drop-definitions", "--to", tmp_path / "back")
         with start(tmp_path / "redis", url=url_of(redis)) as nodes:
             assert shown(nodes["n1"]) == before
             finish(nodes["n1"])

@@ -15,6 +15,8 @@ struct cache_marks cache_marks_take(struct rk_machine *machine)
         uint64_t bytes = rk_cache_bytes(cache);
         if (cache->policy != RK_CACHE_NO_EVICTION) {
             evictable += bytes;
+            if (rk_cache_has_default_policy(cache))
+                evictable -= cache->queue_bytes[RK_CACHE_COUNTERS];
             continue;
         }
         marks.evicted += cache->evicted;

@@ -414,7 +414,7 @@ static void send_request(struct history *history)
     history->totals->requests++;
     history->totals->is_drawn[request.op] = true;
     if (history->settings->is_verbose) print_request(&request);
-    if (rk_op_info(request.op)->is_write) {
+    if (rk_op_info(request.op)->is_write || request.op == RK_OP_LIMIT_TAKE) {
         write_request(history, encoded);
         return;
     }

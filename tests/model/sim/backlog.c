@@ -472,6 +472,14 @@ bool backlog_next(struct sim_client *client)
     if (backlog == NULL || sim_chance(sim, 40)) return false;
     struct held *held = &backlog->held[client->at];
     if (held->count != 0) return settle(client, held);
+    /* The script needs a backlog that arises while its late node is down, and stays. */
+    if (sim->expected == SIM_QUORUM_NEEDS_REFETCH &&
+        sim->counts.situations[sim->expected] == 0) {
+        if (!sim_node_is_up(&sim->nodes[0]) &&
+            backlog->item_count + BATCH_MAX < sim->config.backlog.messages_max)
+            publish(client, ARCHIVE);
+        return client->op != NULL;
+    }
     /* Consumers are down for two of every three periods. */
     bool has_consumers = sim->now_us / sim->config.backlog.period_us % 3 == 0;
     enum topic topic = (enum topic)sim_below(sim, TOPIC_COUNT);

@@ -49,7 +49,7 @@ def test_flasks_reads_are_linearizable_and_batched(reads: tuple[str, list[Any]])
     assert seen == ["linearizable"] * 5
 
 
-def test_a_session_is_read_locally_without_a_quorum() -> None:
+def test_only_stale_reads_serve_a_session_without_a_quorum() -> None:
     deadlines = []
 
     def get(fields: dict[str, Any]) -> dict[str, Any]:
@@ -58,7 +58,10 @@ def test_a_session_is_read_locally_without_a_quorum() -> None:
         deadlines.append(fields["deadline_ms"])
         return {"found": True, "value": 7, "version": 1}
     with FakeNode(cache_get=get) as node:
-        assert django_rukun.RukunCache(node.address, {"OPTIONS": {"deadline": 2}}).get(SESSION) == 7
+        with pytest.raises(rukun.Unavailable):
+            django_rukun.RukunCache(node.address, {"OPTIONS": {"deadline": 0.2}}).get(SESSION)
+        options = {"deadline": 2, "stale_reads": True}
+        assert django_rukun.RukunCache(node.address, {"OPTIONS": options}).get(SESSION) == 7
     assert deadlines[0] <= 1500, "the local read has a whole deadline of its own"
 
 
