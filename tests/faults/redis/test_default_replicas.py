@@ -20,6 +20,7 @@ def await_count(node: Node, count: int) -> None:
 def test_a_planned_sentinel_failover() -> None:
     with Sentinels(aof=True) as group, nodes_on(group.url()) as nodes:
         node, old = nodes.wait_ready()["n1"], group.master()
+        await_count(node, 2)
         with ordering(node) as accepted:
             group.order_failover(is_careful=False)
             new = group.wait_failover(old)
@@ -75,6 +76,7 @@ def test_the_sentinel_user_needs_to_list_replicas() -> None:
 def test_a_cluster_master_dies_while_its_replica_lags() -> None:
     with Cluster(aof=True, node_timeout_ms=3000) as redis, nodes_on(redis.url()) as nodes:
         node = nodes.wait_ready()["n1"]
+        await_count(node, 1)  # a new replica counts from its first acknowledgement
         with ordering(node) as accepted:
             master = next(one for one in redis.masters() if one("KEYS", "q:{orders}*"))
             replica = next(one for one in redis.servers

@@ -238,8 +238,9 @@ def test_a_rebuilt_cluster_is_accepted(keeps_data: bool) -> None:
         server.kill()
         (server.folder / "nodes.conf").unlink()
         server.start() if keeps_data else server.restart_empty()
-        taken = {slot for first, last, *_ in server("CLUSTER", "SLOTS")
-                 for slot in range(first, last + 1)}
+        # It has claimed the slots of its keys, which CLUSTER SLOTS of Valkey may not show yet.
+        ranges = [word.split("-") for word in server("CLUSTER", "NODES").split()[8:]]
+        taken = {slot for ends in ranges for slot in range(int(ends[0]), int(ends[-1]) + 1)}
         server("CLUSTER", "ADDSLOTS", *set(range(Cluster.SLOTS)) - taken)
         wait_until(lambda: node.post("/queue/publish", {
             "topic": "orders", "data": "new", "publish_id": "p"}).status == 200, 40)
@@ -257,7 +258,8 @@ def test_a_migration_stops_before_it_reaches_another_server(tmp_path: pathlib.Pa
                 address.redis = other
                 own("CLIENT", "KILL", "TYPE", "normal")
         address.before = move
-        done = subprocess.run([RUKUND, "migrate", address.url(), "--drop-definitions", "--to", tmp_path / "out"],
+        done = subprocess.run([RUKUND, "migrate", address.url(), "--drop-definitions",
+                               "--to", tmp_path / "out"],
                               capture_output=True, text=True, timeout=120)
         assert done.returncode != 0 and "start again" in done.stderr, done
         assert commands(other) <= CHECKS
