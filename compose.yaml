@@ -7,7 +7,7 @@
 x-environment: &environment
   RUKUND_CLUSTER: tutorial
   RUKUND_INSECURE: "on"
-  RUKUND_PEERS: n1=172.30.75.11:7600,n2=172.30.75.12:7600,n3=172.30.75.13:7600
+  RUKUND_PEERS: n1=n1:7600,n2=n2:7600,n3=n3:7600
 
 x-node: &node
   build:
@@ -20,12 +20,9 @@ services:
     environment:
       <<: *environment
       RUKUND_NAME: n1
-      RUKUND_ADVERTISE_HTTP: 172.30.75.11:7400
-      RUKUND_ADVERTISE_RPC: 172.30.75.11:7500
-      RUKUND_ADVERTISE_PEER: 172.30.75.11:7600
-    networks:
-      default:
-        ipv4_address: 172.30.75.11
+      RUKUND_ADVERTISE_HTTP: n1:7400
+      RUKUND_ADVERTISE_RPC: n1:7500
+      RUKUND_ADVERTISE_PEER: n1:7600
     ports: ["127.0.0.1:${RUKUN_N1_PORT:-7401}:7400"]
     volumes: ["n1:/var/lib/rukun"]
 
@@ -34,12 +31,9 @@ services:
     environment:
       <<: *environment
       RUKUND_NAME: n2
-      RUKUND_ADVERTISE_HTTP: 172.30.75.12:7400
-      RUKUND_ADVERTISE_RPC: 172.30.75.12:7500
-      RUKUND_ADVERTISE_PEER: 172.30.75.12:7600
-    networks:
-      default:
-        ipv4_address: 172.30.75.12
+      RUKUND_ADVERTISE_HTTP: n2:7400
+      RUKUND_ADVERTISE_RPC: n2:7500
+      RUKUND_ADVERTISE_PEER: n2:7600
     ports: ["127.0.0.1:${RUKUN_N2_PORT:-7402}:7400"]
     volumes: ["n2:/var/lib/rukun"]
 
@@ -48,12 +42,9 @@ services:
     environment:
       <<: *environment
       RUKUND_NAME: n3
-      RUKUND_ADVERTISE_HTTP: 172.30.75.13:7400
-      RUKUND_ADVERTISE_RPC: 172.30.75.13:7500
-      RUKUND_ADVERTISE_PEER: 172.30.75.13:7600
-    networks:
-      default:
-        ipv4_address: 172.30.75.13
+      RUKUND_ADVERTISE_HTTP: n3:7400
+      RUKUND_ADVERTISE_RPC: n3:7500
+      RUKUND_ADVERTISE_PEER: n3:7600
     ports: ["127.0.0.1:${RUKUN_N3_PORT:-7403}:7400"]
     volumes: ["n3:/var/lib/rukun"]
 
@@ -68,17 +59,8 @@ services:
       n2: {condition: service_healthy}
       n3: {condition: service_healthy}
     environment:
-      RUKUN_ENDPOINTS: 172.30.75.11:7500,172.30.75.12:7500,172.30.75.13:7500
-    networks:
-      default:
-        ipv4_address: 172.30.75.20
+      RUKUN_ENDPOINTS: n1:7500,n2:7500,n3:7500
     volumes: ["./tutorial:/rukun/tutorial:z"]
-
-networks:
-  default:
-    ipam:
-      config:
-        - subnet: 172.30.75.0/24
 
 volumes:
   n1:

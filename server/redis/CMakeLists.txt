@@ -1,5 +1,5 @@
 # The client of Redis: libevent, hiredis's parser and OpenSSL; it knows nothing of rukund.
-pkg_check_modules(REDIS_EVENT REQUIRED IMPORTED_TARGET libevent_core libevent_extra libevent_openssl)
+pkg_check_modules(REDIS_EVENT REQUIRED IMPORTED_TARGET libevent_core libevent_openssl)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 
@@ -27,7 +27,7 @@ rk_library(rk_redis
         client/replicas.c client/sentinel.c client/slot.c client/tls.c client/url.c client/wait.c
         client/cluster_identity.c client/identity.c client/owner.c
         client/follow.c client/shards.c client/mirror.c ${lua_mirror}
-    DEPENDS rk_base rk_pem PkgConfig::REDIS_EVENT PkgConfig::HIREDIS PkgConfig::OPENSSL)
+    DEPENDS rk_base rk_dns rk_pem PkgConfig::REDIS_EVENT PkgConfig::HIREDIS PkgConfig::OPENSSL)
 target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
 
 # Queues and caches in Redis, on top of that: what a node does of calls on data.

@@ -1,6 +1,6 @@
 # rukund: libevent, sockets and threads around rk_host.
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
-pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core libevent_extra)
+pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core)
 
 # Sanitizers bring their own allocator.
 option(RK_JEMALLOC "Link rukund with jemalloc" ON)
@@ -89,7 +89,7 @@ rukund_library(rk_rukund_listener
     DEPENDS rk_rukund_runtime)
 rukund_library(rk_rukund_peer
     SOURCES peer/claims.c peer/handshake.c peer/peers.c peer/peers_in.c peer/source.c
-    DEPENDS rk_rukund_listener)
+    DEPENDS rk_rukund_listener rk_dns)
 rukund_library(rk_rukund_rpc
     SOURCES rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_message.c
         rpc/rpc_read.c rpc/rpc_rights.c rpc/rpc_write.c

@@ -11,7 +11,6 @@
 #include "rukund/sys/readiness.h"
 #include "rukund/sys/stop.h"
 
-#include <event2/dns.h>
 #include <event2/event.h>
 #include <signal.h>
 #include <unistd.h>
@@ -48,17 +47,6 @@ static enum rk_status open_loop(struct rk_worker *worker)
     worker->reactor.base = event_base_new();
     if (worker->reactor.base == NULL) return RK_ENOMEM;
     rk_streams_init(&worker->streams, worker->reactor.base);
-    worker->reactor.dns =
-        evdns_base_new(worker->reactor.base, EVDNS_BASE_INITIALIZE_NAMESERVERS |
-                                                 EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    /* Without name servers the hosts file is still of use. */
-    if (worker->reactor.dns == NULL)
-        worker->reactor.dns =
-            evdns_base_new(worker->reactor.base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    /* On an IPv6-only network the A query runs through all search domains and may get no
-     * response. By default libevent waits 3 s for it, longer than a connection attempt. */
-    if (worker->reactor.dns != NULL)
-        (void)evdns_base_set_option(worker->reactor.dns, "getaddrinfo-allow-skew:", "0.2");
     enum rk_status status =
         rk_alarm_open(&worker->alarm, worker->reactor.base, on_alarm, worker);
     if (status == RK_OK) status = rk_worker_open_disk(worker);
@@ -102,7 +90,6 @@ static void close_all(struct rk_worker *worker)
     rk_log_line(&worker->log, RK_LOG_INFO, "stopped");
     rk_stop_free(worker->stop);
     rk_reload_free(worker->reload);
-    if (worker->reactor.dns != NULL) evdns_base_free(worker->reactor.dns, 0);
     if (worker->reactor.base != NULL) {
         (void)event_base_loop(worker->reactor.base, EVLOOP_NONBLOCK); /* deferred frees */
         event_base_free(worker->reactor.base);

@@ -97,9 +97,10 @@ LAYERS = {
     "server/broker": ({"core/base", "core/api", "core/policy", "core/cron", "server/broker"}
                       | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/policy", "core/ring",
-                      "server/redis"}, None),
+                      "server/dns", "server/redis"}, None),
+    "server/dns": ({"server/dns"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
-                              "core/diagnosis", "server/rukund"}, None),
+                              "core/diagnosis", "server/dns", "server/rukund"}, None),
     **{f"{SQS}/{name}": (CORE | HOST | uses | {f"{SQS}/{name}"}, None)
        for name, uses in SQS_USES.items()},
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),

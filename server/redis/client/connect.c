@@ -1,13 +1,12 @@
 /* How a link gets its connection: names, addresses, TLS; and what libevent reports. */
 #include "redis/client/redis_internal.h"
 
-#include "base/alloc.h"
+#include "dns/lookup.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
-#include <event2/dns.h>
 #include <event2/event.h>
 #include <event2/util.h>
 #include <netinet/tcp.h>
@@ -18,12 +17,6 @@ enum {
     READ_MAX = 128 << 10,
     WRITE_MAX = 256 << 10,
     LOOKUP_MAX_US = 16 * SECOND_US,
-};
-
-/* Lives until libevent called back, which may be after its link gave it up. */
-struct link_lookup {
-    struct rk_redis_link *link; /* NULL: given up */
-    struct evdns_getaddrinfo_request *request;
 };
 
 static void on_read(struct bufferevent *bev, void *context)
@@ -144,7 +137,7 @@ bool rk_redis_link_try_next(struct rk_redis_link *link)
     return true;
 }
 
-static void take_addresses(struct rk_redis_link *link, const struct evutil_addrinfo *list)
+static void take_addresses(struct rk_redis_link *link, const struct addrinfo *list)
 {
     link->address_count = link->address_at = 0;
     for (; list != NULL && link->address_count < LINK_ADDRESSES_MAX; list = list->ai_next) {
@@ -159,56 +152,28 @@ static void take_addresses(struct rk_redis_link *link, const struct evutil_addri
     connect_next(link);
 }
 
-static void on_resolved(int result, struct evutil_addrinfo *list, void *context)
+static void on_resolved(void *context, const struct addrinfo *found, const char *why)
 {
-    struct link_lookup *lookup = context;
-    struct rk_redis_link *link = lookup->link;
-    rk_free(lookup);
-    if (link != NULL) {
-        link->lookup = NULL;
-        if (result != 0)
-            rk_redis_link_fail(link, "%s", evutil_gai_strerror(result));
-        else
-            take_addresses(link, list);
-    }
-    if (list != NULL) evutil_freeaddrinfo(list);
+    struct rk_redis_link *link = context;
+    link->lookup = NULL;
+    if (found != NULL)
+        take_addresses(link, found);
+    else
+        rk_redis_link_fail(link, "%s", why);
 }
 
 static void resolve(struct rk_redis_link *link)
 {
-    struct evutil_addrinfo hints = {.ai_family = AF_UNSPEC,
-                                    .ai_socktype = SOCK_STREAM,
-                                    .ai_protocol = IPPROTO_TCP,
-                                    .ai_flags = EVUTIL_AI_NUMERICHOST};
-    struct evutil_addrinfo *list = NULL;
-    char port[8];
-    (void)snprintf(port, sizeof(port), "%u", (unsigned)link->port);
-    int result = evutil_getaddrinfo(link->host, port, &hints, &list);
-    hints.ai_flags = 0;
-    if (result != 0 && link->redis->dns == NULL)
-        result = evutil_getaddrinfo(link->host, port, &hints, &list);
-    if (result == 0) {
-        take_addresses(link, list);
-        evutil_freeaddrinfo(list);
+    struct addrinfo *found = rk_dns_numeric(link->host, link->port);
+    if (found != NULL) {
+        take_addresses(link, found);
+        freeaddrinfo(found);
         return;
     }
-    if (link->redis->dns == NULL) {
-        rk_redis_link_fail(link, "%s", evutil_gai_strerror(result));
-        return;
-    }
-    struct link_lookup *lookup = rk_calloc(1, sizeof(*lookup));
-    if (lookup == NULL) {
-        rk_redis_link_fail(link, "out of memory");
-        return;
-    }
-    lookup->link = link;
-    link->lookup = lookup;
-    uint64_t epoch = link->epoch;
-    struct evdns_getaddrinfo_request *request =
-        evdns_getaddrinfo(link->redis->dns, link->host, port, &hints, on_resolved, lookup);
-    /* NULL: it called back already, and the lookup is gone. */
-    if (request != NULL && link->epoch == epoch && link->lookup == lookup)
-        lookup->request = request;
+    link->lookup =
+        rk_dns_start(link->redis->base, link->host, link->port, on_resolved, link);
+    if (link->lookup == NULL)
+        rk_redis_link_fail(link, "cannot start the DNS lookup: %s", strerror(errno));
 }
 
 void rk_redis_link_begin(struct rk_redis_link *link)
@@ -232,12 +197,8 @@ void rk_redis_link_begin(struct rk_redis_link *link)
 void rk_redis_link_close(struct rk_redis_link *link)
 {
     link->epoch++;
-    if (link->lookup != NULL) {
-        struct link_lookup *lookup = link->lookup;
-        link->lookup = NULL;
-        lookup->link = NULL;
-        if (lookup->request != NULL) evdns_getaddrinfo_cancel(lookup->request);
-    }
+    rk_dns_cancel(link->lookup);
+    link->lookup = NULL;
     if (link->bev != NULL) {
         bufferevent_setcb(link->bev, NULL, NULL, NULL, NULL);
         bufferevent_free(link->bev);

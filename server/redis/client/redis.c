@@ -409,7 +409,6 @@ enum rk_status rk_redis_new(struct rk_redis **out, const struct rk_redis_options
     struct rk_redis *redis = rk_calloc(1, sizeof(*redis));
     if (redis == NULL) goto fail;
     redis->base = options->base;
-    redis->dns = options->dns;
     redis->url = options->url;
     redis->io = options->io;
     redis->allows_eviction = options->allows_eviction;

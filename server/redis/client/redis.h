@@ -3,7 +3,7 @@
  * Commands are copied, routed by key, pipelined over one link to each master, and answered
  * exactly once by their deadline. What a lost connection left open is reported as unknown,
  * what Redis certainly did not do is tried again until the deadline. Nothing here blocks
- * (name lookups neither, given an evdns base). Loop thread only. */
+ * (name lookups neither). Loop thread only. */
 #ifndef RK_REDIS_REDIS_H
 #define RK_REDIS_REDIS_H
 
@@ -14,7 +14,6 @@
 #include <hiredis/hiredis.h>
 
 struct event_base;
-struct evdns_base;
 struct rk_redis; /* opaque */
 
 enum {
@@ -98,7 +97,6 @@ struct rk_redis_io {
 struct rk_redis_options {
     uint32_t struct_size;
     struct event_base *base;        /* borrowed */
-    struct evdns_base *dns;         /* borrowed; NULL: looking up a name blocks the loop */
     const struct rk_redis_url *url; /* borrowed until rk_redis_free */
     const char *client_name;        /* CLIENT SETNAME; NULL: none. Copied */
     uint64_t seed;                  /* of the jitter in pauses */

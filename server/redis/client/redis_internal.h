@@ -168,7 +168,7 @@ struct rk_redis_link {
     bool is_overdue;   /* a command's deadline passed, and nothing came since */
     uint64_t epoch;    /* counts connections: told apart within callbacks */
     uint64_t backoff_us;
-    struct link_lookup *lookup; /* while resolving */
+    struct rk_dns_lookup *lookup; /* while resolving */
     uint64_t lookup_us; /* the time limit of the next lookup; 0: that of an attempt */
     struct sockaddr_storage addresses[LINK_ADDRESSES_MAX];
     uint32_t address_count;
@@ -252,7 +252,6 @@ struct rk_redis_sentinel {
 
 struct rk_redis {
     struct event_base *base;
-    struct evdns_base *dns;
     const struct rk_redis_url *url;
     struct rk_redis_io io;
     char *client_name; /* or NULL */

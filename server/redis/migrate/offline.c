@@ -3,7 +3,6 @@
 #include "base/alloc.h"
 #include "base/secrets/stderr.h"
 
-#include <event2/dns.h>
 #include <event2/event.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -108,15 +107,11 @@ enum rk_status rk_offline_open(struct rk_offline *offline, const char *url,
     enum rk_status status = rk_redis_url_parse(&offline->url, url, &offline->error);
     if (status != RK_OK) return offline->status = status;
     offline->base = event_base_new();
-    if (offline->base != NULL)
-        offline->dns = evdns_base_new(offline->base, EVDNS_BASE_INITIALIZE_NAMESERVERS |
-                                                         EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     if (offline->base == NULL) return rk_offline_fail(offline, RK_ENOMEM, "out of memory");
     (void)clock_gettime(CLOCK_REALTIME, &now);
     struct rk_redis_options options = {
         .struct_size = sizeof(options),
         .base = offline->base,
-        .dns = offline->dns,
         .url = &offline->url,
         .allows_eviction = true,
         .client_name = client_name,
@@ -133,7 +128,6 @@ void rk_offline_close(struct rk_offline *offline)
     rk_redis_free(offline->redis);
     while (offline->base != NULL && !rk_list_is_empty(&offline->sent))
         sent_free(RK_CONTAINER(offline->sent.next, struct sent, link));
-    if (offline->dns != NULL) evdns_base_free(offline->dns, 0);
     if (offline->base != NULL) event_base_free(offline->base);
     rk_redis_url_fini(&offline->url);
     memset(offline, 0, sizeof(*offline));

@@ -15,7 +15,6 @@ enum {
 
 struct rk_offline {
     struct event_base *base;
-    struct evdns_base *dns;
     struct rk_redis *redis;
     struct rk_redis_url url;
     struct rk_list sent;

@@ -208,7 +208,6 @@ static enum rk_status open_engine(struct rk_engine *base)
     struct rk_redis_options options = {
         .struct_size = sizeof(options),
         .base = base->reactor->base,
-        .dns = base->reactor->dns,
         .url = &engine->url,
         .client_name = engine->client_name,
         .seed = rk_random_next(base->random),

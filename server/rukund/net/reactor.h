@@ -9,8 +9,6 @@
 #include "rukund/net/stream.h"
 #include "rukund/sys/clock.h"
 
-struct evdns_base;
-
 enum {
     RK_REACTOR_INPUT_US = 1500, /* the budget for requests and peer frames */
     RK_REACTOR_BULK_SKIPS = 4,  /* iterations in a row that a busy host may skip bulk */
@@ -19,7 +17,6 @@ enum {
 
 struct rk_reactor {
     struct event_base *base;
-    struct evdns_base *dns;
     void (*begin)(void *context); /* called by the first touch of each iteration */
     void *context;
     uint64_t copy_wait_us;   /* the longest that a large copy is postponed */

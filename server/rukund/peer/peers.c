@@ -6,7 +6,6 @@
 #include "state/members.h"
 
 #include <errno.h>
-#include <event2/dns.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -79,11 +78,8 @@ static void set_timer(struct peer_out *out, uint64_t ms)
 
 static void let_go(struct peer_out *out)
 {
-    if (out->resolving != NULL) {
-        struct evdns_getaddrinfo_request *resolving = out->resolving;
-        out->resolving = NULL;
-        evdns_getaddrinfo_cancel(resolving);
-    }
+    rk_dns_cancel(out->resolving);
+    out->resolving = NULL;
     if (out->connect != NULL) event_free(out->connect);
     out->connect = NULL;
     if (out->fd >= 0) (void)close(out->fd);
@@ -310,10 +306,10 @@ static void on_connected(evutil_socket_t fd, short what, void *context)
     rk_peer_hello_send(out);
 }
 
-static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addresses)
+static void connect_to(struct peer_out *out, const struct addrinfo *addresses)
 {
     uint32_t count = 0;
-    for (const struct evutil_addrinfo *at = addresses; at != NULL; at = at->ai_next)
+    for (const struct addrinfo *at = addresses; at != NULL; at = at->ai_next)
         count++;
     uint32_t pick = count > 0 ? out->attempts % count : 0;
     while (pick-- > 0)
@@ -340,24 +336,20 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
         rk_peer_out_end(out, "out of memory");
 }
 
-static void on_resolved(int result, struct evutil_addrinfo *addresses, void *context)
+static void on_resolved(void *context, const struct addrinfo *found, const char *why)
 {
     struct peer_out *out = context;
     out->resolving = NULL;
-    if (result == EVUTIL_EAI_CANCEL) return;
-    if (result != 0)
-        fail(out, "%s", evutil_gai_strerror(result));
+    if (found != NULL)
+        connect_to(out, found);
     else
-        connect_to(out, addresses);
-    if (addresses != NULL) evutil_freeaddrinfo(addresses);
+        fail(out, "%s", why);
 }
 
 static void start(struct peer_out *out)
 {
     const struct rk_services *services = out->peers->services;
     struct rk_address address;
-    char port[8];
-    struct evutil_addrinfo hints = {0}, *found = NULL;
     /* A node that moved tells its new address to those whom it reaches; one that all others
      * were told of by --peers is where that says. */
     bool is_other = out->configured[0] != '\0' && (out->attempts & 1) != 0;
@@ -365,33 +357,21 @@ static void start(struct peer_out *out)
         rk_peer_out_end(out, "the peer's address is unknown");
         return;
     }
-    (void)snprintf(port, sizeof(port), "%u", (unsigned)address.port);
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_protocol = IPPROTO_TCP;
-    hints.ai_flags = EVUTIL_AI_NUMERICHOST;
-    int result = evutil_getaddrinfo(address.host, port, &hints, &found);
-    const char *source = result != 0 ? rk_peer_source_take(&out->source) : NULL;
-    if (source != NULL) result = evutil_getaddrinfo(source, port, &hints, &found);
-    if (result == 0) {
+    struct addrinfo *found = rk_dns_numeric(address.host, address.port);
+    const char *source = found == NULL ? rk_peer_source_take(&out->source) : NULL;
+    if (source != NULL) found = rk_dns_numeric(source, address.port);
+    if (found != NULL) {
         connect_to(out, found);
-        evutil_freeaddrinfo(found);
+        freeaddrinfo(found);
         return;
     }
-    hints.ai_flags = 0;
+    /* Names are looked up at each attempt, because containers move. */
     out->state = OUT_RESOLVING;
     set_timer(out, out->lookup_ms);
-    if (services->reactor->dns == NULL) {
-        rk_peer_out_end(out, "cannot start the DNS lookup");
-        return;
-    }
-    /* Names are looked up at each attempt, the hosts file too: containers move. */
-    evdns_base_clear_host_addresses(services->reactor->dns);
-    (void)evdns_base_load_hosts(services->reactor->dns, "/etc/hosts");
-    struct evdns_getaddrinfo_request *request = evdns_getaddrinfo(
-        services->reactor->dns, address.host, port, &hints, on_resolved, out);
-    /* The callback may have run already; then there is nothing to cancel. */
-    if (out->state == OUT_RESOLVING) out->resolving = request;
+    out->resolving =
+        rk_dns_start(services->reactor->base, address.host, address.port, on_resolved, out);
+    if (out->resolving == NULL)
+        fail(out, "cannot start the DNS lookup: %s", strerror(errno));
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *context)

@@ -2,14 +2,13 @@
 #ifndef RK_RUKUND_PEERS_INTERNAL_H
 #define RK_RUKUND_PEERS_INTERNAL_H
 
+#include "dns/lookup.h"
 #include "host/hello.h"
 #include "rukund/peer/peers.h"
 #include "rukund/runtime/services.h"
 
 #include <event2/event.h>
 #include <event2/util.h>
-
-struct evdns_getaddrinfo_request;
 
 enum {
     PEER_FRAME_HEAD = 8, /* u32 size, u32 crc32c */
@@ -58,7 +57,7 @@ struct peer_out {
     enum out_state state;
     struct event *timer;   /* next attempt, or the attempt's time limit */
     struct event *connect; /* writable: connected or failed */
-    struct evdns_getaddrinfo_request *resolving;
+    struct rk_dns_lookup *resolving;
     int fd; /* while connecting */
     uint32_t backoff_ms;
     uint32_t attempts; /* since the last success */

@@ -16,7 +16,6 @@
 #include "base/assert.h"
 
 #include <event2/buffer.h>
-#include <event2/dns.h>
 #include <event2/event.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -616,12 +615,9 @@ int main(int argc, char **argv)
     on_log(NULL, RK_REDIS_INFO, text);
     probe.base = event_base_new();
     RK_ASSERT(probe.base != NULL);
-    struct evdns_base *dns = evdns_base_new(
-        probe.base, EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     struct rk_redis_options options = {
         .struct_size = sizeof(options),
         .base = probe.base,
-        .dns = dns,
         .url = &url,
         .client_name = "probe",
         .seed = now_us(),
@@ -630,7 +626,6 @@ int main(int argc, char **argv)
     rk_list_init(&probe.sents);
     if (rk_redis_new(&probe.redis, &options, &err) != RK_OK) {
         (void)fprintf(stderr, "redis_probe: %s\n", err.text);
-        if (dns != NULL) evdns_base_free(dns, 1);
         event_base_free(probe.base);
         rk_redis_url_fini(&url);
         return 2;
@@ -642,7 +637,6 @@ int main(int argc, char **argv)
     RK_ASSERT(event_add(probe.in_event, NULL) == 0);
     (void)event_base_dispatch(probe.base);
     clean_up(&probe);
-    if (dns != NULL) evdns_base_free(dns, 1);
     event_base_free(probe.base);
     rk_redis_url_fini(&url);
     return 0;
