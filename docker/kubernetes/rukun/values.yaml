@@ -91,7 +91,7 @@ networkPolicy:
 clusterDomain: cluster.local
 
 tls:
-  # A secret with tls.crt, tls.key and ca.crt. Empty: plaintext, for a trusted network only.
+  # A secret with tls.crt, tls.key and ca.crt. Plaintext needs settings: {insecure: true}.
   # TLS also needs adminTokenSecret, or settings: {tls-client-auth: required}.
   secret: ""
   # Instead of secret: a cert-manager issuer, which creates the secret RELEASE-tls.
@@ -130,8 +130,8 @@ restore:
 # A ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
-  # A secret with a token that allows cluster.metrics, under the key `token`. Empty: the nodes
-  # serve /metrics to anyone, with the names of all topics, caches and tokens.
+  # A secret with a token that allows cluster.metrics, under the key `token`. With
+  # adminTokenSecret, it is required unless settings has public-metrics: true.
   tokenSecret: ""
   interval: 15s
   labels: {}

@@ -110,20 +110,6 @@ static bool is_own_host(const struct rk_config *config, struct rk_slice host)
            (gethostname(machine, sizeof(machine) - 1) == 0 && is_listed(machine, host));
 }
 
-static bool arrived_on_loopback(int fd)
-{
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } local = {0};
-    socklen_t size = sizeof(local);
-    if (getsockname(fd, &local.any, &size) != 0) return true;
-    if (local.any.sa_family == AF_INET) return ntohl(local.v4.sin_addr.s_addr) >> 24 == 127;
-    const struct in6_addr *v6 = &local.v6.sin6_addr;
-    return IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == 127);
-}
-
 /* With TLS the browser checks the name against the certificate. Where a token is required,
  * a page under a foreign name has none. */
 static bool may_be_rebound(const struct http_request *in, const char *host)
@@ -135,8 +121,7 @@ static bool may_be_rebound(const struct http_request *in, const char *host)
     if (!is_open || host == NULL ||
         is_own_host(services->config, host_of(rk_slice_of_string(host))))
         return false;
-    const struct rk_stream *stream = rk_http_stream(in);
-    return stream->tls == NULL && arrived_on_loopback(stream->fd);
+    return rk_http_stream(in)->tls == NULL;
 }
 
 bool rk_http_is_own_origin(const struct http_request *in, const char *url)

@@ -2,13 +2,16 @@
 
 import contextlib
 import json
+import os
 import socket
+import subprocess
 import uuid
 
 import msgpack
 import pytest
 from harness.browser import CHROMIUM, Browser
-from harness.rukun_cluster import JSON, Cluster
+from harness.pods import holder, within
+from harness.rukun_cluster import JSON, Cluster, wait_until
 from api.access.test_rights import guard
 
 AGENT = {"User-Agent": "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0"}
@@ -123,6 +126,32 @@ def test_the_login_works_behind_a_proxy_that_replaces_host(fresh):
     # A browser sends the cookie from pages on other ports too.
     for origin in "http://rukun.test:3000", "http://proxy.test", "http://a.test", "null":
         assert get_key(node, {"Origin": origin} | cookie | AGENT) == 403, origin
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root")
+@pytest.mark.embedded("the namespace cannot reach the harness's Redis")
+def test_the_address_of_a_container():
+    """Docker forwards a port that is published on loopback to the container's own address."""
+    network = holder()
+    try:
+        for words in ("link set lo up", "address add 192.0.2.11/32 dev lo"):
+            subprocess.run(within(network, "ip", *words.split()), check=True)
+        with Cluster(1, flags=["--insecure"], start=False) as cluster:
+            node = cluster["n1"]
+            node.http, node.prefix = "192.0.2.11:7400", within(network)
+            node.start()
+
+            def status(*headers):
+                command = ["curl", "-s", "--noproxy", "*", "-o", os.devnull, "-w", "%{http_code}",
+                           *(f"-H{one}" for one in headers), f"http://{node.http}/cluster"]
+                return subprocess.run(within(network, *command), capture_output=True).stdout
+
+            wait_until(lambda: status("Host: rukun") == b"200")
+            assert status("Host: other.test", "Accept-Language: en") == b"403"
+            assert status("Host: 127.0.0.1:7400", "Accept-Language: en") == b"200"
+    finally:
+        network.kill()
+        network.wait()
 
 
 def test_ipv6_loopback(fresh):

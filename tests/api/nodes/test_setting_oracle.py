@@ -104,11 +104,14 @@ EIGHT = ",".join(f"n{number}=127.0.0.1:{number}" for number in range(1, 9))
 @pytest.mark.parametrize("flags, variables, error", [
     ([], {"RUKUND_PEERS": ""}, "RUKUND_PEERS is empty"),
     (["--peers", EIGHT], {}, "at most 7 nodes"),
+    (["--insecure", "--peer=0.0.0.0:{peer}", "--name=n2"], {}, "peers is not set"),
+    (["--insecure", "--peer=0.0.0.0:{peer}"], {"RUKUND_CLUSTER": "shop"}, "peers is not set"),
 ])
 def test_unusable_peers_stop_a_node_without_data(
         tmp_path: pathlib.Path, flags: list[str], variables: dict[str, str], error: str) -> None:
-    addresses = [f"--{name}=127.0.0.1:{port}"
-                 for name, port in zip(("http", "rpc", "peer"), free_ports(3))]
+    ports = dict(zip(("http", "rpc", "peer"), free_ports(3)))
+    addresses = [f"--{name}=127.0.0.1:{port}" for name, port in ports.items()]
+    flags = [flag.format(**ports) for flag in flags]
     for _ in range(2):  # the first attempt must leave nothing that counts as data
         done = rukund("--data", tmp_path, "--disk-reserve-bytes=0", *addresses, *flags, **variables)
         assert done.returncode != 0 and error in done.stderr, done

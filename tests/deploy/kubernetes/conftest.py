@@ -17,11 +17,15 @@ def programs():
 
 @pytest.fixture(scope="session")
 def template(programs):
-    """A function from values, as YAML text, to the finished process."""
-    def run(text, release="rukun", namespace="default"):
+    """A function from values, as YAML text, to the finished process. Values that name no
+    certificate get `insecure`, unless the call has `is_open=False`."""
+    def run(text, release="rukun", namespace="default", is_open=True):
+        tls = (yaml.safe_load(text) or {}).get("tls") or {}
+        is_open &= not (tls.get("secret") or tls.get("issuer") or "insecure" in text)
         return subprocess.run([programs / "helm", "template", release,
                                ROOT / "docker/kubernetes/rukun", "--namespace", namespace,
-                               "--values", "-"], input=text, text=True, capture_output=True)
+                               "--values", "-", *["--set=settings.insecure=true"] * is_open],
+                              input=text, text=True, capture_output=True)
     return run
 
 

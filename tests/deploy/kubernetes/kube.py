@@ -102,6 +102,7 @@ class Release:
     """The release `rukun` in a new namespace, which enforces the `restricted` policy."""
 
     def __init__(self, kubernetes, namespace):
+        self.is_installed = False
         self.kubernetes, self.namespace = kubernetes, namespace
         self.directory = kubernetes.directory / "releases" / namespace
         self.directory.mkdir(parents=True)
@@ -136,6 +137,9 @@ class Release:
 
     def helm(self, *options, chart=CHART, **values):
         """Installs or upgrades the release, and keeps its other values."""
+        if not self.is_installed and "tls" not in values:
+            options += ("--set=settings.insecure=true",)
+        self.is_installed = True
         self.note("helm", *options, values)
         return self.kubernetes.run(
             "helm", "-n", self.namespace, "upgrade", "--install", "rukun", chart, "--reuse-values",

@@ -40,16 +40,33 @@ def test_the_production_values_scrape_with_a_token(render, notes):
     assert "WARNING" not in notes(production_values())
 
 
-def test_released_values_are_still_scraped_with_a_warning(render, notes):
+def test_metrics_are_public_only_by_name(template, render, notes):
     values = SECURED | {"serviceMonitor": {"enabled": True, "tokenSecret": None},
                         "networkPolicy": None}
-    assert has_public_metrics(render(values))
-    assert "/metrics is public" in notes(values) and "serviceMonitor.tokenSecret" in notes(values)
+    assert "serviceMonitor.tokenSecret" in template(yaml.safe_dump(values)).stderr
+    values["settings"] = {"public-metrics": True}
+    assert has_public_metrics(render(values)) and "/metrics is public" in notes(values)
+
+
+@pytest.mark.parametrize("values", ["{}", "adminTokenSecret: admin",
+                                    "{tls: {secret: own}, settings: {tls: 'off'}}"])
+def test_plaintext_is_a_choice(template, values):
+    done = template(values, is_open=False)
+    assert done.returncode != 0 and "settings.insecure: true" in done.stderr
+
+
+def test_browsers_may_use_the_hosts_of_the_routes(render):
+    values = {"settings": {"allowed-hosts": "own.test"},
+              "ingress": {"enabled": True, "hosts": [{"host": "a.test"}]},
+              "httpRoute": {"enabled": True, "hostnames": ["b.test"], "parentRefs": [{"name": "g"}]}}
+    allowed = {"name": "RUKUND_ALLOWED_HOSTS", "value": "own.test,a.test,b.test"}
+    assert allowed in container(render(values))["env"]
 
 
 def test_the_notes_warn_of_a_cluster_without_authentication(notes):
-    assert "need no authentication" in notes({}) and "outside" not in notes({})
-    assert "outside" in notes({"service": {"type": "LoadBalancer"}})
+    values = {"settings": {"insecure": True}}
+    assert "need no authentication" in notes(values) and "outside" not in notes(values)
+    assert "outside" in notes(values | {"service": {"type": "LoadBalancer"}})
     assert "WARNING" not in notes(SECURED)
 
 

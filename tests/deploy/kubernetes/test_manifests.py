@@ -17,9 +17,10 @@ def by_name(documents):
     return {(one["kind"], one["metadata"]["name"]): one for one in documents}
 
 
-def test_plain_manifests_are_the_chart_with_its_defaults(render):
+def test_plain_manifests_are_the_chart_with_two_secrets(render):
     text = (ROOT / "docker/kubernetes/rukun.yaml").read_text()
-    assert by_name(yaml.safe_load_all(text)) == by_name(render({})), \
+    values = {"tls": {"secret": "rukun-tls"}, "adminTokenSecret": "rukun-admin"}
+    assert by_name(yaml.safe_load_all(text)) == by_name(render(values)), \
         "run docker/kubernetes/generate"
 
 

@@ -148,9 +148,10 @@ def test_every_combination_of_security_values(template):
     for tls, token, mode, clients, insecure in itertools.product(
             ({}, {"secret": "own"}), ("", "admin"), ("auto", "off", "prefer", "require"),
             ("optional", "required"), ({}, {"insecure": True}, {"insecure": False})):
-        values = {"tls": tls, "adminTokenSecret": token, "serviceMonitor": {"enabled": True},
+        values = {"tls": tls, "adminTokenSecret": token,
+                  "serviceMonitor": {"enabled": True, "tokenSecret": token},
                   "settings": {"tls": mode, "tls-client-auth": clients, **insecure}}
-        done = template(yaml.safe_dump(values))
+        done = template(yaml.safe_dump(values), is_open=False)
         if done.returncode != 0:
             assert re.search(r"set (tls\.secret|adminTokenSecret)", done.stderr), values
             continue
@@ -165,7 +166,7 @@ def test_every_combination_of_security_values(template):
             assert "exec" in probe and "keySecret" in scrape["tlsConfig"], values
         else:
             assert (probe["httpGet"]["scheme"] == "HTTPS") == is_tls, values
-    assert accepted == 40
+    assert accepted == 34
 
 
 @pytest.mark.parametrize("values, cause", [

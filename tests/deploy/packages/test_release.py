@@ -139,5 +139,6 @@ def test_the_chart_unpacks_to_its_sources(tmp_path):
 def test_helm_renders_the_chart(tmp_path):
     helm = shutil.which("helm") or \
         runpy.run_path(ROOT / "tests/deploy/kubernetes/tools.py")["find"]() / "helm"
-    rendered = run(helm, "template", "demo", artifact("rukun-chart-*.tgz"), cwd=tmp_path)
+    rendered = run(helm, "template", "demo", artifact("rukun-chart-*.tgz"),
+                   "--set=settings.insecure=true", cwd=tmp_path)
     assert "kind: StatefulSet" in rendered

@@ -125,15 +125,20 @@ also reaches the pods that have no certificate yet. */}}
 {{- if include "rukun.tls" . }}
   {{- $_ := merge $all (dict "tls-cert" "/etc/rukun/tls/tls.crt" "tls-key" "/etc/rukun/tls/tls.key" "tls-ca" "/etc/rukun/tls/ca.crt") }}
 {{- end }}
-{{- if not (include "rukun.requiresTls" .) }}{{ $_ := set $all "insecure" "on" }}{{ end }}
+{{- if eq (include "rukun.tlsMode" .) "prefer" }}{{ $_ := set $all "insecure" "on" }}{{ end }}
 {{- if .Values.adminTokenSecret }}{{ $_ := set $all "admin-token-file" "/etc/rukun/token/token" }}{{ end }}
 {{- if include "rukun.hasSqs" . }}
   {{- $_ := set $all "sqs" "[::]:7700" }}
   {{- with .Values.sqs.url }}{{ $_ := set $all "advertise-sqs" . }}{{ end }}
 {{- end }}
 {{- if include "rukun.sqsKey" . }}{{ $_ := set $all "sqs-key-file" "/etc/rukun/sqs/key" }}{{ end }}
-{{- /* Released values have no token for the scrapes. NOTES.txt and rukun doctor warn of this. */}}
-{{- if and .Values.serviceMonitor.enabled (not .Values.serviceMonitor.tokenSecret) }}{{ $_ := set $all "public-metrics" "on" }}{{ end }}
 {{- range $name, $text := include "rukun.givenSettings" . | fromYaml }}{{ $_ := set $all $name $text }}{{ end }}
+{{- /* Without TLS, a node checks the host name of a browser's request. */}}
+{{- $hosts := list }}
+{{- if (.Values.ingress).enabled }}{{ range .Values.ingress.hosts }}{{ $hosts = append $hosts .host }}{{ end }}{{ end }}
+{{- if (.Values.httpRoute).enabled }}{{ $hosts = concat $hosts (.Values.httpRoute.hostnames | default list) }}{{ end }}
+{{- if and $hosts (not (include "rukun.requiresTls" .)) }}
+  {{- $_ := set $all "allowed-hosts" (prepend $hosts (get $all "allowed-hosts") | compact | uniq | join ",") }}
+{{- end }}
 {{- toYaml $all }}
 {{- end }}

@@ -27,7 +27,7 @@
   {{- fail "settings.tls-client-auth: required needs TLS; set tls.secret or tls.issuer" }}
 {{- end }}
 {{- if and (ne $mode "require") (not $isInsecure) }}
-  {{- fail "settings.insecure: off needs TLS; set tls.secret or tls.issuer" }}
+  {{- fail "choose how the cluster is protected: set adminTokenSecret and tls.secret (or tls.issuer), or set settings.insecure: true to give every pod plaintext access; see docs/operations/kubernetes.md" }}
 {{- end }}
 {{- if not (or .Values.adminTokenSecret $isNamed $isInsecure) }}
   {{- fail "tls needs an admin token, or any client could create the first one: set adminTokenSecret (or settings.tls-client-auth: required, or settings.insecure: true)" }}
@@ -46,8 +46,8 @@
 {{- if and (get $settings "tls-peer-key") (not (get $settings "tls-peer-cert")) }}
   {{- fail "settings.tls-peer-key: needs settings.tls-peer-cert" }}
 {{- end }}
-{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (not .Values.serviceMonitor.tokenSecret) (eq (get $settings "public-metrics") "off") }}
-  {{- fail "settings.public-metrics: off would reject the scrapes of serviceMonitor; set serviceMonitor.tokenSecret" }}
+{{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (not .Values.serviceMonitor.tokenSecret) (ne (get $settings "public-metrics") "on") }}
+  {{- fail "serviceMonitor.enabled: the scrapes need serviceMonitor.tokenSecret, or settings.public-metrics: true, which shows anyone the names of all topics, caches and tokens" }}
 {{- end }}
 {{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.tokenSecret (not .Values.adminTokenSecret) }}
   {{- fail "serviceMonitor.tokenSecret: using tokens needs adminTokenSecret" }}
