@@ -43,6 +43,13 @@ struct rk_fired_spans {
 const struct rk_fired_span *rk_fired_spans_find(const struct rk_fired_spans *spans,
                                                 uint64_t time);
 
+/* A step back of the calendar that found firings due. The schedule stays at the time before
+ * it until they are recorded, so that its topic still recognizes a repeated one. */
+struct rk_deferred_step {
+    uint64_t before_ms, after_ms; /* calendar time; 0: there is none */
+    uint64_t at_ms;               /* group time */
+};
+
 struct rk_schedule {
     struct rk_schedule_timing timing;
     uint64_t
@@ -56,6 +63,7 @@ struct rk_schedule {
     uint64_t last_at, fired, skipped;
     struct rk_fired_spans spans; /* empty before RK_RECOVERY_VERSION */
     uint64_t former_since; /* the latest `since` that a step back has replaced, or 0 */
+    struct rk_deferred_step step; /* from RK_SAFE_DEFAULTS_VERSION */
 };
 
 /* Converts group time to the clock of a schedule, and that to the time to report. */
@@ -82,7 +90,8 @@ void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_adv
 
 uint64_t rk_schedules_count(const struct rk_machine *machine);
 /* Whether the first unrecorded firing of an active cron schedule is in this period of
- * calendar time. A step back over the period would count it as fired. */
+ * calendar time. A step back over the period would delay it, or before
+ * RK_SAFE_DEFAULTS_VERSION count it as fired. */
 bool rk_schedules_are_due_between(const struct rk_machine *machine, uint64_t after_ms,
                                   uint64_t until_ms);
 

@@ -133,6 +133,22 @@ static void plan_again(struct rk_schedule *schedule, uint64_t since)
     schedule->timing.next_at = 0;
 }
 
+void rk_schedule_finish_step(const struct rk_machine *machine, struct rk_schedule *schedule)
+{
+    struct rk_calendar_step step = {schedule->step.before_ms, schedule->step.after_ms};
+    if (step.before_ms == 0) return;
+    schedule->step = (struct rk_deferred_step){0};
+    step_back(machine, schedule, step);
+    plan_again(schedule, step.after_ms);
+}
+
+static bool must_defer(const struct rk_machine *machine, const struct rk_schedule *schedule,
+                       struct rk_calendar_step step)
+{
+    return machine->version >= RK_SAFE_DEFAULTS_VERSION && !schedule->is_paused &&
+           first_unrecorded(machine, &schedule->timing) <= step.before_ms;
+}
+
 enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
                                           struct rk_object *object,
                                           struct rk_calendar_step step)
@@ -146,11 +162,20 @@ enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
     /* When a slow clock is corrected, the times before the schedule began are not missed.
      */
     uint64_t since = is_back ? step.after_ms : stored->schedule.former_since;
-    if (is_back ? planned > since : planned < since && since <= step.after_ms) {
+    struct rk_deferred_step *deferred = &stored->schedule.step;
+    if (deferred->before_ms != 0) {
         enum rk_status status = rk_object_touch(machine, object);
         if (status != RK_OK) return status;
-        if (is_back) step_back(machine, &stored->schedule, step);
-        plan_again(&stored->schedule, since);
+        if (step.after_ms < deferred->after_ms) deferred->after_ms = step.after_ms;
+    } else if (is_back ? planned > since : planned < since && since <= step.after_ms) {
+        enum rk_status status = rk_object_touch(machine, object);
+        if (status != RK_OK) return status;
+        if (is_back && must_defer(machine, &stored->schedule, step)) {
+            *deferred = (struct rk_deferred_step){step.before_ms, since, machine->time_ms};
+        } else {
+            if (is_back) step_back(machine, &stored->schedule, step);
+            plan_again(&stored->schedule, since);
+        }
     }
     rk_schedule_requeue(machine, stored, 0);
     return RK_OK;

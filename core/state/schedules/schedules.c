@@ -70,6 +70,7 @@ static enum rk_status define(const struct rk_machine *machine, struct rk_schedul
         timing->every_ms == request->every_ms &&
         rk_slice_is_equal(timing->cron, request->cron) &&
         (request->every_ms != 0 || rk_slice_is_equal(timing->timezone, zone));
+    if (!is_same_timing) rk_schedule_finish_step(machine, schedule);
     if (timing->id != 0 && (timing->every_ms == 0) != (request->every_ms == 0))
         rk_schedule_change_clock(machine, schedule);
     timing->every_ms = request->every_ms;
@@ -138,6 +139,7 @@ static enum rk_status pause_or_resume(struct rk_machine *machine, struct rk_appl
         enum rk_status status = rk_object_touch(machine, &object->object);
         if (status != RK_OK) return status;
         object->schedule.is_paused = is_paused;
+        rk_schedule_finish_step(machine, &object->schedule);
         if (!is_paused && !RK_MUTANT(schedule_resume_catches_up))
             restart(machine, &object->schedule);
         rk_schedule_requeue(machine, object, 0);
@@ -206,6 +208,8 @@ static void advance_one(const struct rk_machine *machine, struct rk_schedule *sc
     if (!is_current || item->next_at <= timing->next_at) return;
     timing->next_at = item->next_at;
     if (item->fired_count == 0) schedule->spans.is_open = false;
+    if (timing->next_at > schedule->step.before_ms)
+        rk_schedule_finish_step(machine, schedule);
 }
 
 static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply)

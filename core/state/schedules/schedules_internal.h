@@ -57,6 +57,10 @@ void rk_schedule_note_firing(struct rk_schedule *schedule, uint64_t time, bool i
 /* Prepares a schedule for a change between cron and an interval. */
 void rk_schedule_change_clock(const struct rk_machine *machine,
                               struct rk_schedule *schedule);
+/* Applies a deferred step back, if there is one. It drops the firings that are still due.
+ */
+void rk_schedule_finish_step(const struct rk_machine *machine,
+                             struct rk_schedule *schedule);
 RK_MUST_CHECK enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
                                                         struct rk_object *object,
                                                         struct rk_calendar_step step);

@@ -8,7 +8,12 @@
 #include "state/kernel/relocate.h"
 
 enum { SCHEDULE_OVERHEAD = 320 };
-enum { FLAG_PAUSED = 1, FLAG_HAS_SKIPPED = 2, FLAG_BLOCKED = 4 }; /* in the record */
+enum {
+    FLAG_PAUSED = 1,
+    FLAG_HAS_SKIPPED = 2,
+    FLAG_BLOCKED = 4,
+    FLAG_HAS_STEP = 8
+}; /* in the record */
 
 static bool is_due_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
 {
@@ -64,6 +69,7 @@ void rk_schedule_requeue(const struct rk_machine *machine,
         timing->next_at != 0 ? timing->next_at : timing->since + RK_SCHEDULE_PLAN_WAIT_MS;
     if (timing->every_ms == 0)
         object->due_at = rk_calendar_group_time(machine, object->due_at);
+    if (object->schedule.step.before_ms != 0) object->due_at = object->schedule.step.at_ms;
     if (object->due_at < not_before) object->due_at = not_before;
     enum rk_status status = rk_heap_push(&machine->schedules->queue, &object->queued);
     RK_ASSERT(status == RK_OK); /* rk_schedule_add reserved the space */
@@ -236,10 +242,16 @@ static void schedule_encode(const struct rk_machine *machine,
     rk_buf_u8(out, schedule->overlap);
     rk_buf_u8(out, (uint8_t)((schedule->is_paused ? FLAG_PAUSED : 0) |
                              (schedule->skipped != 0 ? FLAG_HAS_SKIPPED : 0) |
-                             (schedule->is_blocked ? FLAG_BLOCKED : 0)));
+                             (schedule->is_blocked ? FLAG_BLOCKED : 0) |
+                             (schedule->step.before_ms != 0 ? FLAG_HAS_STEP : 0)));
     rk_buf_varint(out, schedule->last_at);
     rk_buf_varint(out, schedule->fired);
     if (schedule->skipped != 0) rk_buf_varint(out, schedule->skipped);
+    if (schedule->step.before_ms != 0) {
+        rk_buf_varint(out, schedule->step.before_ms);
+        rk_buf_varint(out, schedule->step.after_ms);
+        rk_buf_varint(out, schedule->step.at_ms);
+    }
     const struct rk_fired_spans *spans = &schedule->spans;
     if (spans->count == 0 && schedule->former_since == 0) return;
     rk_buf_varint(out, schedule->former_since);
@@ -248,6 +260,14 @@ static void schedule_encode(const struct rk_machine *machine,
         rk_buf_varint(out, spans->items[i].from);
         rk_buf_varint(out, spans->items[i].until);
     }
+}
+
+static void take_step(struct rk_deferred_step *out, struct rk_reader *in)
+{
+    out->before_ms = rk_read_varint(in);
+    out->after_ms = rk_read_varint(in);
+    out->at_ms = rk_read_varint(in);
+    if (out->after_ms >= out->before_ms) in->is_failed = true;
 }
 
 static void take_history(struct rk_schedule *out, struct rk_reader *in)
@@ -287,13 +307,15 @@ static enum rk_status schedule_restore(struct rk_machine *machine, struct rk_rea
     schedule.message = rk_read_blob(body);
     schedule.missed = rk_read_u8(body);
     schedule.overlap = rk_read_u8(body);
-    uint8_t flags = rk_record_flags(body, FLAG_PAUSED | FLAG_HAS_SKIPPED | FLAG_BLOCKED);
+    uint8_t flags = rk_record_flags(body, FLAG_PAUSED | FLAG_HAS_SKIPPED | FLAG_BLOCKED |
+                                              FLAG_HAS_STEP);
     bool has_skipped = (flags & FLAG_HAS_SKIPPED) != 0;
     schedule.is_paused = (flags & FLAG_PAUSED) != 0;
     schedule.is_blocked = (flags & FLAG_BLOCKED) != 0;
     schedule.last_at = rk_read_varint(body);
     schedule.fired = rk_read_varint(body);
     schedule.skipped = has_skipped ? rk_read_varint(body) : 0;
+    if ((flags & FLAG_HAS_STEP) != 0) take_step(&schedule.step, body);
     take_history(&schedule, body);
     if (body->is_failed || schedule.name.size == 0 || schedule.topic.size == 0 ||
         schedule.missed > RK_MISSED_ALL || schedule.overlap > RK_OVERLAP_SKIP ||

@@ -72,19 +72,21 @@ static uint64_t first_of_latest(struct rk_timetable *timetable, uint64_t first,
 void rk_firings_due(struct rk_firings *out, struct rk_timetable *timetable,
                     const struct rk_schedule *schedule, uint64_t now, uint32_t max)
 {
+    /* The time since a deferred step adds no firings, but makes the due ones later. */
+    uint64_t until = schedule->step.before_ms != 0 ? schedule->step.before_ms : now;
     const struct rk_schedule_timing *timing = &schedule->timing;
     if (timing->every_ms == 0) timetable->fired = &schedule->spans;
     uint64_t first = timing->next_at != 0 ? first_unfired(timetable, timing->next_at)
                                           : rk_timetable_next(timetable, timing->since);
     uint64_t time = first;
-    if (first <= now && now - first > RK_MISSED_AFTER_MS) {
+    if (first <= until && now - first > RK_MISSED_AFTER_MS) {
         uint32_t kept = schedule->missed == RK_MISSED_ALL ? RK_CATCH_UP_MAX : 1;
-        time = first_of_latest(timetable, first, now, kept);
+        time = first_of_latest(timetable, first, until, kept);
         if (schedule->missed == RK_MISSED_SKIP && time + RK_MISSED_AFTER_MS < now)
             time = rk_timetable_next(timetable, time);
     }
     out->has_missed = time != first;
-    for (out->count = 0; out->count < max && time <= now; out->count++) {
+    for (out->count = 0; out->count < max && time <= until; out->count++) {
         out->times[out->count] = time;
         time = rk_timetable_next(timetable, time);
     }

@@ -62,6 +62,8 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
     if (max > RK_SCHEDULE_FIRINGS_MAX) max = RK_SCHEDULE_FIRINGS_MAX;
     uint64_t until = rk_schedule_clock(rk_broker_definitions(scheduler->broker),
                                        &schedule->timing, scheduler->confirmed_at);
+    if (schedule->step.before_ms != 0)
+        until = schedule->step.before_ms + (scheduler->confirmed_at - schedule->step.at_ms);
     rk_firings_due(&firings, &timetable, schedule, until, (uint32_t)max);
     round->steps += timetable.steps;
     round->bytes += firings.count * size;

@@ -111,13 +111,23 @@ def test_schedules_go_on_after_a_step_back_and_repeat_no_time(clock):
 
 
 @pytest.mark.full
-def test_a_firing_that_waits_for_a_full_topic_does_not_prevent_a_step_back(clock):
+def test_a_firing_that_waits_for_a_full_topic_outlasts_a_step_back(clock):
     with start(clock) as cluster:
         node = cluster.wait_ready()["n1"]
         ok(node, "/queue/configure", topic="t", messages_max=1)
-        ok(node, "/schedule/set", name="cron", topic="t", data=1, cron="* * * * * *")
+        ok(node, "/schedule/set", name="cron", topic="t", data=1, cron="* * * * * *", missed="all")
         wait_until(lambda: node.metric("rukun_schedule_delivery_errors_total") > 0)
         step(cluster, clock, -HOUR)
+        ok(node, "/queue/configure", topic="t", messages_max=0)
+
+        def times():
+            messages = ok(node, "/queue/peek", topic="t", limit=100)["messages"]
+            found = [int(one["headers"]["rukun-scheduled-at"]) for one in messages]
+            return found if found[-1] < found[0] else None
+
+        first, *later = wait_until(times, what="a firing at the new time")
+        waited = [time for time in later if time > first]
+        assert waited and waited == list(range(first + 1000, waited[-1] + 1, 1000))
 
 
 @pytest.mark.full
