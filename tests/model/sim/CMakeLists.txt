@@ -51,6 +51,7 @@ if(RK_TESTS)
     rk_sim_seed(firing_meets_correction 3)
     rk_sim_seed(correction_meets_election 2)
     rk_sim_seed(correction_meets_election 4)
+    rk_sim_seed(election_within_lease 2)
     add_test(NAME sim_soak COMMAND sim --days 2)
     add_test(NAME sim_soak_long
         COMMAND sh -c "exec \"$0\" --days $((5 * \${RUKUN_TEST_SCALE:-1}))" $<TARGET_FILE:sim>)

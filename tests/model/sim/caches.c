@@ -153,7 +153,7 @@ static void put_done(struct sim_client *client, struct sim_op *op, enum op_outco
     sim->counts.puts++;
 }
 
-static void put(struct sim_client *client, uint32_t key, bool is_compared)
+static struct sim_op *put(struct sim_client *client, uint32_t key, bool is_compared)
 {
     struct sim *sim = client->sim;
     struct sim_op *op = op_new(client, RK_OP_CACHE_PUT, put_done);
@@ -172,7 +172,7 @@ static void put(struct sim_client *client, uint32_t key, bool is_compared)
         RK_SET(&op->request, FILL_TOKEN);
         client->fill_token[0] = '\0';
     }
-    op_send(op);
+    return op;
 }
 
 static void delete_done(struct sim_client *client, struct sim_op *op,
@@ -303,12 +303,15 @@ static void get_done(struct sim_client *client, struct sim_op *op, enum op_outco
         read_check(client, op, i, &reply->entries[i]);
 }
 
-static void get(struct sim_client *client, uint32_t key, uint32_t count, bool is_fill)
+/* With `only`, it is an SDK's default read at that node. */
+static void get(struct sim_client *client, uint32_t key, uint32_t count, bool is_fill,
+                struct sim_node *only)
 {
     struct sim *sim = client->sim;
     struct sim_op *op = op_new(client, RK_OP_CACHE_GET, get_done);
-    bool has_position = client->history != 0 && sim_chance(sim, 70);
-    bool is_session = has_position && sim_chance(sim, 40);
+    bool has_position = client->history != 0 && (only != NULL || sim_chance(sim, 70));
+    bool is_session = has_position && only == NULL && sim_chance(sim, 40);
+    op->only = only;
     op->place = key;
     for (uint32_t i = 0; i < count; i++) {
         const struct key *at = &sim->caches->keys[key + i];
@@ -353,19 +356,31 @@ void caches_next(struct sim_client *client)
     uint32_t key = (uint32_t)sim_below(sim, sim->config.keys);
     uint64_t pick = sim_below(sim, 100);
     if (client->fill_token[0] != '\0')
-        put(client, client->fill_key, false);
+        op_send(put(client, client->fill_key, false));
     else if (pick < 12)
-        get(client, 0, sim->config.keys, false);
+        get(client, 0, sim->config.keys, false, NULL);
     else if (pick < 45)
-        get(client, key, 1, pick < 22);
+        get(client, key, 1, pick < 22, NULL);
     else if (pick < 65)
-        put(client, key, false);
+        op_send(put(client, key, false));
     else if (pick < 78)
-        put(client, key, true);
+        op_send(put(client, key, true));
     else if (pick < 85)
         delete_one(client, key);
     else
         add(client, key);
+}
+
+void caches_put_at(struct sim_client *client, struct sim_node *node)
+{
+    struct sim_op *op = put(client, 0, false);
+    op->only = node;
+    op_send(op);
+}
+
+void caches_get_at(struct sim_client *client, struct sim_node *node)
+{
+    get(client, 0, 1, false, node);
 }
 
 void caches_end(struct sim *sim)

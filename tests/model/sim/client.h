@@ -150,5 +150,8 @@ void schedules_left(struct sim *sim);
 void caches_init(struct sim *sim);
 void caches_free(struct sim *sim);
 void caches_next(struct sim_client *client);
+/* For scripts: a put and a default read of the key k0, at one node. */
+void caches_put_at(struct sim_client *client, struct sim_node *node);
+void caches_get_at(struct sim_client *client, struct sim_node *node);
 void caches_end(struct sim *sim);
 #endif

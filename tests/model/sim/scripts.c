@@ -1,7 +1,9 @@
 /* Causes the situation of --expect on a healthy cluster, before the seed's own faults. */
 #include "client.h"
 
+#include "base/slot.h"
 #include "host/driver/host_internal.h"
+#include "host/shard/shard_internal.h"
 
 enum { STEP_US = 200, ATTEMPTS = 100, WAIT_US = 10000000 };
 
@@ -85,6 +87,73 @@ static void leader_has_old_table(struct sim *sim)
         run_timeouts(sim, 2);
     }
     outdated->misses_tables = false;
+}
+
+static void cut_off(struct sim *sim, const struct sim_node *node, bool is_cut)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        sim_net_cut(sim, node->at, i, is_cut);
+        sim_net_cut(sim, i, node->at, is_cut);
+    }
+}
+
+/* As if a firewall had rejected their connections: the followers vote at once. */
+static void report_lost(struct sim *sim, const struct sim_node *leader, uint32_t group)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        if (node == leader || !sim_node_is_up(node)) continue;
+        sim_ballots_evidence(node, leader->name);
+        rk_raft_leader_lost_evidence(
+            rk_group_mutable_raft(rk_shard_group(node->host->shard, group)));
+    }
+}
+
+static bool has_lease_left(const struct sim_node *node, uint32_t group, uint64_t ms)
+{
+    return sim_node_is_up(node) &&
+           rk_shard_group(node->host->shard, group)->lease.until_ms >
+               rk_loop_now(&node->host->loop) + ms;
+}
+
+static struct sim_node *successor(struct sim *sim, const struct sim_node *former,
+                                  uint32_t group)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (&sim->nodes[i] != former && sim_node_is_up(&sim->nodes[i]) &&
+            rk_host_leads(sim->nodes[i].host, group))
+            return &sim->nodes[i];
+    return NULL;
+}
+
+/* A client reads at the former leader as soon as the others have acknowledged a write. */
+static void election_within_lease(struct sim *sim)
+{
+    struct sim_client *reader = &sim->clients[sim->config.clients + 1],
+                      *writer = reader + 1;
+    uint32_t group =
+        rk_host_group_of(sim->nodes[0].host, rk_slot_of_name(RK_SLICE_LITERAL("k0")));
+    for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
+        RUN_UNTIL(sim, successor(sim, NULL, group) != NULL);
+        struct sim_node *former = leader_of(sim, group);
+        caches_put_at(reader, former);
+        RUN_UNTIL(sim, reader->op == NULL);
+        caches_get_at(reader, former);
+        RUN_UNTIL(sim, reader->op == NULL);
+        cut_off(sim, former, true);
+        report_lost(sim, former, group);
+        RUN_UNTIL(sim, successor(sim, former, group) != NULL);
+        if (has_lease_left(former, group, 170)) {
+            sim_situation_record(sim, SIM_ELECTION_WITHIN_LEASE);
+            caches_put_at(writer, successor(sim, former, group));
+            RUN_UNTIL(sim, writer->op == NULL);
+            caches_get_at(reader, former);
+        }
+        run_timeouts(sim, 1);
+        cut_off(sim, former, false);
+        RUN_UNTIL(sim, reader->op == NULL);
+        run_timeouts(sim, 4);
+    }
 }
 
 static bool awaits_segments(const struct sim_node *node)
@@ -201,6 +270,7 @@ void sim_script_run(struct sim *sim)
         [SIM_LEADER_HAS_OLD_TABLE] = leader_has_old_table,
         [SIM_STUCK_DISK_FILLS] = stuck_disk_fills,
         [SIM_QUORUM_NEEDS_REFETCH] = quorum_needs_refetch,
+        [SIM_ELECTION_WITHIN_LEASE] = election_within_lease,
         [SIM_FIRING_MEETS_CORRECTION] = firing_meets_correction,
         [SIM_CORRECTION_MEETS_ELECTION] = correction_meets_election,
     };
