@@ -1,8 +1,8 @@
 /* load.c - a closed-loop load generator for a running cluster.
  *
  *     load --http HOST:PORT --work lock|queue|cache|publish|lock1|get|take|put --workers 16
- *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
- *          [--one-node] [--paced] [--announce] [--request-ids] [--topics 64]
+ *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable | --stale]
+ *          [--ca FILE] [--one-node] [--paced] [--announce] [--request-ids] [--topics 64]
  *          [--topic-prefix bench] [--priorities N] [--tenants N] [--ttl-ms N]
  *          [--sqs HOST:PORT,... [--query]]
  *
@@ -10,7 +10,8 @@
  * call to the leader of its group, and waits for the answer before its next step (depth:
  * so many steps at once). One thread, epoll, nothing else on its path, so that the server
  * is what is measured. Gets carry the position that the worker has seen, as librukun's do;
- * with --linearizable they carry none, so that each is confirmed by a majority. --ca: with
+ * with --linearizable they carry none, so that each is confirmed by a majority, and with
+ * --stale the position is enough, as it always is over HTTP. --ca: with
  * TLS, and whom to trust. --one-node: each worker asks one node for all. Prints one line of
  * JSON: operations a second and latencies. --paced: stays connected, and does all that once
  * for each line of its input, so that two loads can take short turns.
@@ -436,6 +437,7 @@ static bool parse_switch(struct bench *bench, const char *name)
     } switches[] = {{"--json", &bench->is_json},
                     {"--query", &bench->is_query},
                     {"--linearizable", &bench->is_linearizable},
+                    {"--stale", &bench->is_stale},
                     {"--one-node", &bench->has_one_node},
                     {"--request-ids", &bench->has_request_ids},
                     {"--announce", &bench->is_announcing},

@@ -67,7 +67,7 @@ struct bench {
     double seconds, warm;
     bool is_json;
     bool is_query; /* SQS's Query protocol */
-    bool is_linearizable;
+    bool is_linearizable, is_stale;
     bool has_one_node;
     bool is_paced;
     bool is_announcing;

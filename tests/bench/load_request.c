@@ -110,6 +110,9 @@ void send_call(struct bench *bench, struct worker *worker, uint32_t step, uint32
     if (is_read && !bench->is_linearizable && position[0] != '\0') {
         request.common[request.common_count++] =
             (struct field){"position", position, 0, NULL};
+        if (bench->is_stale)
+            request.common[request.common_count++] =
+                (struct field){"consistency", "position", 0, NULL};
         if (bench->is_json)
             (void)snprintf(header, sizeof(header), "Rukun-Position: %s\r\n", position);
     } else if (!is_read && bench->has_request_ids) {
