@@ -26,6 +26,14 @@ static enum rk_status begin(struct rk_request *request, enum rk_op op, rukun_cli
     return RK_OK;
 }
 
+/* A zeroed option means any version, whereas the request's 0 means no entry. */
+static void version_require(struct rk_request *request, uint64_t if_version)
+{
+    if (if_version == 0) return;
+    request->if_version = if_version == RUKUN_VERSION_ABSENT ? 0 : if_version;
+    RK_SET(request, IF_VERSION);
+}
+
 static enum rk_status put_opts_take(struct rk_request *request, const rukun_put_opts *given,
                                     rukun_error *err)
 {
@@ -40,9 +48,9 @@ static enum rk_status put_opts_take(struct rk_request *request, const rukun_put_
     }
     TAKE(ttl_ms, TTL_MS)
     TAKE(soft_ttl_ms, SOFT_TTL_MS)
-    TAKE(if_version, IF_VERSION)
     TAKE(fence, FENCE)
 #undef TAKE
+    version_require(request, opts->if_version);
     if (opts->if_absent) {
         request->if_absent = true;
         RK_SET(request, IF_ABSENT);
@@ -192,7 +200,7 @@ rukun_encoding rukun_value_encoding(const rukun_value *value)
 
 uint64_t rukun_value_version(const rukun_value *value)
 {
-    return value != NULL ? value->version : 0;
+    return value != NULL ? value->version : RUKUN_VERSION_ABSENT;
 }
 
 int rukun_value_is_stale(const rukun_value *value)
@@ -224,10 +232,7 @@ enum rk_status rk_delete_call(struct rk_call **out, struct rukun_client *client,
     if (status != RK_OK) return status;
     request.keys.items = &request.key;
     request.keys.count = 1;
-    if (if_version != 0) {
-        request.if_version = if_version;
-        RK_SET(&request, IF_VERSION);
-    }
+    version_require(&request, if_version);
     return rk_call_new(out, client, &request, 0, err);
 }
 

@@ -248,6 +248,11 @@ enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *c
     if (messages == NULL || count == 0 || count > RK_BATCH_MAX)
         return rk_error_set(err, RK_ERANGE, "messages: %zu is out of range (1 to %d)",
                             count, RK_BATCH_MAX);
+    if (own.unique != NULL)
+        return rk_error_set(
+            err, RK_EINVAL,
+            "unique: one key would drop all messages of the batch but the "
+            "first; publish them one by one, or give the batch a publish ID");
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_message_in *items = rk_arena_calloc(&arena, count, sizeof(*items));

@@ -13,6 +13,7 @@ void rk_workers_init(struct rk_workers *workers)
 {
     workers->pid = getpid();
     atomic_init(&workers->drain_end_ms, UINT64_MAX);
+    atomic_init(&workers->ready_check_ms, UINT64_MAX);
     rk_cond_init(&workers->changed);
     rk_list_init(&workers->pools);
     rk_list_init(&workers->works);

@@ -9,6 +9,7 @@ enum {
     IDLE_CHECK_MS = 1000, /* a waiting member notices an interrupt within this time */
     ERROR_PAUSE_MS = 500,
     POSTPONE_MS = 1000,
+    READY_MS = 1000, /* how long a consumed job may wait for a thread */
     VISIBILITY_DEFAULT_MS = 30000,
     VISIBILITY_KEPT_MS = 10000,
 };
@@ -213,6 +214,50 @@ static bool is_temporary(const struct rk_pool *pool, const rukun_error *err)
            status == RK_EFULL;
 }
 
+/* (lock) Hands the runner's admitted jobs to its pool. A lone member takes its job at once.
+ */
+static void make_ready(struct rk_runner *runner)
+{
+    struct rk_workers *workers = runner->client->workers;
+    uint64_t until_ms = rk_now_ms() + READY_MS;
+    rk_list_each (at, &runner->admitted)
+        RK_CONTAINER(at, struct rk_work, ready)->ready_until_ms = until_ms;
+    rk_list_splice_back(&runner->pool->ready, &runner->admitted);
+    if (runner->pool->member_count == 1 || workers->ready_check_ms != UINT64_MAX) return;
+    workers->ready_check_ms = until_ms;
+    rk_client_wake(runner->client);
+}
+
+uint64_t rk_pools_next(struct rukun_client *client)
+{
+    return client->workers->ready_check_ms;
+}
+
+void rk_pools_tick(struct rukun_client *client, uint64_t now)
+{
+    if (now < rk_pools_next(client)) return;
+    struct rk_list expired;
+    rk_list_init(&expired);
+    uint64_t next_ms = UINT64_MAX;
+    pthread_mutex_lock(&client->lock);
+    rk_list_each (link, &client->workers->pools) {
+        struct rk_pool *pool = RK_CONTAINER(link, struct rk_pool, link);
+        rk_list_each_safe (at, &pool->ready) {
+            uint64_t until_ms = RK_CONTAINER(at, struct rk_work, ready)->ready_until_ms;
+            if (now < until_ms) {
+                next_ms = rk_sooner(next_ms, until_ms);
+                break;
+            }
+            rk_list_remove(at);
+            rk_list_push_back(&expired, at);
+            pool->has_backlog = false; /* the next consume must not count on those acks */
+        }
+    }
+    client->workers->ready_check_ms = next_ms;
+    pthread_mutex_unlock(&client->lock);
+    abandon_all(&expired);
+}
+
 /* (lock) Unlocks during the request. A consume that counts on acks in flight does not wait
  * for jobs, because those acks may turn out to be slow. */
 static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
@@ -232,8 +277,7 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     pthread_mutex_lock(&runner->client->lock);
     pool->is_polling = runner->is_polling = false;
     pool->has_backlog = poll.is_full;
-    if (!rk_list_is_empty(&runner->admitted))
-        rk_list_splice_back(&pool->ready, &runner->admitted);
+    if (!rk_list_is_empty(&runner->admitted)) make_ready(runner);
     take_surplus(&runner->admitted, pool);
     pthread_cond_broadcast(&pool->changed);
     if (rk_list_is_empty(&runner->admitted)) return status;

@@ -2,7 +2,8 @@
  *
  * Threads with the same topic and options form a pool. One idle member consumes a job for
  * each idle member, so a worker never holds a job that it cannot start. During a backlog, a
- * member that only waits for its ack counts too, which saves a round trip. All pools of a
+ * member that only waits for its ack counts too, which saves a round trip. If that ack is
+ * slow, the job that was consumed for it is returned after a second. All pools of a
  * client follow the same rules for suspects, which are jobs that may crash the process.
  * See "Worker scheduling" in docs/internals/sdk-behavior.md. */
 #ifndef RUKUN_WORKER_WORKER_H
@@ -17,7 +18,9 @@ struct rk_workers {
     atomic_bool is_draining;
     atomic_bool has_dropped_progress;
     _Atomic uint64_t drain_end_ms; /* UINT64_MAX: there is no time limit */
-    bool has_announced_drain;      /* (io) */
+    /* No later than the first ready_until_ms. It changes only under the lock. */
+    _Atomic uint64_t ready_check_ms;
+    bool has_announced_drain; /* (io) */
     /* (lock) */
     bool is_overdue;        /* that limit has expired; only the loop's owner changes this */
     uint32_t requeue_count; /* of the jobs that were running then, while in flight */
@@ -48,8 +51,9 @@ struct rk_work {
     struct rk_work_batch *batch;
     rukun_keepalive *keepalive;
     /* (lock) */
-    struct rk_list link;  /* in workers->works */
-    struct rk_list ready; /* in its pool, until a thread takes it */
+    struct rk_list link;     /* in workers->works */
+    struct rk_list ready;    /* in its pool, until a thread takes it */
+    uint64_t ready_until_ms; /* when it is returned if no thread has taken it */
     bool is_started;
     bool has_returned;    /* its handler */
     bool waits_for_space; /* to be acked, after that */
@@ -150,4 +154,7 @@ bool rk_pool_expect(struct rk_runner *runner);
 void rk_pool_poll_early(void *runner);
 /* Waits for an admitted job, and stores it in runner->work. An error ends the run. */
 enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err);
+/* (io) Returns the jobs that have waited too long for a thread. */
+void rk_pools_tick(struct rukun_client *client, uint64_t now);
+uint64_t rk_pools_next(struct rukun_client *client);
 #endif
