@@ -253,6 +253,9 @@ func (c *Cache) Add(ctx context.Context, key string, delta int64, options ...Add
 
 // Touch sets the TTL of an entry, counted from now, and reports whether the entry exists.
 func (c *Cache) Touch(ctx context.Context, key string, ttl time.Duration) (bool, error) {
+	if err := checkPeriods(period{"ttl", ttl}); err != nil {
+		return false, err
+	}
 	response, err := fetch[api.CacheTouchResponse](ctx, c.client,
 		&api.CacheTouchRequest{Cache: c.name, Key: key, TTLMs: millis(ttl)})
 	return response.Touched, err

@@ -187,9 +187,11 @@ type ConsumeOptions struct {
 	// Max is how many jobs to fetch at a time. A fetched job that waits for its turn gets a new
 	// visibility timeout then, or is skipped if it was redelivered meanwhile. Default: 1.
 	Max int
-	// Visibility and Keepalive are as in TakeOptions.
+	// Visibility is the time until an unsettled job is redelivered. By default, each job is kept
+	// alive until it is settled, lost or garbage collected.
 	Visibility time.Duration
-	Keepalive  bool
+	// Keepalive keeps the jobs alive even if Visibility is set.
+	Keepalive bool
 }
 
 // Jobs iterates over jobs as they arrive. It is not safe for concurrent use.
@@ -213,6 +215,7 @@ type Jobs struct {
 	received time.Time
 	timeout  time.Duration // The visibility timeout of the fetched jobs.
 	closed   bool
+	isSetUp  bool // See setUp.
 	err      error
 }
 
@@ -268,9 +271,37 @@ func (it *Jobs) Close() {
 	it.fetched, it.closed = nil, true
 }
 
+// setUp turns the default keepalive on, as far as the token's role allows. If the role cannot extend
+// a job, a keepalive must not replace a topic's own visibility timeout, which may be longer.
+func (it *Jobs) setUp(budget *waitBudget) error {
+	it.isSetUp = true
+	if it.options.Keepalive || it.options.Visibility != 0 {
+		return nil
+	}
+	_, err := it.consumer.awaitVisibility(it.ctx, budget)
+	if err != nil && codeOf(err) != ErrForbidden {
+		return err
+	}
+	if err != nil || len(it.consumer.topics) > 1 {
+		probe := api.QueueExtendRequest{ID: "none", VisibilityMs: 1000} // The ID matches no delivery.
+		if codeOf(it.consumer.client.send(it.ctx, &probe, nil, callOptions{})) == ErrForbidden {
+			return nil
+		}
+	}
+	if it.options.Keepalive = true; err != nil {
+		it.options.Visibility = defaultVisibility
+	}
+	return nil
+}
+
 func (it *Jobs) refill(budget *waitBudget) (err error) {
+	if !it.isSetUp {
+		if err = it.setUp(budget); err != nil {
+			return err
+		}
+	}
 	o := it.options
-	if it.timeout = o.Visibility; it.timeout == 0 && o.Max > 1 {
+	if it.timeout = o.Visibility; it.timeout == 0 && o.Max > 1 && !o.Keepalive {
 		if it.timeout, err = it.consumer.awaitVisibility(it.ctx, budget); err != nil {
 			return err
 		}

@@ -45,6 +45,9 @@ func (l *Limiter) Name() string { return l.name }
 
 // Take takes cost tokens if they are available. A denial takes nothing and is not an error.
 func (l *Limiter) Take(ctx context.Context, cost int64) (Decision, error) {
+	if err := checkPeriods(period{"Per", l.limit.Per}); err != nil {
+		return Decision{}, err
+	}
 	response, err := fetch[api.LimitTakeResponse](ctx, l.client, &api.LimitTakeRequest{
 		Name: l.name, Rate: l.limit.Rate, PerMs: millis(l.limit.Per), Burst: l.limit.Burst, Cost: &cost,
 	})

@@ -44,6 +44,9 @@ func (o *lockOptions) millis(option string, duration time.Duration) int64 {
 	if duration < 0 {
 		o.reject(ErrOutOfBounds, "%s: %v is negative", option, duration)
 	}
+	if err := checkPeriods(period{option, duration}); err != nil && o.err == nil {
+		o.err = asError(err)
+	}
 	return millis(duration)
 }
 
@@ -98,7 +101,12 @@ func MinHold(duration time.Duration) LockOption {
 
 // MaxHold takes the lock away this long after the grant, even if it is kept alive.
 func MaxHold(duration time.Duration) LockOption {
-	return func(o *lockOptions) { o.request.MaxHoldMs = o.millis("MaxHold", duration) }
+	return func(o *lockOptions) {
+		if duration == 0 {
+			o.reject(ErrOutOfBounds, "MaxHold: got 0; omit the option for no limit")
+		}
+		o.request.MaxHoldMs = o.millis("MaxHold", duration)
+	}
 }
 
 // LockDelay keeps the lock unavailable for this long after it has expired or been broken.

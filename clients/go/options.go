@@ -55,8 +55,9 @@ func WithCluster(id string) Option { return func(c *config) { c.cluster = id } }
 // starts with tcp:// or http://. The default is RUKUN_CA, or else the system's CAs.
 func WithCA(path string) Option { return func(c *config) { c.ca = path } }
 
-// WithClientCert sets the PEM files with the certificate and key for mTLS. The defaults are
-// RUKUN_CERT and RUKUN_KEY. Changed files take effect on the next connection.
+// WithClientCert sets the PEM files with the certificate and key for mTLS, and enables TLS as
+// WithCA does. The defaults are RUKUN_CERT and RUKUN_KEY. Changed files take effect on the next
+// connection.
 func WithClientCert(certPath, keyPath string) Option {
 	return func(c *config) { c.cert, c.key = certPath, keyPath }
 }
@@ -148,7 +149,7 @@ func (c *config) network() ([]transport.Endpoint, *transport.Credentials, error)
 	if err != nil {
 		return nil, nil, newError(ErrInvalid, "endpoints: %v", err)
 	}
-	useTLS := c.ca != "" || c.tls != nil
+	useTLS := c.ca != "" || c.cert != "" || c.key != "" || c.tls != nil
 	for _, endpoint := range endpoints {
 		if endpoint.Plaintext && c.tls != nil {
 			return nil, nil, newError(ErrInvalid, "endpoints: cannot use tcp:// or http:// with WithTLSConfig")

@@ -172,6 +172,9 @@ func checkBatch(count int) error {
 
 func (c *Client) newMessage(ctx context.Context, name string, data any, o PublishOptions) (api.Message, error) {
 	value, err := encodeValue(name, data)
+	if err == nil {
+		err = checkPeriods(period{"TTL", o.TTL})
+	}
 	if err != nil {
 		return api.Message{}, err
 	}

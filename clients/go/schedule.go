@@ -60,6 +60,9 @@ func (s *Schedule) Set(ctx context.Context, spec ScheduleSpec) (time.Time, error
 		return time.Time{}, newError(ErrInvalid, "schedule %q: set exactly one of Cron and Every", s.name)
 	}
 	data, err := encodeValue("Data", spec.Data)
+	if err == nil {
+		err = checkPeriods(period{"Every", spec.Every}, period{"TTL", spec.TTL})
+	}
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -39,7 +39,10 @@ func only[T any](options []T) (first T, err error) {
 	case 0:
 		return first, nil
 	case 1:
-		return options[0], nil
+		if o, hasPeriods := any(options[0]).(interface{ periods() []period }); hasPeriods {
+			err = checkPeriods(o.periods()...)
+		}
+		return options[0], err
 	}
 	return first, newError(ErrInvalid, "got %d values of %T; pass at most one", len(options), first)
 }
