@@ -1,7 +1,9 @@
 // Converts the arguments of queues, caches and schedules to request fields. The node checks their
 // ranges, so that each limit is defined in one place.
 
-import { CALL_OPTIONS, checkOptions, describe, invalid, milliseconds } from "./core/arguments";
+import {
+  CALL_OPTIONS, checkOptions, describe, invalid, milliseconds, outOfBounds,
+} from "./core/arguments";
 import { CallOptions } from "./core/core";
 
 /** The names that `checkOptions` accepts: these, `signal` and `deadlineMs`. */
@@ -17,6 +19,13 @@ export function callOptions(options: CallOptions): CallOptions {
 
 export function optionalMs(name: string, value: number | undefined): number | undefined {
   return value === undefined ? undefined : milliseconds(name, value, 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** For a TTL or a similar limit, which the cluster would not apply if it were 0. */
+export function lifetimeMs(name: string, value: number | undefined): number | undefined {
+  const ms = optionalMs(name, value);
+  if (ms === 0) throw outOfBounds(name, "must be above 0; omit it for the default");
+  return ms;
 }
 
 /** Validates a time limit, which may be Infinity. */

@@ -1,6 +1,6 @@
 // Follows the cursors of paginated operations.
 
-import { checkOptions } from "./core/arguments";
+import { checkDefined, checkOptions } from "./core/arguments";
 import { CallOptions, Core } from "./core/core";
 import { callOptions, optionNames } from "./fields";
 import { JobsetSummary, Quota, Schedule, Subscription } from "./generated/api";
@@ -9,12 +9,12 @@ const PAGE_MAX = 1000;
 
 export interface ListOptions extends CallOptions {
   /** Lists only the names that start with this text. */
-  prefix?: string | undefined;
+  prefix?: string;
 }
 
 export interface JobSetListOptions extends ListOptions {
   /** Lists only the sets in this state. `failed` means complete with dead jobs. */
-  state?: "open" | "running" | "complete" | "failed" | "cancelled" | "expired" | undefined;
+  state?: "open" | "running" | "complete" | "failed" | "cancelled" | "expired";
 }
 
 const JOB_SET_LIST_OPTIONS = optionNames<JobSetListOptions>("prefix", "state");
@@ -41,9 +41,10 @@ export function listSubscriptions(core: Core, topic: string | undefined,
     (page) => page.subscriptions);
 }
 
-function prefixOf(options: ListOptions): string | undefined {
-  checkOptions(options, LIST_OPTIONS);
-  return options.prefix || undefined;
+function prefixOf(options: ListOptions, known = LIST_OPTIONS): string | undefined {
+  checkOptions(options, known);
+  checkDefined(options, "prefix");
+  return options.prefix === "" ? undefined : options.prefix;
 }
 
 /** @internal */
@@ -64,8 +65,9 @@ export function listQuotas(core: Core, options: ListOptions): AsyncIterableItera
 export function listJobSets(core: Core, topic: string | undefined,
   options: JobSetListOptions): AsyncIterableIterator<JobsetSummary> {
   return pages((cursor) => {
-    checkOptions(options, JOB_SET_LIST_OPTIONS);
-    const fields = { topic, prefix: options.prefix || undefined, state: options.state, ...cursor };
+    const prefix = prefixOf(options, JOB_SET_LIST_OPTIONS);
+    checkDefined(options, "state");
+    const fields = { topic, prefix, state: options.state, ...cursor };
     return core.request("jobset.list", fields, options);
   }, (page) => page.jobsets);
 }

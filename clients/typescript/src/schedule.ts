@@ -3,7 +3,7 @@
 import { checkOptions, invalid } from "./core/arguments";
 import { CallOptions, Core } from "./core/core";
 import { RukunError } from "./errors";
-import { callOptions, optionalMs, optionNames, requiredName } from "./fields";
+import { callOptions, lifetimeMs, optionalMs, optionNames, requiredName } from "./fields";
 import type * as api from "./generated/api";
 import { MESSAGE_OPTIONS, MessageOptions } from "./queue/publish";
 import { encodeValue } from "./values";
@@ -57,7 +57,7 @@ export class Schedule {
       priority: options.priority,
       group: options.group,
       tenant: options.tenant,
-      ttl_ms: optionalMs("ttlMs", options.ttlMs),
+      ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
     }, options);
     return response.next_at ? new Date(response.next_at) : undefined;
   }

@@ -1,13 +1,13 @@
 // The operations on one cache.
 
-import { checkOptions, invalid } from "../core/arguments";
+import { checkDefined, checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
-import { callOptions, list, optionalMs, optionNames, requiredName } from "../fields";
+import { callOptions, lifetimeMs, list, optionalMs, optionNames, requiredName } from "../fields";
 import { CacheStatsResponse } from "../generated/api";
 import { ErrorCode } from "../generated/errors";
 import { Encoded } from "../msgpack/encode";
-import { FenceOptions } from "../queue/publish";
+import { FenceOptions, fenceOf } from "../queue/publish";
 import { encodeValue } from "../values";
 import { Fill, FillOptions } from "./fill";
 
@@ -20,7 +20,7 @@ export interface CacheEntry<T = unknown> {
 }
 
 export interface ExpiryOptions extends CallOptions {
-  /** The entry expires after this time. Omitted or 0: the cache's default. */
+  /** The entry expires after this time. Default: the cache's TTL. */
   ttlMs?: number | undefined;
   /** The entry counts as stale after this time. */
   softTtlMs?: number | undefined;
@@ -28,12 +28,12 @@ export interface ExpiryOptions extends CallOptions {
 
 export interface DeleteOptions extends CallOptions {
   /** Fails with `version_mismatch` unless the entry has this version. 0 means no entry. */
-  ifVersion?: number | undefined;
+  ifVersion?: number;
 }
 
 export interface PutOptions extends ExpiryOptions, DeleteOptions, FenceOptions {
   /** Fails with `exists` if the key has an entry. */
-  ifAbsent?: boolean | undefined;
+  ifAbsent?: boolean;
 }
 
 export interface AddOptions extends CallOptions {
@@ -45,7 +45,7 @@ export interface AddOptions extends CallOptions {
 
 export interface InvalidateOptions extends CallOptions {
   /** Deletes only the keys that start with this text. */
-  prefix?: string | undefined;
+  prefix?: string;
 }
 
 /** Omitted settings keep their values. */
@@ -141,6 +141,7 @@ export class Cache<T = unknown> {
   /** Creates or replaces an entry, and returns its version. */
   async put(key: string, value: T, options: PutOptions = {}): Promise<number> {
     checkOptions(options, PUT_OPTIONS);
+    checkDefined(options, "ifVersion", "ifAbsent");
     return await this.store(key, encodeValue(value, "value"), options);
   }
 
@@ -178,6 +179,7 @@ export class Cache<T = unknown> {
   /** Returns whether the entry existed. */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     checkOptions(options, DELETE_OPTIONS);
+    checkDefined(options, "ifVersion");
     const fields = { cache: this.name, key, if_version: options.ifVersion };
     return (await this.core.request("cache.delete", fields, options)).deleted === true;
   }
@@ -205,7 +207,7 @@ export class Cache<T = unknown> {
       key,
       delta,
       initial: options.initial,
-      ttl_ms: optionalMs("ttlMs", options.ttlMs) || undefined,
+      ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
     }, options)).value;
   }
 
@@ -218,6 +220,7 @@ export class Cache<T = unknown> {
   /** Deletes all entries, or those with a key prefix, and returns their number. */
   async invalidate(options: InvalidateOptions = {}): Promise<number> {
     checkOptions(options, INVALIDATE_OPTIONS);
+    checkDefined(options, "prefix");
     const fields = { cache: this.name, prefix: options.prefix };
     return (await this.core.request("cache.invalidate", fields, options)).count;
   }
@@ -243,11 +246,11 @@ export class Cache<T = unknown> {
       cache: this.name,
       key,
       value,
-      ttl_ms: optionalMs("ttlMs", options.ttlMs) || undefined,
-      soft_ttl_ms: optionalMs("softTtlMs", options.softTtlMs) || undefined,
+      ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
+      soft_ttl_ms: lifetimeMs("softTtlMs", options.softTtlMs),
       if_version: options.ifVersion,
-      if_absent: options.ifAbsent || undefined,
-      fence: options.fence,
+      if_absent: options.ifAbsent === false ? undefined : options.ifAbsent,
+      fence: fenceOf(options),
       fence_name: options.fenceName,
     }, options)).version;
   }

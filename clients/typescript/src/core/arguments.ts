@@ -12,6 +12,10 @@ export function outOfBounds(field: string, why: string): RukunError {
   return new RukunError("out_of_bounds", `${field}: ${why}`, { field });
 }
 
+/** The flags that the SDK itself interprets. A text such as "false" would count as true. */
+const FLAGS = new Set(
+  ["shared", "reentrant", "keepalive", "nonBlocking", "vacancies", "verify", "keyByData"]);
+
 /** Rejects unknown options. A misspelled `waitMs` would otherwise wait forever. */
 export function checkOptions(options: unknown, known: ReadonlySet<string>): void {
   if (typeof options !== "object" || options === null) {
@@ -20,6 +24,22 @@ export function checkOptions(options: unknown, known: ReadonlySet<string>): void
   if (options instanceof AbortSignal) throw invalid("options", "pass a signal as { signal }");
   for (const name in options) {
     if (!known.has(name)) throw invalid(name, `unknown option; use ${[...known].join(", ")}`);
+    if (!FLAGS.has(name)) continue;
+    const flag = (options as Record<string, unknown>)[name] ?? false;
+    if (typeof flag !== "boolean") throw invalid(name, `expected a boolean, got ${describe(flag)}`);
+  }
+}
+
+/**
+ * Rejects a condition, filter or selector that is present without a value. With
+ * `{ ifVersion: entry?.version }`, the write would otherwise be unconditional.
+ */
+export function checkDefined<T extends object>(options: T, ...names: (keyof T & string)[]): void {
+  for (const name of names) {
+    if (name in options && (options[name] === undefined || options[name] === null)) {
+      const remedy = name === "ifVersion" ? "0 to require that the entry does not exist" : "a value";
+      throw invalid(name, `is ${String(options[name])}; pass ${remedy}, or omit the option`);
+    }
   }
 }
 

@@ -26,7 +26,7 @@ export interface ConnectOptions {
   tokenProvider?: (() => string | PromiseLike<string>) | undefined;
   /** The CA certificates to trust, as a path or PEM text. Default: `RUKUN_CA`, or else Node's. */
   ca?: string | undefined;
-  /** The client certificate for mTLS, as a path or PEM text. Default: `RUKUN_CERT`. */
+  /** The client certificate, as a path or PEM text. It turns TLS on. Default: `RUKUN_CERT`. */
   cert?: string | undefined;
   /** The key of `cert`, unless `cert` includes it. Default: `RUKUN_KEY`. */
   key?: string | undefined;
@@ -134,12 +134,14 @@ function readTls(
     throw invalid("endpoints",
       "cannot mix TLS (tls://, https://) and plaintext (tcp://, http://)");
   }
-  return wantsTls || (!wantsPlaintext && sources.ca !== undefined) ? sources : undefined;
+  const hasFiles = Object.values(sources).some((source) => source !== undefined);
+  return wantsTls || (!wantsPlaintext && hasFiles) ? sources : undefined;
 }
 
 export function readSettings(options: ConnectOptions, environment: Environment): Settings {
   checkOptions(options, OPTIONS);
   checkSignal(options.signal);
+  if (options.endpoints === "") throw invalid("endpoints", "is empty; omit it for the default");
   const list = given("endpoints",
     Array.isArray(options.endpoints) ? `${options.endpoints.join()},` : options.endpoints,
     environment.RUKUN_ENDPOINTS);

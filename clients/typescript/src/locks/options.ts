@@ -72,8 +72,9 @@ export function readLeaseMs(leaseMs: number | undefined): number | undefined {
   return leaseMs === undefined ? undefined : milliseconds("leaseMs", leaseMs, 100, DAY_MS);
 }
 
-function readLimitMs(name: string, value: number | undefined, max: number): number | undefined {
-  return value === undefined ? undefined : milliseconds(name, value, 0, max) || undefined;
+function readLimitMs(name: string, value: number | undefined, max: number,
+  min = 0): number | undefined {
+  return value === undefined ? undefined : milliseconds(name, value, min, max) || undefined;
 }
 
 function readResources(
@@ -107,7 +108,7 @@ export function acquireRequest(target: LockTarget, options: LockOptions): LockAc
     reentrant: options.reentrant || undefined,
     priority: options.priority,
     min_hold_ms: readLimitMs("minHoldMs", options.minHoldMs, WEEK_MS),
-    max_hold_ms: readLimitMs("maxHoldMs", options.maxHoldMs, WEEK_MS),
+    max_hold_ms: readLimitMs("maxHoldMs", options.maxHoldMs, WEEK_MS, 1),
     lock_delay_ms: readLimitMs("lockDelayMs", options.lockDelayMs, DAY_MS),
   };
 }

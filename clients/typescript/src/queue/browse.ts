@@ -1,6 +1,6 @@
 // Peek and redrive, which can each take many requests.
 
-import { checkOptions, invalid } from "../core/arguments";
+import { checkDefined, checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, withUnknownOutcome } from "../errors";
 import { optionNames, positiveInteger } from "../fields";
@@ -10,11 +10,11 @@ import { BATCH_MAX } from "./source";
 
 export interface PeekOptions extends CallOptions {
   /** Lists the topic's dead-letter queue instead. */
-  dead?: boolean | undefined;
+  dead?: boolean;
   /** Lists only the messages in this state. */
-  state?: "ready" | "delayed" | "in_flight" | undefined;
+  state?: "ready" | "delayed" | "in_flight";
   /** Lists only messages whose payload or failure reason contains this text, in any ASCII case. */
-  search?: string | undefined;
+  search?: string;
 }
 
 export interface RedriveOptions extends CallOptions {
@@ -23,7 +23,7 @@ export interface RedriveOptions extends CallOptions {
   /** Moves only the oldest dead letters, up to this number. */
   limit?: number | undefined;
   /** Moves only this job, if it is a dead letter. A delayed job becomes ready at once. */
-  id?: string | undefined;
+  id?: string;
   /** Replaces the data of that job, which keeps its ID and its job set. */
   data?: unknown;
 }
@@ -35,6 +35,7 @@ const REDRIVE_OPTIONS = optionNames<RedriveOptions>("to", "limit", "id", "data")
 export async function* peek(core: Core, topic: string,
   options: PeekOptions): AsyncIterableIterator<QueuePeekMessage> {
   checkOptions(options, PEEK_OPTIONS);
+  checkDefined(options, "dead", "state", "search");
   const { dead, state, search } = options;
   const seen = new Set<string>();
   let after: string | undefined;
@@ -80,6 +81,7 @@ async function redriveOne(core: Core, topic: string, options: RedriveOptions): P
 /** @internal Counts first, or messages that fail again immediately would keep it going forever. */
 export async function redrive(core: Core, topic: string, options: RedriveOptions): Promise<number> {
   checkOptions(options, REDRIVE_OPTIONS);
+  checkDefined(options, "id");
   if (options.id !== undefined || options.data !== undefined) {
     return await redriveOne(core, topic, options);
   }

@@ -19,7 +19,10 @@ export interface TakeOptions extends CallOptions {
   waitMs?: number | undefined;
   /** How long a job is hidden from other consumers. Default: the topic's visibility timeout. */
   visibilityMs?: number | undefined;
-  /** Extends each job in the background until it is settled or lost. See `job.signal`. */
+  /**
+   * Extends each job in the background until it is settled or lost. See `job.signal`. Default: true
+   * for `consume` without `visibilityMs`, and otherwise false.
+   */
   keepalive?: boolean | undefined;
 }
 
@@ -84,7 +87,7 @@ function pollOf(options: TakeOptions, defaultWaitMs: number): Poll {
     max: positiveInteger("max", options.max ?? 1),
     waitMs: waitMs("waitMs", options.waitMs, defaultWaitMs),
     visibilityMs: visibilityOf(options),
-    keepalive: options.keepalive ?? false,
+    keepalive: options.keepalive,
     stop: withHandlerSignal(options).signal,
   };
 }

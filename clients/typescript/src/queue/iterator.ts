@@ -57,9 +57,13 @@ export class JobIterator<T> implements AsyncIterableIterator<Job<T>> {
   }
 
   private async* receive(call: CallOptions): AsyncGenerator<Job<T>, void> {
-    const { source, poll } = this;
-    for (;;) {
-      const until = now() + poll.waitMs;
+    const { source } = this;
+    let { poll } = this;
+    let until = now() + poll.waitMs;
+    if (poll.keepalive === undefined && poll.visibilityMs === undefined) {
+      poll = await source.keptAlive(poll, call, until);
+    }
+    for (; ; until = now() + poll.waitMs) {
       const visibilityMs = poll.max === 1 || poll.keepalive ? undefined
         : poll.visibilityMs ?? await source.visibilityMs(call, until);
       this.buffered = (await source.take(poll, call, until)).reverse();

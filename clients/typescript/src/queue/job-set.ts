@@ -1,9 +1,9 @@
 // A set of jobs with next steps that follow their end.
 
-import { checkOptions, describe, invalid } from "../core/arguments";
+import { checkDefined, checkOptions, describe, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, withUnknownOutcome } from "../errors";
-import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
+import { callOptions, lifetimeMs, optionalMs, optionNames, requireFunction } from "../fields";
 import type * as api from "../generated/api";
 import { pages } from "../listing";
 import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
@@ -51,7 +51,7 @@ export interface JobSetResult<R = unknown> {
 }
 
 export interface ResultsOptions extends CallOptions {
-  state?: JobSetResult["state"] | undefined;
+  state?: JobSetResult["state"];
 }
 
 export interface JobSetCancelOptions extends CallOptions {
@@ -139,6 +139,7 @@ export class JobSet<T = unknown, R = unknown> {
    */
   async *results(options: ResultsOptions = {}): AsyncIterableIterator<JobSetResult<R>> {
     checkOptions(options, RESULTS_OPTIONS);
+    checkDefined(options, "state");
     for await (const page of this.pages(options)) {
       for (const row of page) {
         yield { ...row, index: row.index < 0 ? undefined : row.index } as JobSetResult<R>;
@@ -190,7 +191,7 @@ export class JobSet<T = unknown, R = unknown> {
       on_complete: nextStepFields(options.onComplete, "onComplete"),
       on_success: nextStepFields(options.onSuccess, "onSuccess"),
       on_abort: nextStepFields(options.onAbort, "onAbort"),
-      ttl_ms: optionalMs("ttlMs", options.ttlMs),
+      ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
       keep_ms: optionalMs("keepMs", options.keepMs),
     };
   }

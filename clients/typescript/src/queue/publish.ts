@@ -1,8 +1,8 @@
 // The options of outgoing messages, and their request fields.
 
-import { checkOptions, invalid } from "../core/arguments";
+import { checkDefined, checkOptions, invalid, outOfBounds } from "../core/arguments";
 import { CallOptions } from "../core/core";
-import { list, optionalMs, optionNames } from "../fields";
+import { lifetimeMs, list, optionalMs, optionNames } from "../fields";
 import type * as api from "../generated/api";
 import { encodeValue } from "../values";
 
@@ -38,7 +38,7 @@ export interface UniqueOptions {
 
 export interface FenceOptions {
   /** A lock's fencing token. The write fails with `stale_fence` if a higher one has been seen. */
-  fence?: number | undefined;
+  fence?: number;
   /** The name under which fencing tokens are compared, usually that of the lock. */
   fenceName?: string | undefined;
 }
@@ -76,6 +76,13 @@ const NEXT_STEP_FIELDS = new Set<keyof NextStep>(
 const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>([...NEXT_STEP_FIELDS, "jobSet"]);
 
 /** @internal */
+export function fenceOf(options: FenceOptions): number | undefined {
+  checkDefined(options, "fence");
+  if (options.fence === 0) throw outOfBounds("fence", "must be at least 1; pass lock.fence");
+  return options.fence;
+}
+
+/** @internal */
 export function messageFields(data: unknown, name: string,
   options: DeliveryOptions & UniqueOptions): api.Message {
   const { deliverAt, unique, uniqueUntil = "acked" } = options;
@@ -88,7 +95,7 @@ export function messageFields(data: unknown, name: string,
     priority: options.priority,
     group: options.group,
     tenant: options.tenant,
-    ttl_ms: optionalMs("ttlMs", options.ttlMs),
+    ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
     headers: options.headers,
   };
 }
@@ -99,7 +106,7 @@ export function publishRequest(topic: string, data: unknown,
   checkOptions(options, PUBLISH_OPTIONS);
   const request = messageFields(data, "data", options) as api.QueuePublishRequest;
   request.topic = topic;
-  request.fence = options.fence;
+  request.fence = fenceOf(options);
   request.fence_name = options.fenceName;
   request.jobset = options.jobSet;
   return request;
@@ -125,8 +132,8 @@ export function publishManyRequest(topic: string, data: Iterable<unknown>,
     fields.publish_id = ids ? ids[i] : batchMemberId(options.id, i);
     return fields;
   });
-  const { fence, fenceName, jobSet } = options;
-  return { topic, messages, fence, fence_name: fenceName, jobset: jobSet };
+  const { fenceName, jobSet } = options;
+  return { topic, messages, fence: fenceOf(options), fence_name: fenceName, jobset: jobSet };
 }
 
 /** @internal */

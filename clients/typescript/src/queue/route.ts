@@ -1,5 +1,6 @@
 // A handler with its timeout and rate limit.
 
+import { AsyncResource } from "node:async_hooks";
 import { describe, invalid, milliseconds } from "../core/arguments";
 import { ignore } from "../core/core";
 import { inHandlerScope } from "../core/handler-scope";
@@ -10,6 +11,7 @@ import { Limiter } from "../limiter";
 import { Admission } from "./admission";
 import { Job } from "./job";
 import { currentJob } from "./retention";
+import { finish, mayBeUnfinished } from "./returned-work";
 
 /** The options that a worker has for all handlers, and that each handler can replace. */
 export interface RouteOptions {
@@ -53,9 +55,14 @@ export class Route<T> {
   /** Calls the handler. At the timeout, it leaves the handler behind. */
   async run(job: Job<T>, observer: HandlerObserver<T>): Promise<void> {
     const { handler, timeoutMs } = this;
+    const work = async (): Promise<void> => {
+      const result = await handler(job);
+      if (mayBeUnfinished(result)) await finish(result);
+    };
     const call = async (): Promise<void> => {
       try {
-        await currentJob.run(job, handler, job);
+        // In its own resource, a handler's `enterWith` cannot reach the context of later jobs.
+        await new AsyncResource("RukunJob").runInAsyncScope(() => currentJob.run(job, work));
       } finally {
         observer.onReturn(job);
       }

@@ -22,7 +22,8 @@ export interface Poll {
   max: number;
   waitMs: number;
   visibilityMs: number | undefined;
-  keepalive: boolean;
+  /** If it is undefined, `consume` uses a keepalive and `take` does not. */
+  keepalive: boolean | undefined;
   /** The user's signal, which jobs use to recognize an interrupted handler. */
   stop: AbortSignal | undefined;
 }
@@ -56,6 +57,26 @@ export class Source<T> {
       this.visibilityExpiresAt = now() + VISIBILITY_CACHE_MS;
     }
     return this.knownVisibilityMs;
+  }
+
+  /**
+   * The poll with a keepalive, as far as the token's role allows. If the role cannot extend a job,
+   * a keepalive must not replace a topic's own visibility timeout, which may be longer.
+   */
+  async keptAlive(poll: Poll, call: CallOptions, until: number): Promise<Poll> {
+    let visibilityMs: number | undefined;
+    try {
+      await this.visibilityMs(call, until);
+    } catch (error) {
+      if (!isRukunError(error, "forbidden")) throw error;
+      visibilityMs = VISIBILITY_DEFAULT_MS;
+    }
+    const isExact = visibilityMs === undefined && this.topics.length === 1;
+    const probe = { id: "none", visibility_ms: 1000 }; // The ID matches no delivery.
+    const isForbidden = !isExact &&
+      await this.core.request("queue.extend", probe, { ...call, isPart: true })
+        .then(() => false, (error: unknown) => isRukunError(error, "forbidden"));
+    return isForbidden ? poll : { ...poll, visibilityMs, keepalive: true };
   }
 
   /** The same consumer, for those of its topics that pass the test, if any do. */

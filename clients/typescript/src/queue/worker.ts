@@ -86,6 +86,7 @@ export class Worker {
     if (Object.values(settings).some((value) => value !== undefined)) {
       await new Queue(this.core, topic).configure({ ...settings, ...call });
     }
-    if (schedule) await new Schedule(this.core, topic).set({ ...schedule, ...call, topic });
+    if (schedule === undefined) return;
+    await new Schedule(this.core, topic).set({ ...schedule, ...call, topic });
   }
 }
