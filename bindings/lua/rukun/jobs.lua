@@ -153,12 +153,13 @@ end
 
 --- The job with that message ID, as queue.job returns it; or nil, message, code.
 function Queue:status(id)
-    return self.client:call("queue.job", { id = id })
+    return self.client:call("queue.job", { topic = self.topic, id = id })
 end
 
 --- Deletes the job in any state. Returns whether it existed; or nil, message, code.
 function Queue:cancel(id)
-    local response, message, code, details = self.client:call("queue.delete", { id = id })
+    local response, message, code, details =
+        self.client:call("queue.delete", { topic = self.topic, id = id })
     if code == "gone" then return false end
     return field("deleted", response, message, code, details)
 end
@@ -303,7 +304,7 @@ function jobs.extend_queue(class, now)
 
     --- Like status, once the job is done, dead or removed, or after `timeout` seconds (nil: never).
     function class:wait(id, timeout)
-        return wait_for_end(self.client, "queue.job", { id = id },
+        return wait_for_end(self.client, "queue.job", { topic = self.topic, id = id },
                             options_of.wait(timeout, "timeout"), now)
     end
 end

@@ -5,7 +5,7 @@
 --     json.decode(text)   -> value, or nil, message
 --
 -- A table is an array if it came from one, was made by json.array, or has the keys 1 to n
--- and n > 0; else it is an object. Decoded null is json.null.
+-- and n > 0; else it is an object. lua-cjson's markers for arrays count too. Decoded null is json.null.
 
 local versions = require "rukun.versions"
 
@@ -60,6 +60,24 @@ local function encode_number(number)
     return text
 end
 
+local cjson_modules = { "cjson", "cjson.safe" }
+
+-- Whether the value is that field of lua-cjson. A program that has such a value has loaded it.
+local function is_cjson(value, field)
+    for _, name in ipairs(cjson_modules) do
+        local cjson = package.loaded[name]
+        if type(cjson) == "table" and value ~= nil and rawequal(value, cjson[field]) then
+            return true
+        end
+    end
+    return false
+end
+
+local function is_marked_as_array(t)
+    local mark = getmetatable(t)
+    return mark == array_mark or is_cjson(mark, "array_mt") or is_cjson(mark, "empty_array_mt")
+end
+
 -- How many items, if the table is an array.
 local function array_count(t)
     local count = 0
@@ -68,7 +86,7 @@ local function array_count(t)
         count = count + 1
     end
     if count ~= #t then return nil end
-    if count == 0 and getmetatable(t) ~= array_mark then return nil end
+    if count == 0 and not is_marked_as_array(t) then return nil end
     return count
 end
 
@@ -106,9 +124,13 @@ end
 -- How lua-cjson and OpenResty's database drivers represent null.
 local ngx_null = (rawget(_G, "ngx") or {}).null
 
+function json.is_null(value)
+    return value == json.null or value == nil or rawequal(value, ngx_null)
+end
+
 function encode_value(value, out, depth)
     local kind = type(value)
-    if value == json.null or kind == "nil" or rawequal(value, ngx_null) then
+    if json.is_null(value) then
         out[#out + 1] = "null"
     elseif kind == "string" then
         out[#out + 1] = out.quote and out.quote(value) or encode_string(value)
@@ -124,6 +146,8 @@ function encode_value(value, out, depth)
         else
             encode_object(value, out, depth + 1)
         end
+    elseif is_cjson(value, "empty_array") then
+        out[#out + 1] = "[]"
     else
         fail("cannot encode a %s as JSON", kind)
     end

@@ -30,11 +30,10 @@ function options.wait(seconds, name)
     return options.milliseconds(seconds, name, 2)
 end
 
---- Of what counts from 1. The core takes a 0 as nothing given; with least 0 callers may, too.
-function options.number(value, name, level, least)
-    least = least or 1
-    if value ~= nil and (tonumber(value) or -1) < least then
-        error(string.format("%s: must be at least %d, got %s", name, least, tostring(value)),
+--- Rejects a number below 1, because the core takes 0 for "not set".
+function options.number(value, name, level)
+    if value ~= nil and (tonumber(value) or 0) < 1 then
+        error(string.format("%s: must be at least 1, got %s", name, tostring(value)),
               (level or 1) + 2)
     end
     return value
@@ -73,20 +72,31 @@ function options.callable(value, name, level)
     end
 end
 
---- Refuses what is misspelt.
-function options.check(given, known)
-    if given == nil then return {} end
-    if type(given) ~= "table" then error("options: expected table, got " .. type(given), 3) end
-    for name in pairs(given) do
-        if not known[name] then error("unknown option " .. tostring(name), 3) end
-    end
-    return given
-end
-
 function options.set(...)
     local set = {}
     for _, name in ipairs({ ... }) do set[name] = true end
     return set
+end
+
+-- For these options, the core and the cluster would take 0 for "not set".
+local positive = options.set("ttl", "soft_ttl", "fence", "lease", "max_hold", "visibility", "max",
+                             "session_ttl", "deadline", "every", "per", "keep")
+
+--- Rejects unknown options, and numbers that would turn a safeguard off.
+function options.check(given, known)
+    if given == nil then return {} end
+    if type(given) ~= "table" then error("options: expected table, got " .. type(given), 3) end
+    for name, value in pairs(given) do
+        if not known[name] then error("unknown option " .. tostring(name), 3) end
+        if positive[name] and (tonumber(value) or 0) <= 0 then
+            error(string.format("%s: expected a number above 0, got %s; omit it for the default",
+                                name, tostring(value)), 3)
+        end
+        if name == "if_version" and (tonumber(value) or -1) < 0 then
+            error("if_version: expected a version, or 0 for no entry, got " .. tostring(value), 3)
+        end
+    end
+    return given
 end
 
 return options

@@ -49,8 +49,8 @@ local function report(key, options, failure)
 end
 
 --- Replaces a stale entry, and returns what call.fill returns or else the old value. `call` has
---- key, options, wait_for_turn(key), value_of(response), fill(), and failure: a list of what the
---- function has raised or returned after nil.
+--- key, options, wait_for_turn(key), value_of(response), fill(), is_running (of the function), and
+--- failure: a list of what the function has raised or returned after nil.
 function stale.refresh(cache, call)
     local key, options = call.key, call.options
     local old, message, code = cache:call("cache.get", { key = key })
@@ -69,6 +69,8 @@ function stale.refresh(cache, call)
         if old then return call.value_of(old) end
     end
     local function pass_on()
+        -- nginx has ended the function's thread or request, as after a timeout.
+        if call.is_running then mark_failure(cache, retry_key) end
         if not turn.fill_token then return end
         cache:call("cache.get", { key = retry_key, fill_token = turn.fill_token })
     end
