@@ -110,4 +110,11 @@ for _, data in ipairs { "", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "\xc1", "\x9
     check(value == nil and message:find("^msgpack: ") ~= nil, string.format("refused %q", data))
 end
 
+do -- lua-cjson's markers, as OpenResty has them
+    local cjson = { array_mt = {}, empty_array_mt = {}, empty_array = io.stdout }
+    package.loaded["cjson.safe"] = cjson
+    assert(json.encode({ setmetatable({}, cjson.array_mt), setmetatable({}, cjson.empty_array_mt),
+                         cjson.empty_array, setmetatable({}, {}) }) == "[[],[],[],{}]")
+end
+
 print(count .. " checks")

@@ -38,7 +38,10 @@ end
 do
     local reported
     local results = { "old" }
-    local covered = memo:memoize(function() return table.remove(results), "no database" end, {
+    local covered = memo:memoize(function()
+        if results[1] then return table.remove(results) end
+        return nil, "no database"
+    end, {
         ttl = 0.001, stale_if_error = 600, name = "covered",
         on_error = function(message) reported = message end })
     repeat same(covered(), "old", "stale_if_error") until reported

@@ -170,6 +170,14 @@ function pages.connection()
     same({ seen[#seen - 1], own:connection().state, lock:left() }, { 1, "connected", 0 })
 end
 
+function pages.options()
+    package.loaded["rukun.resty"], package.loaded["rukun.jobs"] = nil, nil -- they keep options.check
+    package.loaded["rukun.resty_election"] = nil
+    require("lua_options")("rukun.resty", ngx.var.arg_nodes)
+end
+
+function pages.keys() require("lua_keys")(client) end
+
 return function(endpoints)
     client = client or resty.new({ endpoints = endpoints, deadline = 20 })
     pages[ngx.var.uri:sub(2)](client)

@@ -44,7 +44,7 @@ def outcome(process: subprocess.Popen[str]) -> tuple[str, str, int]:
     return must_return(process.stdout.read), process.stderr.read(), process.wait()
 
 
-@pytest.mark.parametrize("options", ["{ retries = 3 }", "{ retries = 3, timeout = 600 }"])
+@pytest.mark.parametrize("options", ["{}", "{ timeout = 600 }"])
 def test_nil_and_a_message_fail_the_job(cluster: Cluster, queue: rukun.Queue, options: str) -> None:
     failing, plain, _ = queue.publish_many(["fail", "nil", "stop"])
     with lua(cluster, queue, f"""assert(queue:run(function(job)
@@ -52,7 +52,7 @@ def test_nil_and_a_message_fail_the_job(cluster: Cluster, queue: rukun.Queue, op
         if job.data == "stop" then return false end
     end, {options}))""") as process:
         _, errors, status = outcome(process)
-    assert status == 0 and "unknown option retries" in errors and f"{failing}: no paper" in errors
+    assert status == 0 and f"{failing}: no paper" in errors
     assert (queue.status(failing).state, queue.status(failing).reason) == ("dead", "no paper")
     assert queue.status(plain).state == "done"
 

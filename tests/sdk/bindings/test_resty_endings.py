@@ -4,6 +4,7 @@ import time
 import urllib.error
 
 import pytest
+from harness.rukun_cluster import wait_until
 from test_resty import authority, cluster, nginx  # noqa: F401
 from test_resty_features import run
 
@@ -12,7 +13,7 @@ pytestmark = pytest.mark.full
 
 @pytest.mark.parametrize("stale", [0, 600])
 @pytest.mark.parametrize("page", ["exit_in_fill", "killed_in_fill"])
-def test_the_next_caller_runs_the_function(nginx, page, stale):  # noqa: F811
+def test_a_later_caller_runs_the_function(nginx, page, stale):  # noqa: F811
     query = f"?name={page}{stale}&stale={stale}"
     assert nginx.get(f"fill{query}&value=old") == "old\ndone\n"
     time.sleep(0.1)  # the TTL
@@ -22,7 +23,9 @@ def test_the_next_caller_runs_the_function(nginx, page, stale):  # noqa: F811
     else:
         run(nginx, page + query)
     # A token lasts 60 s, which is longer than this request may take.
-    assert nginx.get(f"fill{query}&value=new") == "new\ndone\n"
+    # With stale_if_error, the function has failed, so it rests while the old value is served.
+    assert nginx.get(f"fill{query}&value=new") == f"{'old' if stale else 'new'}\ndone\n"
+    wait_until(lambda: nginx.get(f"fill{query}&value=new") == "new\ndone\n")
 
 
 def test_a_dropped_timer_is_replaced(nginx):  # noqa: F811

@@ -18,7 +18,6 @@ def test_a_put_with_a_zero_is_rejected(sdk, option):
     assert not sdk.admin("cache.get", consistency="linearizable", **entry)["found"]
 
 
-@needs("zero_options")
 def test_version_0_requires_that_the_entry_does_not_exist(sdk):
     client, entry = sdk.connect(), {"cache": sdk.name("cache"), "key": "k", "if_version": 0}
     assert client.start("cache.put", value=b"\xff", **entry).result()["version"] > 0
@@ -35,7 +34,7 @@ def test_a_queue_reaches_only_its_own_jobs(sdk, op):
     assert sdk.admin("queue.info", topic=other)["ready"] == 1
 
 
-@needs("consume", "consume_keepalive")
+@needs("consume", "consume_batches")
 def test_consume_keeps_its_jobs_alive(sdk):
     """The loop holds its job while the ack waits. A keepalive extends the second job meanwhile."""
     script, topic = Script(sdk, ["queue.ack", "queue.extend"]), sdk.topic(visibility_ms=3000)
@@ -47,7 +46,23 @@ def test_consume_keeps_its_jobs_alive(sdk):
     loop.result()
 
 
-@needs("client_certificates", "certificate_tls")
+@needs("consume")
+@pytest.mark.parametrize("may_extend", [True, False])
+def test_consume_works_without_queue_info(sdk, may_extend):
+    """A keepalive assumes the default timeout. Without one, the topic's own must apply."""
+    script, topic = Script(sdk, ["queue.info", "queue.extend", "queue.consume"]), sdk.topic()
+    sdk.admin("queue.publish", topic=topic, data=1)
+    loop = script.client.start("queue.consume", topic=topic, count=1)
+    while (request := script.expect_any("queue.info", "queue.extend", "queue.consume")
+           ).name != "queue.consume":
+        request.reject("invalid" if may_extend and request.name == "queue.extend" else "forbidden")
+    assert request.fields.get("visibility_ms") == (30_000 if may_extend else None)
+    request.forward()
+    script.end()
+    loop.result()
+
+
+@needs("client_certificates")
 def test_a_client_certificate_turns_tls_on(sdk, certificates):
     own = sdk.together(lambda: certificates.authority.client("without-a-ca"))
     with socket.create_server(("127.0.0.1", 0)) as listener:

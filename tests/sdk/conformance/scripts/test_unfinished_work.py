@@ -108,3 +108,19 @@ def test_follow_ups_do_not_turn_a_failed_snooze_into_an_ack(sdk):
     script.handler_ends("a", publish=follow_ups(sdk))
     script.expect("queue.nack", jobs=["a"]).forward()
     script.stops()
+
+
+@needs("thread_pools")
+def test_a_job_that_no_thread_starts_is_returned(sdk):
+    """During a backlog, a pool consumes for the threads that only wait for their acks."""
+    script = Worker(sdk, concurrency=2)
+    script.deliver(script.job("a"), script.job("b"))
+    script.starts("a", "b")
+    prefetched = script.job("prefetched")
+    script.handler_ends("a")
+    ack = script.expect("queue.ack", jobs=["a"])
+    script.deliver(prefetched)
+    script.expect_returned("prefetched")
+    ack.forward()
+    script.completes("b")
+    script.stops()

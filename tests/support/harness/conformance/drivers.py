@@ -30,7 +30,6 @@ EXTENSIONS = frozenset("""
     memoize hashed_keys runtime main_thread shutdown_timeout declarations cancel_with_job
     bad_options thread_pools panics thread_exceptions handler_tasks timed_polls
     deferred_iterators deferred_promises unawaited_calls returned_follow_ups
-    consume_keepalive own_topic zero_options certificate_tls
 """.split())
 CAPABILITIES = EXTENSIONS | frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel
@@ -39,6 +38,7 @@ CAPABILITIES = EXTENSIONS | frozenset("""
     job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
     duplicates stop_notice cancel_events jobsets worker_slots wait_for suspect_probe
     failing_run lasting_run fill_timeout empty_fill run_cancel run_on_error timeout_option
+    own_topic zero_options consume_batches
 """.split())
 
 Fields = dict[str, Any]

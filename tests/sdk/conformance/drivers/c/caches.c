@@ -12,6 +12,8 @@ static rukun_status cache_put(struct command *command)
     rukun_put_opts_init(&opts);
     opts.ttl_ms = number_of(command, "ttl_ms", 0);
     opts.if_version = number_of(command, "if_version", 0);
+    if (number_of(command, "if_version", 1) == 0)
+        opts.if_version = rukun_value_version(NULL);
     opts.if_absent = flag_of(command, "if_absent");
     opts.fence = number_of(command, "fence", 0);
     rukun_message value = message_of(field_of(command, "value"));

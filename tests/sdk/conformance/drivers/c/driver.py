@@ -14,6 +14,8 @@ LACKS = {
     "suspect_probe": "a pool always polls for all of its idle threads",
     "wait_for": "librukun has no wait_for",
     "timeout_option": "a worker has no option timeout",
+    "own_topic": "librukun has no queue handle, so it looks a job up by its ID",
+    "zero_options": "0 in an option struct means unset",
 }
 OFFERS = {"bad_options", "thread_pools"}
 

@@ -4,7 +4,8 @@ import pathlib
 import subprocess
 
 PROTOCOL = "rpc"
-LACKS = {"near": "the Go SDK has no near cache", "empty_fill": "nil is a value"}
+LACKS = {"near": "the Go SDK has no near cache", "empty_fill": "nil is a value",
+         "zero_options": "0 in an option struct means unset"}
 OFFERS = {"shutdown_timeout", "declarations", "cancel_with_job", "bad_options", "panics",
           "timed_polls"}
 

@@ -1,12 +1,13 @@
 // The commands for caches.
 
-import type { Handlers } from "./command";
+import { defined, Handlers } from "./command";
 import { decode, encode, Value } from "./values";
 
 export const cacheHandlers: Handlers = {
   async "cache.put"(c, { client, signal }) {
     const version = await client.cache(c.cache).put(c.key, decode(c.value as Value), {
-      ttlMs: c.ttl_ms, ifVersion: c.if_version, ifAbsent: c.if_absent, fence: c.fence, signal,
+      ttlMs: c.ttl_ms, signal,
+      ...defined({ ifVersion: c.if_version, ifAbsent: c.if_absent, fence: c.fence }),
     });
     return { version };
   },

@@ -41,6 +41,8 @@ export interface Control {
   value?: Value;
   fail?: string;
   crash?: boolean;
+  deferred?: "iterator" | "promises";
+  unawaited?: "snooze" | "nack" | "reject" | "release";
   snooze_ms?: number;
   publish?: FollowUps;
   lazy?: boolean;
@@ -112,4 +114,10 @@ export class Task {
       promise.then(resolve, reject);
     });
   }
+}
+
+/** Omits the absent fields, because the SDK rejects a condition or filter that is undefined. */
+export function defined<T extends object>(options: T): Partial<T> {
+  return Object.fromEntries(
+    Object.entries(options).filter(([, value]) => value !== undefined)) as Partial<T>;
 }

@@ -1,7 +1,7 @@
 // The commands for job sets.
 
 import type { JobSet } from "rukun";
-import { Command, Handlers, Task } from "./command";
+import { Command, defined, Handlers, Task } from "./command";
 import { decode, encode } from "./values";
 
 function setOf({ topic, name }: Command, { client }: Task): JobSet {
@@ -47,7 +47,9 @@ export const jobSetHandlers: Handlers = {
 
   async "jobset.list"({ topic, state }, { client }) {
     const names = [];
-    for await (const { name } of client.jobSets({ prefix: topic, state })) names.push(name);
+    for await (const { name } of client.jobSets(defined({ prefix: topic, state }))) {
+      names.push(name);
+    }
     return { names };
   },
 };

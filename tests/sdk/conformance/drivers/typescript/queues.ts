@@ -1,7 +1,7 @@
 // The commands for queues and jobs.
 
 import type { api, FollowUp, Job, Limiter, RukunError } from "rukun";
-import { CallbackError, Command, FollowUps, Handlers, lookUp } from "./command";
+import { CallbackError, Command, defined, FollowUps, Handlers, lookUp } from "./command";
 import { decode, encode, Value } from "./values";
 
 const jobs = new Map<string, Job>();
@@ -33,7 +33,7 @@ export const queueHandlers: Handlers = {
   async "queue.publish"({ priority, group, tenant, headers, unique, fence, ...c }, task) {
     const [queue, data] = [task.client.queue(c.topic), decode(c.data)];
     const options = {
-      priority, group, tenant, headers, unique, fence,
+      priority, group, tenant, headers, unique, ...defined({ fence }),
       id: c.publish_id, jobSet: c.jobset, delayMs: c.delay_ms, signal: task.signal,
     };
     if (!c.detailed) return { message_id: await queue.publish(data, options) };
@@ -64,11 +64,17 @@ export const queueHandlers: Handlers = {
   async "queue.run"(c, task) {
     const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
     const consumer = c.topics ? task.client.queues(c.topics) : task.client.queue(c.topic);
-    const handle = async (job: Job): Promise<void> => {
-      if (c.quick) return;
+    const handle = async (job: Job): Promise<unknown> => {
+      if (c.quick) return undefined;
       if (c.echo) return job.ack({ result: job.data });
       const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other,
-        wait_for_set: set, crash } = await task.untilResumed(keep(job), job.id);
+        wait_for_set: set, crash, deferred, unawaited } = await task.untilResumed(keep(job), job.id);
+      const later = (): Promise<unknown> => task.untilResumed(keep(job), job.id);
+      if (deferred === "promises") return [later()];
+      if (deferred === "iterator") return (function* () { yield later(); })();
+      if (unawaited === "snooze") void job.snooze(600_000);
+      else if (unawaited === "nack") void job.nack({ delayMs: 600_000 });
+      else if (unawaited) void job[unawaited]();
       if (crash) throw Object.create(null); // It cannot be converted to a string.
       if (set) {
         const parts = task.client.queue(set.topic);
@@ -83,16 +89,17 @@ export const queueHandlers: Handlers = {
         task.emit({ waited: job.id, state });
       }
       if (snoozeMs !== undefined) await job.snooze(snoozeMs);
-      if (publish === undefined) return;
+      if (publish === undefined) return undefined;
       try {
         await job.ack({ publish: lazy ? followUps(publish) : [...followUps(publish)] });
       } catch (error) {
-        if ((error as RukunError).code !== "full") return;
+        if ((error as RukunError).code !== "full") return undefined;
         if (onFull === "ack") await job.ack();
         if (onFull === "raise") throw error;
         if (onFull === "wrap") throw new Error("wrapped", { cause: error });
         if (onFull === "fail") throw new Error("another error");
       }
+      return undefined;
     };
     const options = {
       concurrency: c.concurrency, visibilityMs: c.visibility_ms,
@@ -150,7 +157,7 @@ export const queueHandlers: Handlers = {
   },
 
   "queue.subscribe": ({ topic, to, filter, force }, { client, signal }) =>
-    client.queue(topic).subscribe(to, { filter, force, signal }),
+    client.queue(topic).subscribe(to, { ...defined({ filter }), force, signal }),
 
   async "queue.unsubscribe"({ topic, to }, { client, signal }) {
     return { deleted: await client.queue(topic).unsubscribe(to, { signal }) };
