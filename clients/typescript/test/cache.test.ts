@@ -13,7 +13,7 @@ describe("caches", () => {
 
   it("tells null from a missing entry, and sends the conditions of a write", async () => {
     const cache = fixture.client.cache("plain");
-    const version = await cache.put("k", null, { ifVersion: 0, ttlMs: 0 });
+    const version = await cache.put("k", null, { ifVersion: 0 });
     await cache.put("{t}a", 1, { fence: 2, fenceName: "f" });
     assert.deepEqual([await cache.get("k"), await cache.get("other")], [null, undefined]);
     assert.deepEqual(await cache.entry("k"), { value: null, version, isStale: false });

@@ -91,7 +91,10 @@ TYPESCRIPT_EXCEPTIONS = {
         *(minHoldMs)=zero *(lockDelayMs)=zero *(stale*Ms)=zero Queue.take(waitMs)=zero
         Job.nack(reason)=empty
     """,
-    OVERRIDES: "connect(c[ae]*)=empty connect(cluster)=empty connect(key)=empty connect(token*)=empty",
+    OVERRIDES: """
+        connect(ca)=empty connect(cert)=empty connect(cluster)=empty connect(key)=empty
+        connect(token*)=empty
+    """,
     "an empty prefix matches every name": "Client.*(prefix)=empty",
     "an owner replaces the holder": "Client.lock(holder)=*",
     UNREACHED: "*.observe(waitMs)=zero *.acquire(waitMs)=zero *(shutdownTimeoutMs)=zero",
@@ -209,7 +212,8 @@ def test_typescript(node: FakeNode) -> None:
                              for label in ("undefined", "null")), pattern
     bodies = found_in(r"^export interface (?!Request|Encode|Node)\w+Options\b[^{]*\{$(.*?)^\}",
                       "clients/typescript/src", "**/*.ts")
-    assert set(re.findall(r"^  (\w+)\??:", "\n".join(bodies), re.MULTILINE)) - tried == {"endpoints"}
+    declared = set(re.findall(r"^  (\w+)\??:", "\n".join(bodies), re.MULTILINE))
+    assert declared - tried == {"endpoints"}
 
 
 def lua_options(*files: str) -> set[str]:

@@ -7,7 +7,8 @@ import re
 CALLS = {
     "options": ('o.name = "n";', "use_client(&o)"),
     "put_opts": ("", 'rukun_cache_put(client, "c", "k", &one, &o, NULL, &err)'),
-    "fill_opts": ("o.ttl_ms = 60000;", 'rukun_cache_fill(OUT, client, "c", "k", fill, NULL, &o, &err)'),
+    "fill_opts": ("o.ttl_ms = 60000;",
+                  'rukun_cache_fill(OUT, client, "c", "k", fill, NULL, &o, &err)'),
     "near_opts": ("", "use_near(&o)"),
     "lock_opts": ('o.owner = "o";', "use_lock(client, &o)"),
     "publish_opts": ('o.unique = "u";', 'rukun_queue_publish(client, "t", &one, &o, NULL, &err)'),
@@ -100,7 +101,7 @@ def _values(declaration: str) -> dict[str, str]:
 def source(include: pathlib.Path) -> str:
     text = "".join(path.read_text() for path in sorted(include.glob("**/*.h")))
     text = re.sub(r"/\*.*?\*/", "", text, flags=re.DOTALL)
-    structs = dict(re.findall(r"typedef struct rukun_(options|\w+_opts) \{(.*?)\}", text, re.DOTALL))
+    structs = dict(re.findall(r"struct rukun_(options|\w+_opts) \{(.*?)\}", text, re.DOTALL))
     assert structs.keys() == CALLS.keys()
     lines = [_PROLOGUE]
     for struct, (required, call) in CALLS.items():

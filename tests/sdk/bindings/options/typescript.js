@@ -1,4 +1,5 @@
-// Tries each option of the TypeScript SDK for test_sdk_options.py. The argument is the node's address.
+// Tries each option of the TypeScript SDK for test_sdk_options.py.
+// The argument is the node's address.
 "use strict";
 
 const { connect } = require("rukun");
