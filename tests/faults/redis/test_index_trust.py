@@ -68,3 +68,22 @@ def test_the_mark_of_another_process_proves_nothing(world: World) -> None:
     index("EVAL", "redis.call('HSET', KEYS[1], 'complete', 'run other') "
           "redis.call('HDEL', KEYS[1], ARGV[1], 'scan')", 1, NUMBERS, number)
     assert call(nodes["n2"], "queue.delete", id=job)["deleted"]
+
+
+def test_a_topic_of_a_node_without_the_index_is_found(world: World) -> None:
+    """That node cannot remove the mark, on which the other one relies."""
+    index, other, nodes = world
+    for server in index, other:
+        server("ACL", "SETUSER", "apart", "on", ">secret", "~*", "&*", "+@all")
+    url = nodes.flags[nodes.flags.index("--redis-url") + 1]
+    nodes.flags = [flag for flag in nodes.flags if flag not in ("--redis-url", url)]
+    nodes["n1"].extra = ["--redis-url", url.replace("://", "://apart:secret@")]
+    nodes["n1"].restart()
+    nodes.wait_ready()
+    wait_until(lambda: index("HGET", NUMBERS, "complete"), 60, "a complete index")
+    index("ACL", "SETUSER", "apart", "off")
+    index("CLIENT", "KILL", "USER", "apart")
+    wait_until(lambda: index("HGET", NUMBERS, "complete"), 60, "a complete index")
+    job = call(nodes["n1"], "queue.publish", topic="unlisted", data=1)["id"]
+    assert index("HGET", NUMBERS, "complete") and not index("HEXISTS", INDEX, "unlisted")
+    assert call(nodes["n2"], "queue.delete", id=job)["deleted"]
