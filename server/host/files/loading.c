@@ -6,6 +6,8 @@
  * does not respond meanwhile, as during a restart. */
 #include "host/files/files_internal.h"
 
+#include "state/record_sizes.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -24,6 +26,7 @@ enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
 {
     struct rk_snapshot_reader *reader = NULL;
     enum rk_status status = rk_snapshot_reader_open(&reader, fs, dir, id, error);
+    struct rk_recent_results recent = {{0}};
     *out = (struct rk_snapshot_survey){0};
     rk_buf_init(&out->segments);
     while (status == RK_OK) {
@@ -32,8 +35,9 @@ enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
         bool is_end = false;
         status = rk_snapshot_reader_next(reader, &record, &is_end, error);
         if (status != RK_OK || is_end) break;
-        out->least_size += record.size + RECORD_LEAST;
-        out->usual_size += record.size + RECORD_USUAL;
+        size_t size = rk_record_unshared_size(&recent, record);
+        out->least_size += size + RECORD_LEAST;
+        out->usual_size += size + RECORD_USUAL;
         out->most_size += record.size + record.size / 4 + RECORD_MOST;
         if (rk_record_segment(&segment, id.group, record))
             rk_buf_append(&out->segments, &segment, sizeof(segment));

@@ -2,9 +2,11 @@
 #include "state/queues/jobs/job_record.h"
 
 #include "base/containers/blob.h"
+#include "base/hash.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/queues/relocate.h"
+#include "state/record_sizes.h"
 
 enum { STORED_PINNED = 128 }; /* added to the state in a record */
 
@@ -29,6 +31,31 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, job->incarnation);
     rk_buf_varint(out, job->ordinal);
     rk_buf_varint(out, job->released_ms);
+}
+
+/* Follows rk_record_object and job_encode. */
+size_t rk_record_unshared_size(struct rk_recent_results *recent, struct rk_slice record)
+{
+    enum { NUMBERS = 6 }; /* between the state and the texts */
+    struct rk_reader reader;
+    struct rk_slice result = RK_SLICE_EMPTY;
+    rk_reader_init(&reader, record);
+    if (record.size < RK_SHARED_VALUE_MIN || rk_read_u8(&reader) != RK_OBJECT_JOB)
+        return record.size;
+    (void)rk_read_varint(&reader);                               /* the ID */
+    (void)rk_read_varint(&reader);                               /* the generation */
+    if (rk_read_u8(&reader) != 0) (void)rk_read_varint(&reader); /* the timer */
+    (void)rk_read_varint(&reader);                               /* the number */
+    (void)rk_read_u8(&reader);                                   /* the state */
+    for (int i = 0; i < NUMBERS; i++)
+        (void)rk_read_varint(&reader);
+    for (int i = 0; i <= RK_JOB_RESULT; i++)
+        result = rk_read_blob(&reader);
+    if (reader.is_failed || result.size < RK_SHARED_VALUE_MIN) return record.size;
+    uint64_t hash = rk_hash(result), *seen = &recent->hashes[hash % RK_RECENT_RESULTS];
+    bool is_shared = *seen == hash;
+    *seen = hash;
+    return record.size - (is_shared ? result.size : 0);
 }
 
 static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
