@@ -30,7 +30,7 @@ struct rk_usage {
 /* Admission divides each of a disk's levels high and full into two steps. */
 enum rk_disk_use {
     RK_DISK_FREE,
-    RK_DISK_LOW,       /* the remaining space is needed to drain the backlog */
+    RK_DISK_LOW,       /* the remaining space is needed for draining and snapshots */
     RK_DISK_TIGHT,     /* half of the margin is left */
     RK_DISK_FULL,      /* only the reserve is left */
     RK_DISK_EXHAUSTED, /* half of the reserve is gone too */
@@ -85,6 +85,11 @@ static inline uint64_t rk_outlook_free(const struct rk_outlook *of, uint64_t per
 enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
                                     uint64_t limit);
 uint64_t rk_disk_margin(uint64_t disk_size);
+/* The part of that margin which a disk without a backlog keeps beyond its next snapshot. */
+static inline uint64_t rk_snapshot_margin(uint64_t disk_margin, uint64_t snapshot_bytes)
+{
+    return rk_smaller(disk_margin, snapshot_bytes / 2);
+}
 enum rk_disk_use rk_disk_use_of(const struct rk_usage *usage);
 /* Adds a member. out->limit_bytes is already set, and state_bytes are this node's. */
 void rk_outlook_add(struct rk_outlook *out, const char *name, const struct rk_usage *usage,

@@ -12,8 +12,9 @@ enum {
     SHORT_GAIN_SHARE = 8,
 };
 
-/* Draining frees space only through a snapshot, which needs every segment on disk. So all
- * that is in memory must still fit when publishing stops, beside the largest snapshot. */
+/* Deleting data frees space only through a snapshot, so the largest one must always fit.
+ * With a backlog, it needs every segment on disk, so the messages in memory must fit too.
+ */
 static uint64_t required_space(const struct rk_backlog *backlog, uint64_t *out_messages)
 {
     const struct rk_host_metrics *metrics = &backlog->loop->metrics;
@@ -28,17 +29,22 @@ static uint64_t required_space(const struct rk_backlog *backlog, uint64_t *out_m
     }
     uint64_t margin = rk_disk_margin(backlog->space.total_bytes);
     uint64_t log_growth = rk_excess(metrics->log_limit, metrics->log_space);
-    uint64_t required = backlog->reserve_bytes + messages + snapshot + margin +
-                        rk_smaller(log_growth, margin) + backlog->hysteresis_bytes;
+    uint64_t required = backlog->reserve_bytes + snapshot;
     *out_messages = messages;
-    return backlog->totals.file_count == 0 ? 0 : required; /* 0: only the reserve counts */
+    if (backlog->totals.file_count == 0)
+        return required + rk_snapshot_margin(margin, snapshot) +
+               rk_smaller(backlog->hysteresis_bytes, snapshot / 8);
+    return required + messages + margin + rk_smaller(log_growth, margin) +
+           backlog->hysteresis_bytes;
 }
 
 /* The figure can be older than the backlog's own, so it only triggers a measurement. */
 void rk_backlog_note_free_space(struct rk_backlog *backlog, uint64_t free_bytes)
 {
-    uint64_t messages;
-    if (!backlog->is_disk_low && free_bytes < required_space(backlog, &messages))
+    if (backlog->is_disk_low) return;
+    uint64_t messages, required = required_space(backlog, &messages);
+    backlog->loop->metrics.backlog_required_bytes = required;
+    if (free_bytes < required || backlog->space.total_bytes == 0)
         backlog->is_space_due = true;
 }
 
@@ -58,7 +64,7 @@ void rk_space_review(struct rk_backlog *backlog)
                     "disk is almost full (%" PRIu64 " bytes free, %" PRIu64
                     " required); unless this node is set aside, new messages and cache "
                     "entries are rejected until consumers "
-                    "drain the backlog or space is added",
+                    "drain the backlog, data is deleted or space is added",
                     backlog->space.free_bytes, required);
     else
         rk_loop_log(backlog->loop, RK_LOG_INFO,

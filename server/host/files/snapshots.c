@@ -452,11 +452,15 @@ static void index_limit_enforce(struct rk_files *files)
 }
 
 /* A purge or an expiry writes little to the log, but leaves the snapshot file too large.
- * The new one frees more space than it takes. */
+ * The new one frees more space than it takes. A low disk needs a smaller gain too, whether
+ * the deleted data is in the snapshot or only in the log. */
 static bool has_shrunk(const struct rk_files_group *group)
 {
-    return group->mark_state_bytes >
-           2 * rk_machine_bytes(rk_group_machine(group->of)) + SHRINK_MIN;
+    uint64_t bytes = rk_machine_bytes(rk_group_machine(group->of));
+    const struct rk_backlog *backlog = group->loop->backlog;
+    return group->mark_state_bytes > 2 * bytes + SHRINK_MIN ||
+           (rk_backlog_is_disk_low(backlog) && group->loop->metrics.backlog_files == 0 &&
+            group->peak_bytes > bytes + bytes / 4 + SHRINK_MIN);
 }
 
 static struct rk_files_group *due_by_log(struct rk_files *files)

@@ -126,10 +126,7 @@ static bool is_disk_low(struct rk_node *node)
 {
     const struct rk_usage *own = rk_node_usage(node);
     uint64_t required = node->loop->metrics.backlog_required_bytes;
-    node->was_disk_full = (node->was_disk_full && node->is_disk_low) ||
-                          own->levels[RK_ROOM_DISK] == RK_LEVEL_FULL;
-    if (required == 0 && node->was_disk_full) required = own->bounds[RK_ROOM_DISK];
-    node->is_disk_low &= required != 0 && own->figures[RK_FIGURE_DISK_SIZE] != 0 &&
+    node->is_disk_low &= own->figures[RK_FIGURE_DISK_SIZE] != 0 &&
                          own->figures[RK_FIGURE_DISK_FREE] <
                              required + rk_disk_margin(own->figures[RK_FIGURE_DISK_SIZE]);
     node->is_disk_low |= own->levels[RK_ROOM_DISK] != RK_LEVEL_CALM;

@@ -85,7 +85,7 @@ struct rk_node {
     bool is_behind; /* it needed a snapshot or paused, and has not caught up since */
     struct rk_demand demand;
     struct rk_detector detector;
-    bool is_disk_low, was_disk_full;
+    bool is_disk_low;
     uint64_t observed_ms,
         iteration_ms; /* boot times of its last input and the last flush */
     bool is_removed;  /* the table has this node's number no more */

@@ -68,6 +68,7 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
 {
     if (fixed->is_overload) {
         sim->config.is_impaired = fixed->is_impaired;
+        sim->config.is_full_disk = fixed->is_full_disk;
         overload_plan(sim, fixed->memory_mib);
         return;
     }

@@ -49,7 +49,9 @@ static void place_print(const struct sim *sim)
     if (given.is_copies) fprintf(stderr, " --copies");
     if (given.is_stalls) fprintf(stderr, " --stalls");
     if (given.is_overload)
-        fprintf(stderr, given.is_impaired ? " --impaired" : " --overload");
+        fprintf(stderr, given.is_impaired    ? " --impaired"
+                        : given.is_full_disk ? " --full-disk"
+                                             : " --overload");
     if (given.memory_mib != 0) fprintf(stderr, " --memory %" PRIu64, given.memory_mib);
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
     if (given.run_ms != 0) fprintf(stderr, " --time %" PRIu64, given.run_ms);
@@ -197,7 +199,8 @@ __attribute__((noreturn)) static void usage(void)
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--seconds N] [--keep-going] [--expect SITUATION] "
                     "[--without RULE] [--members] [--permissions] [--restores] [--stalls] "
-                    "[--copies] [--overload | --impaired] [--memory MIB]\nrules:");
+                    "[--copies] [--overload | --impaired | --full-disk] "
+                    "[--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -252,6 +255,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--copies") == 0) return &options->fixed.is_copies;
     if (strcmp(name, "--stalls") == 0) return &options->fixed.is_stalls;
     if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
+    if (strcmp(name, "--full-disk") == 0) return &options->fixed.is_full_disk;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;
 }
 
@@ -354,7 +358,7 @@ int main(int count, char **arguments)
     struct sim_counts counts = {0};
     uint64_t failed = 0;
     options_parse(&options, count, arguments);
-    options.fixed.is_overload |= options.fixed.is_impaired;
+    options.fixed.is_overload |= options.fixed.is_impaired || options.fixed.is_full_disk;
     given = options.fixed;
     if (given.is_overload) overload_meter_enable();
     (void)signal(SIGABRT, on_signal);

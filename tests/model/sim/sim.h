@@ -100,6 +100,7 @@ struct sim_config {
     bool is_stalls;      /* on the command line; see stalls/stalls.h */
     bool is_overload;    /* on the command line; see overload/overload.h */
     bool is_impaired;    /* likewise */
+    bool is_full_disk;   /* likewise */
     uint64_t memory_mib; /* likewise; 0: the default */
 };
 

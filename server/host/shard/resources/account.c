@@ -29,7 +29,7 @@ void rk_shard_survey(struct rk_shard *shard)
     account->surveyed_ms = now;
     account->outlook = shard->outside.outlook(shard->outside.context);
     account->holdings = (struct rk_holdings){{0}};
-    account->hot_bytes = account->spillable_bytes = 0;
+    account->hot_bytes = account->spillable_bytes = account->snapshot_bytes = 0;
     account->applied = (struct rk_reservation){0};
     uint64_t table_bytes = 0;
     for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
@@ -38,6 +38,8 @@ void rk_shard_survey(struct rk_shard *shard)
         rk_machine_holdings(group->machine, &account->holdings);
         table_bytes += rk_machine_cache_table_bytes(group->machine);
         rk_machine_backlog_totals(group->machine, &totals);
+        uint64_t bytes = rk_machine_bytes(group->machine);
+        if (bytes > account->snapshot_bytes) account->snapshot_bytes = bytes;
         account->hot_bytes += totals.all.hot_bytes;
         account->spillable_bytes += totals.all.spillable_bytes;
         if (group->waiters.has_any) rk_group_wake(group);

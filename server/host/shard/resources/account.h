@@ -33,9 +33,10 @@ struct rk_shard_account {
     struct rk_outlook outlook;
     struct rk_holdings holdings;
     uint64_t hot_bytes, spillable_bytes;
-    bool can_evict;        /* evicting from caches would make a difference */
-    bool can_evict_sets;   /* finished job sets would give way to a write */
-    uint64_t record_bytes; /* job records are not included */
+    uint64_t snapshot_bytes; /* of the largest group */
+    bool can_evict;          /* evicting from caches would make a difference */
+    bool can_evict_sets;     /* finished job sets would give way to a write */
+    uint64_t record_bytes;   /* job records are not included */
     struct rk_record_share record_share;
     uint64_t lent_bytes; /* the share, or what records still hold of a larger one before */
     uint64_t jobs_floor; /* the job records that an owner keeps in the current eviction */

@@ -12,10 +12,9 @@
 enum {
     CHECK_MS = 100,
     URGENT_CHECK_MS = 10,
-    FLOOR_STEP = 4,        /* by which the job records that an owner keeps are divided */
-    PARTS = 4,             /* one round evicts a part of the excess: the measurement lags */
-    JOBS_DISK_DIVISOR = 4, /* of the free space of a low disk */
-    JOBS_FREE_DIVISOR = 2, /* of the free space of any other disk, for one group */
+    FLOOR_STEP = 4, /* by which the job records that an owner keeps are divided */
+    PARTS = 4,      /* one round evicts a part of the excess: the measurement lags */
+    RESULTS_DISK_DIVISOR = 4, /* of the free space */
     /* The formula for a disk's size in docs/operations/sizing.md. */
     DISK_FACTOR = 7,
     DISK_OVERHEAD = 2000000000,
@@ -131,12 +130,13 @@ static bool evict_sets(struct rk_shard *shard, uint64_t lacking)
 
 /* Owners keep their guarantee, unless there are too many of them or other data has taken
  * that memory. Those who hold most then still lose their records first. */
-static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
+static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes, bool is_for_disk)
 {
     struct rk_shard_account *account = &shard->account;
     uint64_t total = account->holdings.bytes[RK_HOLDS_JOBS];
-    bool is_critical = rk_outlook_reaches(&account->outlook, RK_NEAR_FULL) &&
-                       total > account->outlook.limit_bytes / RK_LITTLE_DIVISOR;
+    bool is_critical =
+        is_for_disk || (rk_outlook_reaches(&account->outlook, RK_NEAR_FULL) &&
+                        total > account->outlook.limit_bytes / RK_LITTLE_DIVISOR);
     account->jobs_floor = account->record_share.guarantee;
     while (!rk_shard_relieve(shard, evict_jobs, bytes)) {
         if (account->jobs_floor == 0 ||
@@ -147,43 +147,41 @@ static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
     return true;
 }
 
-/* The job records that one group's snapshot has space for. A disk of the documented size
- * holds all of them, also while other files fill it. */
-static uint64_t group_jobs_limit(const struct rk_outlook *outlook)
+static uint64_t spare_set_bytes(const struct rk_shard *shard)
 {
-    uint64_t by_free = outlook->disk_bytes / JOBS_FREE_DIVISOR;
+    uint64_t bytes = 0;
+    for (uint32_t id = 1; id <= shard->loop->group_count; id++)
+        bytes += rk_machine_set_bytes(shard->groups[id]->machine, true);
+    return bytes;
+}
+
+/* The results of jobs and of finished sets that the next snapshots have no space for. A
+ * disk of the documented size holds them all, unless it is full or its backlog needs the
+ * space. */
+static uint64_t excess_results(const struct rk_shard *shard)
+{
+    const struct rk_outlook *outlook = &shard->account.outlook;
+    uint64_t kept = outlook->disk_bytes / RESULTS_DISK_DIVISOR;
     uint64_t overhead = rk_smaller(DISK_OVERHEAD, outlook->disk_size / 2);
     uint64_t by_size = (outlook->disk_size - overhead) / DISK_FACTOR;
-    return by_free > by_size ? by_free : by_size;
+    bool has_backlog = shard->loop->metrics.backlog_files != 0;
+    if (kept < by_size && outlook->disk < (has_backlog ? RK_DISK_LOW : RK_DISK_FULL))
+        kept = by_size;
+    return rk_excess(shard->account.holdings.bytes[RK_HOLDS_JOBS] + spare_set_bytes(shard),
+                     kept);
 }
 
-static bool evict_excess_jobs(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
-{
-    struct rk_holdings held = {{0}};
-    (void)bytes;
-    rk_machine_holdings(group->machine, &held);
-    uint64_t excess = rk_excess(held.bytes[RK_HOLDS_JOBS],
-                                group_jobs_limit(&group->shard->account.outlook));
-    return evict_jobs(group, excess, out);
-}
-
-static bool may_have_excess_jobs(const struct rk_shard_account *account)
-{
-    return account->holdings.bytes[RK_HOLDS_JOBS] > group_jobs_limit(&account->outlook);
-}
-
-/* Only snapshots free disk space, and the disk must have room for the next ones. Without a
- * backlog, a disk is not low before it is full, so each group has a limit too. */
+/* The kind that holds more gives way first. Of job records, those of owners that exceed
+ * their guarantee go first. */
 static bool evict_for_disk(struct rk_shard *shard)
 {
-    struct rk_shard_account *account = &shard->account;
-    uint64_t bytes = rk_excess(account->holdings.bytes[RK_HOLDS_JOBS],
-                               account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
-    if (account->outlook.disk != RK_DISK_FREE && bytes != 0 &&
-        evict_all_jobs(shard, bytes * shard->loop->group_count))
-        return true;
-    account->jobs_floor = 0;
-    return may_have_excess_jobs(account) && rk_shard_relieve(shard, evict_excess_jobs, 0);
+    uint64_t bytes = excess_results(shard) * PARTS; /* this measurement does not lag */
+    if (bytes == 0) return false;
+    bool are_sets_larger =
+        spare_set_bytes(shard) > shard->account.holdings.bytes[RK_HOLDS_JOBS];
+    return (are_sets_larger && rk_shard_relieve(shard, shrink_sets, bytes)) ||
+           evict_all_jobs(shard, bytes, true) ||
+           rk_shard_relieve(shard, shrink_sets, bytes);
 }
 
 void rk_shard_evict(struct rk_shard *shard)
@@ -191,7 +189,7 @@ void rk_shard_evict(struct rk_shard *shard)
     struct rk_shard_account *account = &shard->account;
     uint64_t now = rk_loop_now(shard->loop), used = account->outlook.settled_bytes;
     bool is_urgent = account->outlook.disk != RK_DISK_FREE || account->wanted_bytes != 0 ||
-                     may_have_excess_jobs(account) ||
+                     excess_results(shard) != 0 ||
                      rk_outlook_reaches(&account->outlook, RK_PAST_EVICTING);
     if (now - shard->eviction_ms < (is_urgent ? URGENT_CHECK_MS : CHECK_MS)) return;
     shard->eviction_ms = now;
@@ -222,7 +220,7 @@ void rk_shard_evict(struct rk_shard *shard)
     if (account->can_evict) return;
     if (evict_sets(shard, lacking)) account->evicting_ms = now;
     /* One large request may not displace records. */
-    if (is_short &&
-        (rk_shard_relieve(shard, evict_records, bytes) || evict_all_jobs(shard, bytes)))
+    if (is_short && (rk_shard_relieve(shard, evict_records, bytes) ||
+                     evict_all_jobs(shard, bytes, false)))
         account->evicting_ms = now;
 }

@@ -70,8 +70,9 @@ void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outloo
                        "%s rejected: node %s is low on %s (--disk-reserve-bytes=%" PRIu64
                        "); %s, or add %s",
                        request_name(op), fullest->node, lacking, fullest->setting,
-                       is_consume ? "ack the messages in flight"
-                                  : "consume or purge messages",
+                       is_consume
+                           ? "ack the messages in flight"
+                           : "consume or purge messages, delete job sets or cache entries",
                        lacking);
 }
 

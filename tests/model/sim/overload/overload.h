@@ -3,7 +3,8 @@
  * plan.c picks a seed's limits and teams, and run.c has its phases and faults. meter.c and
  * sites.c measure memory. client.c sends requests, which come from teams.c (the heavy
  * teams), light.c (the light team), draw.c (the operations table) and admin.c. checks.c
- * inspects the nodes. impaired.c has the plan and the phases of --impaired. */
+ * inspects the nodes. impaired.c has the plan and the phases of --impaired, and
+ * full_disk.c those of --full-disk. */
 #ifndef RK_TEST_SIM_OVERLOAD_H
 #define RK_TEST_SIM_OVERLOAD_H
 
@@ -168,6 +169,10 @@ void plan_print(const struct sim *sim);
 /* impaired.c */
 void impaired_plan(struct sim *sim);
 void impaired_run(struct sim *sim);
+
+/* full_disk.c */
+void full_disk_plan(struct sim *sim);
+void full_disk_run(struct sim *sim);
 
 /* meter.c */
 /* The disk's own allocations are not memory of the node. */

@@ -151,6 +151,7 @@ void overload_plan(struct sim *sim, uint64_t memory_mib)
     }
     if (sim->seed % JAM_EVERY == 2) plan_jam(sim, plan);
     if (sim->config.is_impaired) impaired_plan(sim);
+    if (sim->config.is_full_disk) full_disk_plan(sim);
     plan->teams[LIGHT_TEAM] = (struct team){.prefix = "light/",
                                             .bytes_max = plan->memory_bytes / 64,
                                             .body_size = plan->memory_bytes / 8192,

@@ -204,6 +204,10 @@ void overload_run(struct sim *sim)
         impaired_run(sim);
         return;
     }
+    if (sim->config.is_full_disk) {
+        full_disk_run(sim);
+        return;
+    }
     overload(sim);
     recover(sim);
     sets_check(sim);

@@ -1,6 +1,7 @@
 /* Job records and stored responses on a node that is short of memory. */
 #include "../cluster.h"
 
+#include "state/record_sizes.h"
 #include "state/resources.h"
 
 #include <setjmp.h>
@@ -108,6 +109,33 @@ static void add_results(int count)
     }
 }
 
+static void test_a_snapshot_counts_a_shared_result_once(void **state)
+{
+    (void)state;
+    enum { JOBS = 20, RESULT = 4203 }; /* with its quotes and its encoding */
+    struct rk_recent_results recent = {{0}};
+    uint64_t shared = 0, now;
+    add_results(JOBS);
+    for (uint32_t id = 1; id <= cluster->groups; id++) {
+        struct rk_machine *machine = rk_host_figures(cluster->nodes[0].host, id, &now);
+        struct rk_buf records;
+        struct rk_reader reader;
+        rk_buf_init(&records);
+        assert_int_equal(rk_machine_snapshot_begin(machine), RK_OK);
+        for (bool is_done = false; !is_done;)
+            assert_int_equal(rk_machine_snapshot_step(machine, &records, 1 << 20, &is_done),
+                             RK_OK);
+        rk_machine_snapshot_end(machine);
+        for (rk_reader_init(&reader, rk_buf_slice(&records));
+             rk_reader_left(&reader) != 0;) {
+            const struct rk_slice record = rk_read_blob(&reader);
+            shared += record.size - rk_record_unshared_size(&recent, record);
+        }
+        rk_buf_fini(&records);
+    }
+    assert_int_equal(shared, (JOBS - 1) * RESULT);
+}
+
 static void test_results_lose_their_guarantee_when_memory_is_critical(void **state)
 {
     (void)state;
@@ -155,6 +183,7 @@ static void test_results_fit_a_small_disk_before_it_is_full(void **state)
     cluster_run(cluster, 1000);
     assert_int_equal(held_bytes(RK_HOLDS_JOBS), before);
 
+    const uint64_t by_size = 5 * FREE / 14; /* more than a quarter of the free space */
     report_disks(5 * FREE, FREE, RK_LEVEL_CALM);
     for (int i = 0; i < 300 && held_bytes(RK_HOLDS_JOBS) == before; i++)
         cluster_run(cluster, 10);
@@ -163,7 +192,7 @@ static void test_results_fit_a_small_disk_before_it_is_full(void **state)
     assert_false(cluster_has_answer(cluster, ack));
     assert_int_equal(cluster_answer(cluster, ack, 1000)->status, RK_OK);
     cluster_run(cluster, 100);
-    assert_in_range(held_bytes(RK_HOLDS_JOBS), FREE / 2 - 5000, FREE / 2);
+    assert_in_range(held_bytes(RK_HOLDS_JOBS), by_size - 5000, by_size);
 }
 
 static void test_a_result_waits_while_older_ones_leave_a_full_disk(void **state)
@@ -278,6 +307,8 @@ int main(void)
             test_a_result_waits_while_older_ones_leave_a_full_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_results_fit_a_small_disk_before_it_is_full,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_snapshot_counts_a_shared_result_once, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
